@@ -8,6 +8,11 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 const files = {
   /** A cluster whose masters and workers run on different versions of Node. */
   versions: ["test/versions/**/*.test.ts"],
+  /** The longest tests, which only `.ci/run release` runs. A shorter test checks each of their promises. */
+  longest: [
+    "test/fleet/long-{film,machine-lost,upgrade,zones}.test.ts",
+    "test/operations/long-next.test.ts",
+  ],
   /** Repeated kills, lost machines, upgrades under load, and a chaos round for every nemesis. */
   long: [
     "test/chaos/rounds.test.ts",
@@ -38,7 +43,9 @@ const files = {
     "src/master/{storage/history/history,past/replay/what-if}.test.ts",
     "test/past/damage.test.ts",
   ],
-  /** Parts that start a process: slots, commands, a compiler, a small cluster, or a release. */
+  /** The programs, types and data of each release. */
+  releases: ["test/released/*.test.ts"],
+  /** Parts that start a process: slots, commands, a compiler, or a small cluster. */
   processes: [
     "src/cli/{up,compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
@@ -56,7 +63,7 @@ const files = {
     "src/testing/*.test.ts",
     "src/worker/{worker,replicas/*-replica}.test.ts",
     "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,shared/real-pipes}.test.ts",
-    "test/{deploy,readme,chaos/whims,incidents/score,past/look-back,reference/reference,released/*}.test.ts",
+    "test/{deploy,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],
   /** Everything else. These tests may start no process. */
   unit: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],
@@ -64,7 +71,7 @@ const files = {
 
 /** Files that take a minute or more. Vitest starts with the largest files, so these would run alone at the end. */
 const slow =
-  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants|vanishing|released/;
+  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants|vanishing|released|golden|rebuilt-states|unattended|master-joins|up-services|networks/;
 
 class SlowFirst extends BaseSequencer {
   override async sort(specs: TestSpecification[]): Promise<TestSpecification[]> {
@@ -76,6 +83,13 @@ class SlowFirst extends BaseSequencer {
 /** One extra worker keeps the cores busy while a test waits. */
 const maxWorkers = Math.min(availableParallelism(), 4) + 1;
 const noProcessLeft = ["test/processes/no-process-left.ts"];
+/** These tests depend on timing, so they get a core each. */
+const longTests = {
+  globalSetup: noProcessLeft,
+  maxWorkers: 2,
+  testTimeout: 900_000,
+  sequence: { groupOrder: 1 },
+};
 
 // Node 20 parses these certificates at every start, which triples its time. Only npm needs them.
 if (process.env["NODE_EXTRA_CA_CERTS"]) {
@@ -102,18 +116,14 @@ export default defineConfig({
     projects: [
       project("unit", 10, { setupFiles: ["test/no-process.ts"], testTimeout: 90_000 }),
       project("processes", 20, { globalSetup: noProcessLeft }),
+      project("releases", 20, { globalSetup: noProcessLeft }),
       // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
       project("simulator", 10, { testTimeout: 900_000 }),
       project("simulator-long", 10, { testTimeout: 3_600_000 }),
       project("clusters", 45, { globalSetup: noProcessLeft }),
       project("browser", 45, { globalSetup: noProcessLeft }),
-      // These tests depend on timing, so they get a core each.
-      project("long", 60, {
-        globalSetup: noProcessLeft,
-        maxWorkers: 2,
-        testTimeout: 900_000,
-        sequence: { groupOrder: 1 },
-      }),
+      project("long", 60, longTests),
+      project("longest", 60, longTests),
       project("versions", 60, { globalSetup: noProcessLeft }),
     ],
   },

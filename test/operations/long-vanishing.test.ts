@@ -7,6 +7,7 @@ import { filmProgram } from "../../examples/film/hosts.ts";
 import { Said } from "../faults/tools.ts";
 import { VanishingMachine } from "../processes/cloud/vanishing/machine.ts";
 import { runVanishing } from "../processes/cloud/vanishing/rounds.ts";
+import { repeats } from "../tools/run-mode.ts";
 import { until } from "../processes/tools.ts";
 import { hasPgBouncer, startPgBouncer } from "../tools/pgbouncer.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../tools/postgres.ts";
@@ -18,7 +19,8 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       await using postgres = await Postgres.start();
       await using bouncer = await startPgBouncer(postgres);
       const env = { SKEIN_JOURNAL: postgres.journalUrl({ port: bouncer.port }) };
-      const { problems, counts, said } = await runVanishing({ rounds: 6, seed: 1, env });
+      const rounds = repeats({ always: 3, release: 6 });
+      const { problems, counts, said } = await runVanishing({ rounds, seed: 1, env });
       expect(problems, said).toEqual([]);
       expect(Math.min(...Object.values(counts))).toBeGreaterThan(0);
       expect(said).not.toContain(postgresPassword);

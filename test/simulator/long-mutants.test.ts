@@ -1,6 +1,7 @@
 // The mutation gate: the simulator must notice bugs that were put in by hand.
 
 import { describe, expect, it } from "vitest";
+import { isRelease } from "../tools/run-mode.ts";
 import { appMutants } from "./apps/mutants.ts";
 import { dataMutants, placeMutants } from "./data/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
@@ -13,6 +14,8 @@ import { workMutants } from "./work/mutants.ts";
 
 const seedsMax = 250;
 const limitMs = 120_000;
+/** A sample shows that each workload can fail, and test/mutant-texts.test.ts keeps all mutants up to date. */
+const stride = isRelease ? 1 : 5;
 
 describe.each(
   Object.entries({
@@ -27,7 +30,7 @@ describe.each(
     apps: appMutants,
   }),
 )("the simulator notices a bug in %s", (_, bugs) => {
-  for (const mutant of bugs) {
+  for (const mutant of bugs.filter((_bug, n) => n % stride === 0)) {
     it(mutant.name, async () => {
       expect(await huntMutant(mutant, seedsMax, limitMs)).toHaveProperty("caught.message");
     });

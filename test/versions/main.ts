@@ -8,7 +8,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findNode, nodeMajors } from "../tools/find-node.ts";
-import { forbidsSkips } from "../tools/run-mode.ts";
+import { forbidsSkips, isRelease } from "../tools/run-mode.ts";
 
 const stepMs = 15 * 60_000;
 /** The layers that depend most directly on Node. */
@@ -23,6 +23,7 @@ const layers = [
   "worker/slots",
   "worker/logs",
 ];
+const layerFolders = layers.map((layer) => `src/${layer}/`);
 
 interface Step {
   readonly name: string;
@@ -31,7 +32,7 @@ interface Step {
    * "others" skips the current version. "once" uses only the current version, for a step that starts the
    * others itself.
    */
-  readonly on: "all" | "others" | "once";
+  readonly on: "all" | "others" | "newest" | "once";
   /** Extracts the output that must be identical on all versions. */
   readonly same?: (output: string) => string;
   /** Treats Node's warnings as failures. Set it for steps that run only Skein's own code. */
@@ -52,13 +53,13 @@ const steps: readonly Step[] = [
   },
   {
     name: "unit",
-    args: [
-      ...vitest,
-      "--project=unit",
-      "--project=processes",
-      ...layers.map((layer) => `src/${layer}/`),
-    ],
+    args: [...vitest, "--project=unit", ...layerFolders],
     on: "others",
+  },
+  {
+    name: "processes",
+    args: [...vitest, "--project=processes", ...layerFolders],
+    on: isRelease ? "others" : "newest",
   },
   {
     name: "film",
@@ -119,8 +120,9 @@ function main(): number {
       if (missing.length === 0 && !runStep(step, process.execPath)) failed++;
       continue;
     }
-    for (const node of nodes.values()) {
-      if (step.on === "others" && node === process.execPath) continue;
+    for (const [major, node] of nodes) {
+      if (step.on !== "all" && node === process.execPath) continue;
+      if (step.on === "newest" && major !== Math.max(...nodeMajors)) continue;
       if (!runStep(step, node)) failed++;
     }
   }
