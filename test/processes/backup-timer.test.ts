@@ -18,8 +18,7 @@ import { forbidsSkips } from "../tools/run-mode.ts";
 
 const root = join(import.meta.dirname, "../..");
 const deploy = join(root, "deploy/systemd");
-const hasSystemd =
-  forbidsSkips || spawnSync("systemd-analyze", ["--version"]).status === 0;
+const hasSystemd = forbidsSkips || spawnSync("systemd-analyze", ["--version"]).status === 0;
 const old = ["2020-01-01", "2020-01-02", "2020-01-03"].map((day) => `skein-${day}T033000Z.backup`);
 
 let cluster: ProcessCluster;

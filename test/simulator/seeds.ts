@@ -1,5 +1,5 @@
 // Shared by the seed test files, which are split so that vitest runs them in parallel. They cover the first
-// 144 seeds. `npm run test:seeds` runs more, and `npm run sim -- --minutes 10` as many as fit.
+// 144 seeds. `.ci/run release` runs more, and `npm run sim -- --minutes 10` as many as fit.
 
 import { expect, it } from "vitest";
 import { failureText, runSeed } from "./run.ts";

@@ -120,5 +120,7 @@ export class Machine implements AsyncDisposable {
 export const mayBoot: boolean = (() => {
   const args = [...namespaces, "--fork", "--mount-proc", "ip", "link", "set", "lo", "up"];
   const works = process.platform === "linux" && spawnSync("unshare", args).status === 0;
-  return works || skipBecause("machines need root, util-linux and iproute2: `apt-get install iproute2`");
+  return (
+    works || skipBecause("machines need root, util-linux and iproute2: `apt-get install iproute2`")
+  );
 })();

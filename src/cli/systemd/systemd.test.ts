@@ -12,7 +12,8 @@ import { lasting, logoutWarning } from "./installation.ts";
 
 const secret = `skn_${"s".repeat(43)}`;
 const hasSystemd =
-  process.env["SKEIN_TEST_NO_SKIPS"] === "1" || spawnSync("systemd-analyze", ["--version"]).status === 0;
+  process.env["SKEIN_TEST_NO_SKIPS"] === "1" ||
+  spawnSync("systemd-analyze", ["--version"]).status === 0;
 
 async function systemd(words: string | string[], env: Record<string, string> = {}) {
   const io = fakeIo({ env: { SKEIN_DATA: "/srv/skein", ...env } });

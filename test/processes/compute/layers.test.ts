@@ -82,7 +82,8 @@ test("two builds run at once, and end by their own timeout or when nobody waits"
   const [pidA, pidB] = [await pidOf(a), await pidOf(b)];
   expect(site.has(`${hangs} # c`)).toBe(false);
   for (const { slot, given } of [a, b]) slot.cancel(given, cancelled, 0);
-  expect((await a.end).reason).toBe("cancelled");
+  // The task has not started, so it needs no undo.
+  expect((await a.end).reason).toBe(endReasons.givenBack.name);
   const heir = start("b");
   await expect.poll(heir.stderr).not.toBe("");
   site.expire(60_000);

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { maySandbox } from "../../../src/worker/slots/sandbox.fixture.ts";
 import { linkSkein, registryEnv } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
+import { skipBecause } from "../../tools/run-mode.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { endProcess } from "../tools.ts";
 
@@ -21,7 +22,6 @@ const shared = {
 };
 const thumb = `import sharp from "sharp";
 import { defineTask } from "skein";
-import { skipBecause } from "../../tools/run-mode.ts";
 export const thumb = defineTask({
   name: "thumb",
   run: async (photo, ctx) => {
