@@ -127,14 +127,45 @@ export class CallOrder {
    */
   rivalsOf(type: CallType, name: string, n: number): Rivals {
     const rivals: Rivals = { awaited: [], passed: [] };
-    for (const call of this.#expected(n)) {
+    const record = this.#log.find(type, name) ?? this.#log.endOf(type, name);
+    const other = this.#recorded.get(keyOf(type, name))?.facts ?? record?.call;
+    const expected = this.#expected(n);
+    for (const call of expected) {
       if ((this.#log.positionOf(call.type, call.name) ?? n) >= n) continue;
       const end = this.#endOf(call) ?? n;
       if (this.#isOfThisCode(call)) rivals.awaited.push(call.name);
-      else if (this.#overlaps(call, end, type, name))
+      else if (overlaps(call.facts, end, other))
         rivals[this.#hasWon(call, end, n) ? "awaited" : "passed"].push(call.name);
+      else if (expected.length <= doubtfulCallsMax) {
+        const role = this.#roleInDoubt(call, other, n);
+        if (role) rivals[role].push(call.name);
+      }
     }
     return rivals;
+  }
+
+  /**
+   * The records show no overlap of this call with the `other` one, which ended at record `n`. They may race even so,
+   * because a call that a later attempt records first seems to begin after all records of the earlier attempts.
+   */
+  #roleInDoubt(call: RecordedCall, other: CallFacts | undefined, n: number) {
+    if (this.#log.find("skipped deploy", call.name)) return this.#roleOfSkipped(call, n);
+    // A call looks sequential if its rival was still behind a read.
+    const mayRace = other?.isConcurrent === true || call.facts.cause === undefined;
+    if (!other || !call.facts.isConcurrent || !mayRace) return undefined;
+    // One version has made both calls, so the other one is not this one under a new name.
+    if (this.#hasFollowerOf(other.code, call)) return "awaited";
+    const hasLost = other.isConcurrent && !this.#hasWon(call, this.#endOf(call) ?? n, n, other);
+    return hasLost ? "passed" : undefined;
+  }
+
+  /** A skipped call races with the rest of the other branch too, unless a follower shows that it has come after all. */
+  #roleOfSkipped(call: RecordedCall, n: number) {
+    if (this.#followers.has(call.key)) return "awaited";
+    // A call behind a read may be its follower, and would be unreachable if it stood before it.
+    const mayFollow = (one: RecordedCall) =>
+      one.facts.cause === undefined && one.n > call.n && one.n < n && !this.#reached.has(one.key);
+    return [...this.#recorded.values()].some(mayFollow) ? undefined : "passed";
   }
 
   /** The calls that the function must reach before it may be suspended. Any other one wakes it as a late call. */
@@ -185,12 +216,21 @@ export class CallOrder {
       if (this.#log.find("woken", key)) return false;
       const other = this.#recorded.get(key);
       if (!other) return true;
-      return other.n > call.n && !(isConcurrent && isSameCode(other.facts.code, code));
+      const isOfOneVersion =
+        isSameCode(other.facts.code, code) || this.#hasFollowerOf(other.facts.code, call);
+      const isBeside = isOfOneVersion || other.facts.cause === undefined;
+      return other.n > call.n && !(isConcurrent && isBeside);
     };
     // The same code may make one of several calls later than before, if a cache has missed.
     const mayComeLate = isConcurrent && isSameCode(code, this.#code);
     const burst = cause === undefined || mayComeLate ? undefined : this.#bursts.get(cause);
     return burst?.keys.some(isNew) === true || this.#hasReachedFollower(call.key);
+  }
+
+  /** Whether that code has continued with the call's outcome, and so has made the call. */
+  #hasFollowerOf(code: string, { key }: RecordedCall): boolean {
+    const followers = this.#followers.get(key) ?? [];
+    return followers.some((one) => isSameCode(this.#recorded.get(one)?.facts.code ?? "", code));
   }
 
   #hasReachedFollower(key: string): boolean {
@@ -210,23 +250,23 @@ export class CallOrder {
     });
   }
 
-  /** Whether the call ended at record `end` while the other one was open. A step that a deploy has inserted only seems to. */
-  #overlaps({ facts }: RecordedCall, end: number, type: CallType, name: string): boolean {
-    const record = this.#log.find(type, name) ?? this.#log.endOf(type, name);
-    const other = this.#recorded.get(keyOf(type, name))?.facts ?? record?.call;
-    return (
-      other !== undefined &&
-      end > other.after &&
-      (facts.isConcurrent ?? other.isConcurrent) === true
-    );
-  }
-
   /** Whether the function may have continued with this call's outcome before its rival ended at record `rivalEnd`. */
-  #hasWon({ key, facts }: RecordedCall, end: number, rivalEnd: number): boolean {
-    return [...this.#recorded.values()].some(({ facts: { after, cause } }) => {
+  #hasWon(
+    { key, facts }: RecordedCall,
+    end: number,
+    rivalEnd: number,
+    ignored?: CallFacts,
+  ): boolean {
+    return [...this.#recorded.values()].some((other) => {
+      if (other.facts === ignored) return false;
+      const { after, cause } = other.facts;
       // After a read, nothing shows which of the two the function had waited for.
       const isUnknown = facts.cause === undefined && cause === undefined;
-      return cause === key || (after >= end && (after < rivalEnd || isUnknown));
+      if (cause === key || (after >= end && (after < rivalEnd || isUnknown))) return true;
+      // `after` counts all records of earlier attempts, so only the cause shows how early the call came.
+      const causing = cause === undefined ? undefined : this.#recorded.get(cause);
+      const position = causing && this.#log.positionOf(causing.type, causing.name);
+      return position !== undefined && position > end && position < rivalEnd;
     });
   }
 
@@ -270,6 +310,16 @@ export class CallOrder {
     if (!this.#reached.has(key)) this.#unreached.set(key, call);
   }
 }
+
+/** Whether a call ended at record `end` while the other one was open. A step that a deploy has inserted only seems to. */
+function overlaps(facts: CallFacts, end: number, other: CallFacts | undefined): boolean {
+  return (
+    other !== undefined && end > other.after && (facts.isConcurrent ?? other.isConcurrent) === true
+  );
+}
+
+/** Each outcome may cost a record per doubtful call. More unreached calls than this are taken for a removed loop. */
+const doubtfulCallsMax = 8;
 
 /** How far beyond the last delivered outcome a replay looks for a call that was left out. */
 const nearRecords = 8;
