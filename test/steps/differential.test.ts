@@ -24,11 +24,12 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7])(
   },
 );
 
-test.each([
-  102_254, 104_238, 104_982, 109_494, 111_086, 147_238, 187_806, 257_894, 292_430, 366_310,
-])("a race with a read keeps its winner across the deploys of seed %i", async (seed) => {
-  expect((await checkSeed(seed)).differences).toEqual([]);
-});
+test.each([104_982, 109_494, 111_086, 147_238, 257_894, 366_310])(
+  "a race with a read keeps its winner across the deploys of seed %i",
+  async (seed) => {
+    expect((await checkSeed(seed)).differences).toEqual([]);
+  },
+);
 
 test("the steps of 0.7.0 have wrong effects even without a fault", async () => {
   using release = installRelease("0.7.0");

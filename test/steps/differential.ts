@@ -3,7 +3,7 @@
 import { StepRun } from "../../src/worker/slots/steps/step-run.ts";
 import { Random } from "../simulator/random.ts";
 import type { Effect } from "./outside.ts";
-import { drawProgram, type Calls, type Program } from "./programs.ts";
+import { drawProgram, hour, type Calls, type Program } from "./programs.ts";
 import { runReference, type Run } from "./reference.ts";
 import { needsUndo, Subject, type Fault, type Plan } from "./subject.ts";
 
@@ -42,13 +42,22 @@ export async function checkSeed(
   const scenario = scenarioOf(seed);
   const random = new Random(`steps ${seed}`);
   const isSequential = scenario === "sequential";
-  const program = drawProgram(random, 4, { isDeployed: scenario === "deploys", isSequential });
+  // A wait that stays open, such as for a cancellation, makes every step look concurrent.
+  const hasOpenWait = isSequential && seed % (2 * scenarios.length) < scenarios.length;
+  const program = drawProgram(random, 4, {
+    isDeployed: scenario === "deploys",
+    isSequential,
+    hasNoReads: hasOpenWait,
+  });
   const kinds = faultsOf[scenario];
   const plan: Plan = {
     program,
     makeRun,
-    faults: kinds.length === 0 ? [] : Array.from({ length: 5 }, () => random.pick(kinds)),
-    change: isSequential ? changedSteps(seed) : undefined,
+    faults:
+      kinds.length === 0
+        ? []
+        : Array.from({ length: hasOpenWait ? 1 : 5 }, () => random.pick(kinds)),
+    change: isSequential ? changedSteps(seed, hasOpenWait) : undefined,
     declaresErrors: true,
     losses: scenario === "calm" ? 0 : 0.03,
     isShortLived: scenario === "crashes" && random.chance(0.1),
@@ -63,7 +72,7 @@ export async function checkSeed(
     ...compareEnds(subject, reference, plan),
     ...compareEffects(subject, reference, plan),
     ...(plan.givesUp ? checkUndos(subject) : []),
-    ...(isSequential ? await checkCosts(subject, plan, program) : []),
+    ...(isSequential && !hasOpenWait ? await checkCosts(subject, plan, program) : []),
   ];
   return { differences, subject };
 }
@@ -110,18 +119,22 @@ function checkUndos({ leader }: Subject): string[] {
 }
 
 /** Each version has other steps before some of the program's own, with and without reads around them. */
-function changedSteps(seed: number): NonNullable<Plan["change"]> {
-  return (calls, version): Calls => ({
-    ...calls,
-    async step(name, act) {
-      const random = new Random(`${seed} ${name} ${version}`);
-      if (random.chance(0.3)) await calls.read();
-      if (random.chance(0.5))
-        await calls.step(`+${name} ${random.between(1, 2)}`, { after: undefined });
-      if (random.chance(0.3)) await calls.read();
-      return calls.step(name, act);
-    },
-  });
+function changedSteps(seed: number, hasOpenWait: boolean): NonNullable<Plan["change"]> {
+  const readChance = hasOpenWait ? 0 : 0.3;
+  return (calls, version): Calls => {
+    if (hasOpenWait) calls.leave(calls.waitFor("+cancel", 9_000 * hour));
+    return {
+      ...calls,
+      async step(name, act) {
+        const random = new Random(`${seed} ${name} ${version}`);
+        if (random.chance(readChance)) await calls.read();
+        if (random.chance(0.5))
+          await calls.step(`+${name} ${random.between(1, 2)}`, { after: undefined });
+        if (random.chance(readChance)) await calls.read();
+        return calls.step(name, act);
+      },
+    };
+  };
 }
 
 /** A sequential flow holds no slot, whatever a deploy changes. Left alone, it is woken only by its waits. */

@@ -150,13 +150,9 @@ export class CallOrder {
    */
   #roleInDoubt(call: RecordedCall, other: CallFacts | undefined, n: number) {
     if (this.#log.find("skipped deploy", call.name)) return this.#roleOfSkipped(call, n);
-    // A call looks sequential if its rival was still behind a read.
-    const mayRace = other?.isConcurrent === true || call.facts.cause === undefined;
-    if (!other || !call.facts.isConcurrent || !mayRace) return undefined;
-    // One version has made both calls, so the other one is not this one under a new name.
-    if (this.#hasFollowerOf(other.code, call)) return "awaited";
-    const hasLost = other.isConcurrent && !this.#hasWon(call, this.#endOf(call) ?? n, n, other);
-    return hasLost ? "passed" : undefined;
+    if (!call.facts.isConcurrent || !other?.isConcurrent) return undefined;
+    // To wait would stall a step that a deploy has inserted before the call, which looks the same.
+    return this.#hasWon(call, this.#endOf(call) ?? n, n, other) ? undefined : "passed";
   }
 
   /** A skipped call races with the rest of the other branch too, unless a follower shows that it has come after all. */
@@ -216,21 +212,13 @@ export class CallOrder {
       if (this.#log.find("woken", key)) return false;
       const other = this.#recorded.get(key);
       if (!other) return true;
-      const isOfOneVersion =
-        isSameCode(other.facts.code, code) || this.#hasFollowerOf(other.facts.code, call);
-      const isBeside = isOfOneVersion || other.facts.cause === undefined;
+      const isBeside = isSameCode(other.facts.code, code) || other.facts.cause === undefined;
       return other.n > call.n && !(isConcurrent && isBeside);
     };
     // The same code may make one of several calls later than before, if a cache has missed.
     const mayComeLate = isConcurrent && isSameCode(code, this.#code);
     const burst = cause === undefined || mayComeLate ? undefined : this.#bursts.get(cause);
     return burst?.keys.some(isNew) === true || this.#hasReachedFollower(call.key);
-  }
-
-  /** Whether that code has continued with the call's outcome, and so has made the call. */
-  #hasFollowerOf(code: string, { key }: RecordedCall): boolean {
-    const followers = this.#followers.get(key) ?? [];
-    return followers.some((one) => isSameCode(this.#recorded.get(one)?.facts.code ?? "", code));
   }
 
   #hasReachedFollower(key: string): boolean {
