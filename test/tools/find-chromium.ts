@@ -1,5 +1,4 @@
-// Finds Chromium on PATH or, with CI=true, installs Debian's `chromium` package. Unlike etcd, it cannot just
-// be unpacked, because it needs about fifty libraries from the same release.
+// Finds Chromium on PATH.
 
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";

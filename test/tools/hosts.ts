@@ -188,7 +188,7 @@ export function shellOn(machine: Machine, script: string): string {
   return execFileSync(program, words, { encoding: "utf8", stdio: "pipe", timeout: 60_000 });
 }
 
-/** Whether hosts can be made here. With CI=true they must, so that skipped tests cannot look like a pass. */
+/** Whether hosts can be made here. */
 export const mayNetwork: boolean = (() => {
   const probe = ["--net", "nft", "add table bridge probe"];
   const works = mayBoot && spawnSync("unshare", probe).status === 0;

@@ -79,7 +79,7 @@ export class LoopDisk implements AsyncDisposable {
   }
 }
 
-/** Whether loop disks work here. With CI=true they must, so that skipped tests cannot look like a pass. */
+/** Whether loop disks work here. */
 export const mayPlugIn: boolean = await (async () => {
   try {
     await using disk = LoopDisk.make(16);

@@ -116,7 +116,7 @@ export class Machine implements AsyncDisposable {
   }
 }
 
-/** Whether machines can boot here. With CI=true they must, so that skipped tests cannot look like a pass. */
+/** Whether machines can boot here. */
 export const mayBoot: boolean = (() => {
   const args = [...namespaces, "--fork", "--mount-proc", "ip", "link", "set", "lo", "up"];
   const works = process.platform === "linux" && spawnSync("unshare", args).status === 0;

@@ -100,7 +100,7 @@ export function delayWire({ hub }: Network, host: Host, oneWayMs: number): void 
   );
 }
 
-/** Whether wires can be delayed here. With CI=true they must, so that skipped tests cannot look like a pass. */
+/** Whether wires can be delayed here. */
 export function mayDelay(): boolean {
   const probe = "command -v vde_switch && command -v wirefilter && test -c /dev/net/tun";
   const works = mayNetwork && spawnSync("sh", ["-c", probe]).status === 0;

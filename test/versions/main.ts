@@ -29,7 +29,7 @@ interface Step {
   readonly name: string;
   readonly args: readonly string[];
   /**
-   * "others" skips the current version. "once" uses only the current version, for a step that starts the
+   * "others" skips the current version, and "newest" skips all but the newest too. "once" uses only the current version, for a step that starts the
    * others itself.
    */
   readonly on: "all" | "others" | "newest" | "once";
