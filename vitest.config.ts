@@ -8,8 +8,11 @@ import { BaseSequencer, type TestSpecification } from "vitest/node";
 const files = {
   /** A cluster whose masters and workers run on different versions of Node. */
   versions: ["test/versions/**/*.test.ts"],
-  /** The longest tests, which only `.ci/run release` runs. A shorter test checks each of their promises. */
-  longest: ["test/fleet/long-{film,machine-lost,upgrade,zones}.test.ts"],
+  /** The longest tests, which only `.ci/run release` runs. */
+  longest: [
+    "test/fleet/long-{film,machine-lost,upgrade,zones}.test.ts",
+    "test/operations/long-next.test.ts",
+  ],
   /** Repeated kills, lost machines, upgrades under load, and a chaos round for every nemesis. */
   long: [
     "test/chaos/rounds.test.ts",
