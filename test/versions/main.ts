@@ -53,7 +53,8 @@ const steps: readonly Step[] = [
   },
   {
     name: "unit",
-    args: [...vitest, "--project=unit", ...layerFolders],
+    // On newer versions, the tests of the slot's runner time out in a process that other files have used.
+    args: [...vitest, "--project=unit", "--isolate", ...layerFolders],
     on: "others",
   },
   {
