@@ -6,7 +6,7 @@ import type { Duration, Size } from "./units.ts";
 export interface TaskNeeds<Cpu = number> {
   /** Cores, which may be a fraction such as 0.5 or "500m". Defaults to 1. */
   readonly cpu?: Cpu | undefined;
-  /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 100 MiB, since Node needs some. */
+  /** "512MiB", "2GiB", or a number of MiB. A function always gets at least 150 MiB, which includes Node itself. */
   readonly memory?: Size | number | undefined;
   /** The number of GPUs. */
   readonly gpu?: number | undefined;

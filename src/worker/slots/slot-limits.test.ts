@@ -122,17 +122,20 @@ describe("memory", () => {
     await using trial = new Trial({
       module: `export const t = task("t", (i) => { if (i === 0) return 0;
         const all = []; for (;;) all.push({ i, list: new Array(100).fill(i) }); });`,
-      job: memory(100),
+      job: memory(160),
     });
     trial.give(0, 1, 2);
     await trial.until(() => trial.exit !== undefined);
     expect(trial.events).toEqual(["succeeded 0", "out_of_memory 1", "dropped 2", "exit"]);
-    expect(trial.ends[1]?.value.message).toMatch(/100 MiB/);
+    expect(trial.ends[1]?.value.message).toMatch(/160 MiB/);
   });
 
   test("a function that asks for less than Node itself needs runs all the same", async () => {
     await using trial = new Trial({
-      module: `export const t = task("t", (i) => i);`,
+      // The task outlasts two samples of its memory.
+      module: `export const t = task("t", () => {
+        globalThis.kept = Buffer.alloc(20 << 20, 1);
+        return new Promise((done) => setTimeout(done, 1_200)); });`,
       job: memory(1),
     });
     expect((await trial.one()).reason).toBe("succeeded");

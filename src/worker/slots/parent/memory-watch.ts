@@ -91,8 +91,8 @@ export function usageOf(pid: number | string): { own: number; shared: number } |
   }
 }
 
-/** Node itself needs about 60 MiB, so no function would start with much less. */
-const functionMiBLeast = 100;
+/** An idle slot has up to 100 MiB resident, nearly half of it Node's own binary. */
+const functionMiBLeast = 150;
 
 export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
   const { memory } = needs.amounts;
