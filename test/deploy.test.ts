@@ -10,7 +10,7 @@ import { Metrics } from "../src/master/health/metrics/metrics.ts";
 import type { MetricInfo } from "../src/master/health/metrics/registry.ts";
 import { addStateGauges, type GaugeSources } from "../src/master/api/cluster/state-gauges.ts";
 import { limits } from "../src/protocol/limits.ts";
-import { pastLimits } from "../src/protocol/past/past-limits.ts";
+import { pastLimits } from "../src/protocol/limits/past.ts";
 import { isTroubleName, troubleSubjects } from "../src/protocol/past/troubles.ts";
 import { findTool, howToGet } from "./tools/find-tool.ts";
 

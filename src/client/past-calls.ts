@@ -7,7 +7,7 @@
 import { SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { lacksRoute } from "../protocol/old-messages.ts";
 import { atHeader, isMomentRoute, parseWhen, type AsOf } from "../protocol/past/as-of.ts";
-import { pastLimits } from "../protocol/past/past-limits.ts";
+import { pastLimits } from "../protocol/limits/past.ts";
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
 import type { Caller, CallOptions, CallRequest } from "./calls.ts";
 import type { At } from "./call-options.ts";

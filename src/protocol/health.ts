@@ -5,7 +5,7 @@
 // fails at the level `bad`.
 
 import { limits } from "./limits.ts";
-import { pastLimits } from "./past/past-limits.ts";
+import { pastLimits } from "./limits/past.ts";
 
 export type HealthLevel = "ok" | "warn" | "bad";
 

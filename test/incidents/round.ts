@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { loadavg, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pastLimits } from "../../src/protocol/past/past-limits.ts";
+import { pastLimits } from "../../src/protocol/limits/past.ts";
 import { World } from "../chaos/world.ts";
 import { cli } from "../processes/process-cluster.ts";
 import { installRelease } from "../released/releases.ts";

@@ -14,7 +14,7 @@ import { encodeEntries } from "../../src/master/deciding/state-machine/codec.ts"
 import { foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { SkeinError } from "../../src/protocol/errors.ts";
 import type { When } from "../../src/protocol/past/as-of.ts";
-import { pastLimits } from "../../src/protocol/past/past-limits.ts";
+import { pastLimits } from "../../src/protocol/limits/past.ts";
 import { MasterFolder } from "./master-folder.ts";
 
 const noon = Date.parse("2026-11-17T12:00:00Z");

@@ -1,9 +1,9 @@
 // Makes the two pages of limits from the values and comments in the source.
 
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import * as columns from "../../src/core/columns.ts";
 import { limits } from "../../src/protocol/limits.ts";
-import { pastLimits } from "../../src/protocol/past/past-limits.ts";
+import { pastLimits } from "../../src/protocol/limits/past.ts";
 import { blocks, code, oneLine, page, table } from "./markdown.ts";
 
 export interface Limit {
@@ -15,13 +15,14 @@ export interface Limit {
   readonly isForUsers: boolean;
 }
 
-const source = "src/protocol/limits.ts and src/protocol/past/past-limits.ts";
+const source = "src/protocol/limits";
+const folder = new URL(`../../${source}/`, import.meta.url);
 const values: Readonly<Record<string, number>> = { ...limits, ...pastLimits };
 
 /** Throws if a limit's comment does not say what happens when it is reached. */
 export function readLimits(): Limit[] {
-  const text = ["limits.ts", "past/past-limits.ts"]
-    .map((file) => readFileSync(new URL(`../../src/protocol/${file}`, import.meta.url), "utf8"))
+  const text = readdirSync(folder)
+    .map((file) => readFileSync(new URL(file, folder), "utf8"))
     .join("");
   const pieces = /^ {2}(?:\/\/ (.+)|(?:\/\*\*([^]*?)\*\/\n {2})?(\w+):)/gm;
   const found: Limit[] = [];
@@ -36,20 +37,21 @@ export function readLimits(): Limit[] {
       throw new Error(`The limit ${name} needs a comment with its reason and a line "@reached …".`);
     found.push({ section, name, value, purpose, reached, isForUsers: user !== undefined });
   }
-  return found;
+  const names = Object.keys(values);
+  return found.sort((a, b) => names.indexOf(a.name) - names.indexOf(b.name));
 }
 
 export function limitsPage(all: readonly Limit[]): string {
   return page(
     "Limits",
     source,
-    `These are the limits that you can meet when you use or operate Skein. [All limits](all-limits.md) also has the internal ones.
-Nothing is truncated silently. A refused request gets an [error](errors.md) that says what to do and, if it helps, when to retry.`,
+    `These are the limits that you may encounter when you use or operate Skein. [All limits](all-limits.md) also lists the internal ones.
+Nothing is truncated silently. A rejected request gets an [error](errors.md) that explains what to do and, where applicable, when to retry.`,
     sections(all.filter(({ isForUsers }) => isForUsers)),
     "## Queues",
     `A queue has no limits until you set them with \`skein queue set\`. While \`--queued-max\` or more tasks wait, a submit or a part of its
-inputs is refused with \`queue_full\`, and can be retried after 5 s. The last accepted request may exceed the limit. The SDK's \`map\` waits for
-room, however long that takes.`,
+inputs is rejected with \`queue_full\`, and can be retried after 5 s. The last accepted request may exceed the limit. The SDK's \`map\` waits for
+capacity indefinitely.`,
     memoryPerTask(),
   );
 }
@@ -58,14 +60,14 @@ export function allLimitsPage(all: readonly Limit[]): string {
   return page(
     "All limits",
     source,
-    `This page has every named limit, with its reason. [Limits](limits.md) has only those that a user can meet. Names in the last column are
+    `This page lists every named limit and its rationale. [Limits](limits.md) lists only those that affect users. Names in the last column are
 [error codes](errors.md) or end reasons of tasks, and numbers such as K7 are [rules](../internals/rules.md).`,
     sections(all),
   );
 }
 
 function sections(some: readonly Limit[]): string {
-  const head = ["limit", "value", "what and why", "when it is reached"];
+  const head = ["limit", "value", "description", "when reached"];
   const rowOf = (limit: Limit) => [
     code(limit.name),
     valueText(limit),
@@ -112,14 +114,14 @@ function memoryPerTask(): string {
           "also its attempt, worker, fence, time, failures and end reason",
         ],
         ["finished", `${state + run}`, "the columns; the input is dropped with its part"],
-        ["retired", "0", "nothing, because the archive has it"],
+        ["retired", "0", "nothing, because it is archived"],
       ],
     ),
     `- A job costs ${columns.bytesPerLeanJob} bytes and its labels, and ${columns.bytesPerRun} more from its first attempt on. Jobs share their spec. A concurrency key, a parent or \`after\` adds ${columns.bytesPerRareFields}.
 - A part of its inputs costs ${columns.bytesPerPart} bytes, plus ${columns.bytesPerInput} while its lines are in memory, unless it is one short line.
-- A stored payload costs ${columns.bytesPerPayload} bytes, plus ${columns.bytesPerUse} for each job that references it, until the archive forgets that job.
+- A stored payload costs ${columns.bytesPerPayload} bytes, plus ${columns.bytesPerUse} for each job that references it, until that job is removed from the archive.
 - A result costs nothing, because it goes to the archive as soon as it is recorded.`,
     `The master compares the total with \`stateBytesMax\` before each submit and part. The columns of a job that arrives in parts grow by
-doubling, so they may have room for twice its tasks. A cancelled task that still holds its worker's resources counts as finished.`,
+doubling, so they may have capacity for twice its tasks. A cancelled task that still holds its worker's resources counts as finished.`,
   );
 }

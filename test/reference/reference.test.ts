@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { isErrorCode } from "../../src/protocol/errors.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { endReasons } from "../../src/protocol/model.ts";
-import { pastLimits } from "../../src/protocol/past/past-limits.ts";
+import { pastLimits } from "../../src/protocol/limits/past.ts";
 import { readLimits } from "./limits.ts";
 import { folder, pages } from "./pages.ts";
 

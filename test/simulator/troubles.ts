@@ -10,7 +10,7 @@ import type { Loop } from "../../src/master/deciding/loop/loop.ts";
 import { ofQueues, ofStuck } from "../../src/master/health/troubles/of-tasks.ts";
 import { ofWorkers } from "../../src/master/health/troubles/of-workers.ts";
 import { TroubleWatch } from "../../src/master/health/troubles/watch.ts";
-import { pastLimits } from "../../src/protocol/past/past-limits.ts";
+import { pastLimits } from "../../src/protocol/limits/past.ts";
 
 export const firstTroubleSeed = 4_000_001;
 

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { version } from "../../lib/version.ts";
 import { drillAmount, drillOf, drillQueue } from "../../protocol/model.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { clientOf } from "../connection/connection.ts";
 import { startChild, type Child } from "../daemon/children.ts";
 import { listenForShutdown, makeLog } from "../daemon/daemon.ts";

@@ -16,7 +16,7 @@ import { limits } from "../../protocol/limits.ts";
 import { drillWorkers } from "../../protocol/model.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import type { BegunDrill } from "../../protocol/past/drill-routes.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { connectClient, type Cluster, type ClusterOptions } from "../connection/connection.ts";
 import { hashOfToken } from "../connection/invitation.ts";
 import type { Child } from "../daemon/children.ts";

@@ -2,7 +2,7 @@
 // docs/reference/deployment.md (X27).
 
 import { statFields } from "../../lib/proc.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { count, duration, plural } from "../../protocol/text.ts";
 import type { Stage } from "./stage.ts";

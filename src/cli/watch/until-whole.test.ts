@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { RollCall, type Sight } from "./until-whole.ts";
 
 type Master = Sight["masters"]["items"][number];

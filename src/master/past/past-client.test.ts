@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { behaviours } from "./answers.fixture.ts";
 import { PastClient } from "./past-client.ts";
 

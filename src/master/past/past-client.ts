@@ -13,7 +13,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { runnableFile } from "../../lib/thread.ts";
 import { fromProblem, SkeinError } from "../../protocol/errors.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import type { Asked, PastOwner, Present, QuestionName, Questions, Replied } from "./questions.ts";
 
 export interface PastClientOptions {

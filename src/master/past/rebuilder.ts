@@ -10,7 +10,7 @@ import type { Entry } from "../../core/entry.ts";
 import type { State } from "../../core/state.ts";
 import type { StoredBatch } from "../../journal/journal.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import { count, sizeText } from "../../protocol/text.ts";
 import { DigestWitness, foldBatch } from "../deciding/state-machine/replay.ts";
 import { outOfReach, type Sources } from "./out-of-reach.ts";

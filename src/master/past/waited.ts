@@ -7,7 +7,7 @@ import { partOf } from "../../core/parts.ts";
 import type { Job, State } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { taskState } from "../../protocol/model.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 import type { Moments } from "./moments.ts";
 import type { Span, Waited, WaitedQuestion } from "./questions.ts";
 import { waitReason, type WaitReason } from "./wait-reason.ts";

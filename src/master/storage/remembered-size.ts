@@ -8,7 +8,7 @@ import { writeWholeSync } from "../../lib/files/whole-file.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { pastLimits } from "../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../protocol/limits/past.ts";
 
 const least = {
   history: pastLimits.historyBytesMin,

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { byTime } from "../../../protocol/past/by-time.ts";
 import type { IncidentView, ReportView } from "../../../client/index.ts";
 import { withLocalTimes } from "../../../protocol/past/local-times.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";

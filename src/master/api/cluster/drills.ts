@@ -6,7 +6,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillWorkers } from "../../../protocol/model.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { requireAccess } from "../../access/bearer.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";

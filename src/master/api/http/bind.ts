@@ -5,7 +5,7 @@ import { z } from "zod";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { waitQuery } from "../../../protocol/routes/time-queries.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
 import { bearerOf } from "../../access/bearer.ts";

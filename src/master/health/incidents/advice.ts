@@ -4,7 +4,7 @@
 
 import type { ReportView } from "../../../protocol/past/incident-routes.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";

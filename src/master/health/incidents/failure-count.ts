@@ -2,7 +2,7 @@
 
 import type { Job } from "../../../core/state.ts";
 import { endReason } from "../../../protocol/model.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { errorHead, withoutParticulars } from "../../storage/archive/pictures/codes-and-errors.ts";
 import type { ErrorCount, FailedJob, Failures } from "../../past/incident-facts.ts";
 

@@ -3,7 +3,7 @@
 
 import { limits } from "../../../protocol/limits.ts";
 import { formatPosition } from "../../../protocol/outcome-stream.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { subjectOf } from "../../../protocol/past/troubles.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { absorb, endOf, factsOf, type Finding } from "./finding.ts";

@@ -2,7 +2,7 @@
 
 import type { EventKind } from "../../../protocol/event.ts";
 import type { Term } from "../../../protocol/filter.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { ArchiveReads } from "../../storage/archive/archive.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import type { Arrival } from "./arrivals.ts";

@@ -4,7 +4,7 @@
 
 import { limits } from "../../../protocol/limits.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { isStall } from "../../../protocol/past/troubles.ts";
 import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";

@@ -2,7 +2,7 @@
 
 import { isDrillWorker } from "../../../protocol/model.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { absorb, named, type Fate, type Finding } from "./finding.ts";
 

@@ -10,7 +10,7 @@ import type { StoredBatch } from "../../../journal/journal.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { drillQueue, endReason, endReasons, servicesQueue } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { scanBlock, stateBit } from "../../storage/archive/block-scan.ts";
 import type { Ends, SpanFacts, SpanQuestion } from "../../past/incident-facts.ts";
 import type { Moment, Moments, Visitor } from "../../past/moments.ts";

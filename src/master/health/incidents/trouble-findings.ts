@@ -3,7 +3,7 @@
 
 import { isDrillWorker } from "../../../protocol/model.ts";
 import { retellOldTrouble } from "../../../protocol/old-messages.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { took } from "../../../protocol/text.ts";

@@ -14,7 +14,7 @@ import type { AppendResult } from "../../../journal/journal.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Durable, LoopPorts } from "../../deciding/loop/loop-ports.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";

@@ -2,7 +2,7 @@
 // after a laptop's sleep, and a burst of a few seconds are not enough. A busy machine often waits a little too long,
 // so that must go on for minutes.
 
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 
 /** A time in which most seconds were slow. */
 export interface SlowSpell {

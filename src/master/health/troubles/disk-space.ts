@@ -4,7 +4,7 @@
 import { lstat, opendir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 
 export interface Space {
   readonly usedBytes: number;

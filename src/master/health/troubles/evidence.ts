@@ -7,7 +7,7 @@ import type { Note } from "../../../core/note.ts";
 import type { State } from "../../../core/state.ts";
 import type { Trouble } from "../../../core/troubles/trouble.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { subjectOf } from "../../../protocol/past/troubles.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import type { Excuse } from "./of-standbys.ts";

@@ -1,7 +1,7 @@
 // Says that Skein's tables in PostgreSQL are full, or will be within a day, and what the operator can do (O19).
 
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, sizeText } from "../../../protocol/text.ts";
 import type { RoomFacts } from "../../storage/disk/database-room.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -3,7 +3,7 @@
 
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
 import { failsMoreThanOthers, shareOf, workerFailuresMin, type Ends } from "./failing-worker.ts";
 import { asTrouble, placeOf, warn, type Ages, type Problem } from "./problem.ts";

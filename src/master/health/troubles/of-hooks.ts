@@ -3,7 +3,7 @@
 import type { Hook } from "../../../core/hooks/hook.ts";
 import { checkSubmitter } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
 import { asTrouble, bad, type Problem } from "./problem.ts";
 

@@ -8,7 +8,7 @@ import type { State } from "../../../core/state.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
 import { ownTokenName } from "../../../protocol/model.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { listed } from "../../../protocol/text.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 

@@ -4,7 +4,7 @@
 import type { Journal } from "../../../journal/journal.ts";
 import { archiveLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, sizeText } from "../../../protocol/text.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { archiveShare } from "../../storage/disk/usage-watch.ts";

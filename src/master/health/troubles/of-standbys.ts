@@ -3,7 +3,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { clockLevel } from "../../../protocol/health.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { isTroubleName } from "../../../protocol/past/troubles.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Standby } from "../../masters/peers/peers.ts";

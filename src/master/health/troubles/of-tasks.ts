@@ -11,7 +11,7 @@ import type { Queue, State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { servicesQueue, taskState, type Facts } from "../../../protocol/model.ts";
 import { retellOldTrouble } from "../../../protocol/old-messages.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, shortId, listed } from "../../../protocol/text.ts";
 import { asTrouble, tasksWait, warn, type Problem } from "./problem.ts";
 import { pausedQueueText } from "./sentences.ts";

@@ -9,7 +9,7 @@ import { noWorkerLevel } from "../../../protocol/health.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { drillQueue, isDrillWorker, servicesQueue } from "../../../protocol/model.ts";
 import { withoutAdvice } from "../../../protocol/old-messages.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { listed } from "../../../protocol/text.ts";
 import { inQueues } from "../metrics/series.ts";

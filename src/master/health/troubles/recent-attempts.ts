@@ -12,7 +12,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import type { JobNumber, WorkerNumber } from "../../../protocol/ids.ts";
 import { drillQueue, endReason, type Code } from "../../../protocol/model.ts";
 import { countEnds, decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Ends } from "./failing-worker.ts";
 import { tellsOfWorker } from "./worker-ends.ts";
 

@@ -8,7 +8,7 @@
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Sighting } from "./problem.ts";

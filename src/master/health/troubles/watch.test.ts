@@ -6,7 +6,7 @@ import { safetyLevel } from "../../../core/masters/feature-level.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { asTrouble, bad } from "./problem.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
 

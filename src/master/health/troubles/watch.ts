@@ -15,7 +15,7 @@ import { troubleKey, type Trouble } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { isStall, subjectOf } from "../../../protocol/past/troubles.ts";
 import type { PeerTrouble } from "../../../protocol/peer-messages.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";

@@ -3,7 +3,7 @@
 
 import { hashPattern, namePattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { FromStandby, PeerMessage, ToStandby } from "../../../protocol/peer-messages.ts";
 import {
   truncateText,

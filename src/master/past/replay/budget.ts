@@ -1,7 +1,7 @@
 // Bounds a replay in tasks, in memory and in time. Each refusal names a span that would fit.
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count } from "../../../protocol/text.ts";
 import type { Size } from "./recorder.ts";
 

@@ -3,7 +3,7 @@
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { QueueSettings, WorkerInfo } from "../../../protocol/model.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion } from "../../../protocol/past/what-if-routes.ts";
 import { listed, plural } from "../../../protocol/text.ts";
 import type { Measured } from "./meter.ts";

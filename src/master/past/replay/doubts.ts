@@ -6,7 +6,7 @@ import { explain } from "../../../core/explain/explain.ts";
 import { couldEverRun, words } from "../../../core/placement/filters.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { taskState, type WorkerInfo } from "../../../protocol/model.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lasting, plural, shortId } from "../../../protocol/text.ts";
 import type { Counted, Measured } from "./meter.ts";
 import type { Recorder } from "./recorder.ts";

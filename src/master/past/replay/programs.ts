@@ -5,7 +5,7 @@ import { outboxClient } from "../../../core/ids/outbox.ts";
 import type { RequestKey } from "../../../core/entry.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Following } from "./load.ts";
 
 interface Program {

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
 import { present } from "../../../core/invariants.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
 import { Budget, limitsFor } from "./budget.ts";
 import { epoch, Lab, takes, type Behavior } from "./lab.fixture.ts";

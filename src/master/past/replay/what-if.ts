@@ -4,7 +4,7 @@
 import { present } from "../../../core/invariants.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { When } from "../../../protocol/past/as-of.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion, WhatIfView } from "../../../protocol/past/what-if-routes.ts";
 import { plural } from "../../../protocol/text.ts";
 import { decodeWhole, encodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";

@@ -5,7 +5,7 @@ import type { TableBytes } from "../../../journal/postgres/usage.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 
 export interface DatabaseRoomPorts {
   readonly bytesMax: number;

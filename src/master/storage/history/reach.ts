@@ -9,7 +9,7 @@
 //   them.
 
 import { limits } from "../../../protocol/limits.ts";
-import { pastLimits } from "../../../protocol/past/past-limits.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { KeptSnapshot } from "./kept-snapshots.ts";
 import type { Segment } from "./segment.ts";
 

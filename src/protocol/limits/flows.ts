@@ -1,0 +1,153 @@
+// Limits on apps and on what their tasks do: children, steps and events.
+// ../limits.ts describes the format of the comments.
+
+import { kib, mib } from "./units.ts";
+
+export const flowLimits = {
+  // Flows
+
+  /**
+   * Maximum number of children per task. They stay in the masters' memory until the parent task finishes.
+   * @reached `too_large`; use `map`, which creates one job with many tasks.
+   * @user
+   */
+  childrenMax: 10_000,
+  /**
+   * Maximum nesting depth of children, so that unbounded recursion cannot fill the cluster.
+   * @reached `too_deep`.
+   * @user
+   */
+  childDepthMax: 16,
+  /**
+   * Maximum number of sleeping parents of one kind per worker. Each one keeps its process.
+   * @reached The worker gets no more parents with the same task name, queue, priority and needs. Other tasks are
+   * unaffected. The same applies while sleeping parents need a quarter of the worker's memory.
+   * @user
+   */
+  asleepMax: 32,
+  /**
+   * Maximum number of connections for one slot's `ctx.skein`, half of which can stream the progress of children. A
+   * parent can wait for thousands of children, and many parents can sleep on one worker.
+   * @reached With 16 streams open, the next one starts when one of them closes or its job finishes.
+   */
+  slotConnectionsMax: 32,
+  /**
+   * How long a job holds failed tasks for a manual retry, measured from the first one, so that an unattended job
+   * eventually finishes.
+   * @reached All of the job's held tasks fail.
+   * @user
+   */
+  askMs: 7 * 86_400_000,
+  /**
+   * Maximum number of steps and waits per task. Every attempt reads all of them.
+   * @reached The task fails with `too_large` and is not retried. Continue the work in a new job.
+   * @user
+   */
+  stepsMax: 1_000,
+  /**
+   * Maximum number of gaps between the task numbers that one retry reruns. The new job records them so that each task
+   * keeps its step keys.
+   * @reached The retry runs, but `ctx.stepKey` throws `too_large`. Retry the job with `--from-start`.
+   * @user
+   */
+  retryGapsMax: 10_000,
+  /**
+   * How long a retry waits for cancelled attempts to stop, since they can record steps until then.
+   * @reached `stalled`; clients retry the request.
+   */
+  retryWaitMs: 8_000,
+  /**
+   * Maximum total size of the inline values of a task's steps and events. A value above 16 KiB is stored separately,
+   * and only its reference counts.
+   * @reached The task fails with `too_large` and is not retried. An event is rejected with `too_large`.
+   * @user
+   */
+  stepBytesMax: 4 * mib,
+  /**
+   * Maximum length of a step or event name. Masters hold the names of events and pending waits in memory.
+   * @reached `invalid`.
+   * @user
+   */
+  stepNameCharsMax: 255,
+  /**
+   * Maximum duration of a `ctx.sleep` or `ctx.waitFor`. A longer one usually indicates the wrong unit.
+   * @reached The task fails with `invalid` and is not retried.
+   * @user
+   */
+  stepWaitMaxMs: 1_827 * 86_400_000,
+  /**
+   * How long an attempt keeps its process after an `invoke`, or after one of several waits completes. The child may
+   * finish quickly, and after a race the function may continue without the other waits.
+   * @reached The task is suspended.
+   * @user
+   */
+  stepLingerMs: 5_000,
+  /**
+   * How long a function can run outside its steps while one of its waits is pending, or while a replay waits for it
+   * to reach a recorded call.
+   * @reached The suspension becomes final, or the call is skipped with a warning.
+   * @user
+   */
+  stepQuietMs: 60_000,
+  /**
+   * How long the leader waits for a process to confirm that a suspended function is idle.
+   * @reached The task gets another attempt, which is not charged.
+   */
+  stepConfirmMs: 90_000,
+  /**
+   * Maximum number of events per job. Masters hold their names in memory.
+   * @reached `too_large`.
+   * @user
+   */
+  jobEventsMax: 100,
+  /**
+   * Maximum size of an event's value, as JSON. It is journaled inline.
+   * @reached `too_large`.
+   * @user
+   */
+  jobEventBytesMax: 256 * kib,
+
+  // Apps
+
+  /**
+   * Maximum number of tasks that an app can export.
+   * @reached The worker exits with an error.
+   * @user
+   */
+  manifestTasksMax: 1_000,
+  /**
+   * Maximum size of the names and policies of an app's tasks, as JSON. Each version is journaled once.
+   * @reached The worker exits with an error.
+   * @user
+   */
+  manifestBytesMax: 256 * kib,
+  /**
+   * Timeout for running the top-level code of an app's module.
+   * @reached A worker that is starting exits. A running worker stops starting tasks and retries the load.
+   * @user
+   */
+  appLoadMs: 120_000,
+  /**
+   * Maximum number of apps recorded in the state.
+   * @reached The app that has been without workers the longest is removed. If all apps have workers, the new worker
+   * exits.
+   */
+  appsMax: 100,
+  /**
+   * Number of old versions retained per app, in addition to the current version and those that have a worker.
+   * @reached The version that has been without workers the longest is removed. If it is deployed again, it is treated
+   * as new.
+   */
+  oldAppVersionsMax: 5,
+  /**
+   * Period after a deploy during which an input is retried if one of two live versions rejects it.
+   * @reached The job fails with `bad_input`.
+   * @user
+   */
+  newVersionMs: 15 * 60_000,
+  /**
+   * Delay before retrying an input that one of two live versions rejected.
+   * @reached The task becomes ready again.
+   */
+  otherVersionDelayMs: 30_000,
+} as const;

@@ -1,0 +1,278 @@
+// Limits on jobs, their inputs and results, and the requests that create them.
+// ../limits.ts describes the format of the comments.
+
+import { kib, mib } from "./units.ts";
+
+export const jobLimits = {
+  // Jobs and their values
+
+  /**
+   * Maximum size of an input or result that is sent and journaled inline. Larger values are stored by hash.
+   * @reached An inline input is rejected with `too_large`. The SDK and workers store large values automatically.
+   * @user
+   */
+  inlineBytesMax: 16 * kib,
+  /**
+   * Maximum size of a payload that is stored on the masters. For small payloads, coordinating copies between workers
+   * would cost more than the data itself.
+   * @reached The payload is stored on workers as a blob.
+   */
+  blobBytesAbove: 64 * kib,
+  /**
+   * Maximum size of one part of a job's inputs. Each part is one journal entry, and small parts keep batches and
+   * turns short.
+   * @reached `too_large`. The SDK and the API split inputs into parts.
+   */
+  partBytesMax: 256 * kib,
+  /**
+   * Maximum size of a journal batch, which is written with a single fsync.
+   * @reached Requests wait for the next batch.
+   */
+  batchBytesMax: 1 * mib,
+  /**
+   * Maximum size of a stored input or result, which is hashed and copied as a unit.
+   * @reached `too_large` for an upload, `result_too_large` for a result.
+   * @user
+   */
+  payloadBytesMax: 512 * mib,
+  /**
+   * Maximum number of files in one stored input. The input's line lists them and must fit in a part.
+   * @reached `too_large`. Store the files as one directory, or pass `job.outputs`.
+   * @user
+   */
+  filesPerInputMax: 2_000,
+  /**
+   * Maximum size of a task's input, including the results it references. A slot reads it as one string, and V8 limits
+   * strings to 512 MiB.
+   * @reached The task fails with `bad_input` and is not retried. `skein map` fails with `too_large` on a longer line,
+   * row or JSON value.
+   * @user
+   */
+  inputBytesMax: 256 * mib,
+  /**
+   * Maximum nesting depth of a JSON body. Deeper nesting could overflow the stack of code that traverses the value.
+   * @reached `bad_request`. The SDK and the CLI send inputs as lines, and reject them with `bad_input` at a few
+   * thousand levels.
+   * @user
+   */
+  nestingMax: 256,
+  /**
+   * Size of the pieces in which a command's stdin is stored, so that no process holds all of it in memory. At most
+   * one piece is written back to a pipe for its next reader.
+   * @reached A new piece is started, and nothing is written back to the pipe.
+   */
+  stdinPieceBytes: 16 * mib,
+  /**
+   * Maximum number of pieces in a command's stdin, which can therefore use up to 2 GiB of disk on the masters and on
+   * its worker.
+   * @reached `too_large`.
+   * @user
+   */
+  stdinPiecesMax: 128,
+  /**
+   * Maximum number of files and directories passed with `--in`. They are listed in the job's spec, and a directory
+   * counts as one.
+   * @reached `invalid`.
+   * @user
+   */
+  commandFilesMax: 256,
+  /**
+   * Maximum number of files in one result, such as those in `$SKEIN_OUT`. They are listed in one journal entry, which
+   * must fit in a batch.
+   * @reached A command fails with `bad_result`, and a function with `result_too_large`. Archive the files, or `put`
+   * their directory.
+   * @user
+   */
+  resultFilesMax: 10_000,
+  /**
+   * Maximum size of a result that the dashboard searches for images and files, excluding the contents of those files.
+   * @reached `too_large`. The dashboard offers the result as a download.
+   */
+  searchedResultBytesMax: 8 * mib,
+  /**
+   * Maximum number of files per result whose headers are read to find an image, since each read may need a request to
+   * a worker. After the first half, only files named like images are read.
+   * @reached The task is treated as having no image.
+   */
+  imageFilesMax: 16,
+  /**
+   * Maximum size of an image in a contact sheet. The browser holds every visible image in memory at full size.
+   * @reached `too_large`. The file can still be downloaded.
+   */
+  imageBytesMax: 32 * mib,
+  /**
+   * Maximum number of small payloads (up to 64 KiB) per request. Their hashes must fit in an 8 KiB URL.
+   * @reached The rest are sent in the next request.
+   */
+  smallPayloadsMax: 100,
+  /**
+   * Maximum size of a task's code bundle, which every worker loads.
+   * @reached `too_large`.
+   * @user
+   */
+  bundleBytesMax: 64 * mib,
+  /**
+   * How long a worker retains an unused bundle, so that old bundles do not fill its disk.
+   * @reached The worker removes the bundle and fetches it again if needed.
+   */
+  bundleUnusedMs: 7 * 24 * 3_600_000,
+  /**
+   * Maximum number of tasks per job. Column indexes and counts must fit comfortably in 32 bits.
+   * @reached `too_large`.
+   * @user
+   */
+  tasksPerJobMax: 10_000_000,
+  /**
+   * Maximum estimated size of the cluster state, which is held in the master's heap.
+   * @reached `overloaded`; retry in 5 s.
+   * @user
+   */
+  stateBytesMax: 2_048 * mib,
+  /**
+   * Fraction of `stateBytesMax` at which delayed jobs are rejected, so that they cannot crowd out other work.
+   * @reached `overloaded`; retry in 60 s.
+   * @user
+   */
+  delayedShare: 0.8,
+  /**
+   * Bytes of the leader's heap budgeted per job, including its idempotency key and garbage collection overhead.
+   * Node's default heap of 2 to 4 GiB holds one to two million jobs.
+   * @reached `overloaded`; retry in 5 s. Raise `--max-old-space-size` in the masters' `NODE_OPTIONS`.
+   * @user
+   */
+  heapBytesPerJob: 2 * kib,
+  /**
+   * Maximum number of unused job specs that the state caches for later jobs. Journal replay depends on this value.
+   * @reached The oldest is evicted, and is journaled again when a job needs it.
+   */
+  unusedKindsMax: 4_096,
+  /**
+   * Maximum total size of the requests queued in memory for the leader's loop.
+   * @reached `overloaded`; retry in 1 s. Results are still accepted.
+   * @user
+   */
+  inboxBytesMax: 64 * mib,
+  /**
+   * Maximum number of labels on a job or worker. Labels are compared on every placement.
+   * @reached `invalid`.
+   * @user
+   */
+  labelsMax: 32,
+  /**
+   * Maximum length of a label value. Labels are compared on every placement.
+   * @reached `invalid`.
+   * @user
+   */
+  labelCharsMax: 256,
+  /**
+   * Maximum number of jobs that a job can depend on. Each is checked when an upstream job finishes.
+   * @reached `invalid`.
+   * @user
+   */
+  dependenciesMax: 64,
+  /**
+   * How long the client of an open job can be inactive. An abandoned job would otherwise stay open forever.
+   * @reached The job is closed, or cancelled (`client_gone`) if its client requested that.
+   * @user
+   */
+  openJobSilenceMs: 600_000,
+  /**
+   * How long a caller waits for an unresolved append, so that an unresponsive journal does not block it indefinitely.
+   * @reached `outcome_unknown`; retry with the same key.
+   */
+  outcomeUnknownMs: 5_000,
+  /**
+   * Maximum number of workers that can die while running the same task. This stops one task from taking down every
+   * worker.
+   * @reached The task fails with `poison`.
+   * @user
+   */
+  deathsMax: 3,
+
+  // Requests and idempotency keys
+
+  /**
+   * Number of recent idempotency keys remembered per SDK client.
+   * @reached An older request is rejected with `key_expired`.
+   */
+  clientWindow: 1_024,
+  /**
+   * Maximum number of submits batched in one request.
+   * @reached `invalid`. The SDK sends another request.
+   */
+  groupMembersMax: 256,
+  /**
+   * Maximum number of jobs in one wait request.
+   * @reached `invalid`. The SDK sends another request, which takes over from the first.
+   */
+  waitJobsMax: 1_000,
+  /**
+   * Maximum body size of a request that batches submits or waits.
+   * @reached `too_large`. The SDK sends large submits individually.
+   */
+  groupBytesMax: 1 * mib,
+  /**
+   * Maximum number of jobs per enqueue request.
+   * @reached `invalid`. The producer sends another request.
+   * @user
+   */
+  enqueueJobsMax: 1_000,
+  /**
+   * Maximum number of named jobs per request for results.
+   * @reached `invalid`. The producer sends another request.
+   * @user
+   */
+  namedResultsMax: 100,
+  /**
+   * Maximum body size of an enqueue request.
+   * @reached `too_large`. The producer sends another request.
+   * @user
+   */
+  enqueueBytesMax: 4 * mib,
+  /**
+   * Maximum size of an enqueued job's input, as JSON. It is journaled with the job and stays in memory until the job
+   * finishes.
+   * @reached `too_large`. Store the data elsewhere and enqueue a reference to it.
+   * @user
+   */
+  enqueueInputBytesMax: 256 * kib,
+  /**
+   * How far in the future a named job can be scheduled (five years). A later time usually indicates the wrong unit.
+   * @reached `invalid`.
+   * @user
+   */
+  enqueueAheadMaxMs: 1_827 * 24 * 3_600_000,
+  /**
+   * Maximum length of a caller-supplied job id, which must fit in a URL.
+   * @reached `invalid`.
+   * @user
+   */
+  callerIdCharsMax: 255,
+  /**
+   * Maximum JSON length of a spec shared by batched submits. The master copies it for each submit.
+   * @reached `too_large`. The SDK sends such a submit individually.
+   */
+  groupSpecCharsMax: 8 * kib,
+  /**
+   * Maximum number of tasks in a job whose outcomes are sent along with its completion.
+   * @reached The client fetches the outcomes in a separate request.
+   */
+  smallJobTasksMax: 100,
+  /**
+   * How long a client can be inactive, in cluster time.
+   * @reached The client's idempotency keys are discarded.
+   */
+  clientForgottenMs: 3_600_000,
+  /**
+   * Lifetime of a user-supplied idempotency key. Keys are held in memory.
+   * @reached The key expires.
+   * @user
+   */
+  userKeyMs: 24 * 3_600_000,
+  /**
+   * Maximum number of user-supplied idempotency keys. Keys are held in memory.
+   * @reached `overloaded`; retry in 60 s.
+   * @user
+   */
+  userKeysMax: 1_000_000,
+} as const;

@@ -1,0 +1,111 @@
+// Limits on schedules and hooks, which create jobs automatically.
+// ../limits.ts describes the format of the comments.
+
+import { mib } from "./units.ts";
+
+export const triggerLimits = {
+  // Schedules
+
+  /**
+   * Maximum number of schedules per cluster. Each is held in the masters' memory with its input.
+   * @reached `too_large`.
+   * @user
+   */
+  schedulesMax: 10_000,
+  /**
+   * Minimum interval of a schedule. Each run is a job in the journal.
+   * @reached A shorter interval is rejected with `invalid`.
+   * @user
+   */
+  scheduleEveryMinMs: 1_000,
+  /**
+   * How late a run can start before it counts as missed, so that a failover does not skip a run.
+   * @reached With `missed: "none"`, a later run is skipped.
+   * @user
+   */
+  scheduleLateMs: 60_000,
+  /**
+   * How far the leader's clock can jump backward before schedules are recomputed, so that a clock that briefly showed
+   * the wrong year does not stop them.
+   * @reached The next run of every schedule is recomputed.
+   */
+  scheduleStepBackMs: 3_600_000,
+  /**
+   * Maximum interval at which the leader reads the wall clock while a schedule is pending. Timers do not detect clock
+   * jumps or system sleep.
+   * @reached The leader reads the clock again.
+   */
+  scheduleLookMs: 1_000,
+  /**
+   * Maximum number of runs started per batch, so that other requests are not starved when thousands of schedules are
+   * due together.
+   * @reached Further runs start in the next batch.
+   */
+  scheduleRunsAtOnce: 100,
+
+  // Hooks
+
+  /**
+   * Maximum number of hooks per cluster. Every finished job is matched against all of them.
+   * @reached A new hook is rejected with `conflict`.
+   */
+  hooksMax: 100,
+  /**
+   * Maximum number of tasks that a hook can list with `--for`. Every finished job is matched against all of them.
+   * @reached The hook is rejected with `invalid`.
+   */
+  hookTasksMax: 100,
+  /**
+   * Maximum number of occurrences queued in the masters' memory for a hook that is paused or cannot create its jobs.
+   * @reached Further occurrences are dropped and counted as lost.
+   */
+  hookWaitingMax: 100_000,
+  /**
+   * Maximum number of jobs that hooks create per batch, so that other requests are not starved when thousands of jobs
+   * fail together.
+   * @reached Further jobs are created in the next batch.
+   */
+  hookJobsAtOnce: 200,
+  /**
+   * Maximum number of concurrent jobs per hook, unless its task has its own concurrency key. A flood of failures must
+   * not occupy every worker.
+   * @reached Further jobs wait in the `hooks` queue.
+   */
+  hookRunningMax: 4,
+  /**
+   * Delay after a hook's job is rejected. Each retry writes a journal entry.
+   * @reached The leader retries.
+   */
+  hookRetryMs: 10_000,
+  /**
+   * Maximum size of a finished job's input that is passed to a hook's task, which may have far less memory than that
+   * job had.
+   * @reached The event has `omitted: "too_large"` in place of the input.
+   */
+  hookInputBytesMax: 4 * mib,
+  /**
+   * Minimum interval between a webhook's jobs, to avoid flooding a chat channel.
+   * @reached Occurrences during the interval are combined into one call.
+   */
+  webhookQuietMs: 60_000,
+  /**
+   * Maximum number of occurrences described in one webhook call. Receivers expect small bodies.
+   * @reached The rest are only counted.
+   */
+  webhookExamplesMax: 10,
+  /**
+   * Maximum length of an error message in a webhook call, and of each quoted string in its `text`.
+   * @reached The string is truncated.
+   */
+  webhookTextMax: 300,
+  /**
+   * Maximum number of attempts for a webhook's job. The backoff doubles from 15 s and totals about two hours.
+   * @reached The job fails. Resend it with `skein job retry`.
+   */
+  webhookAttempts: 10,
+  /**
+   * Timeout for a webhook's response. Standard Webhooks recommends 15 to 30 s.
+   * @reached The attempt fails.
+   */
+  webhookTimeoutMs: 15_000,
+} as const;

@@ -1,0 +1,4 @@
+// The units in which limits state their sizes.
+
+export const kib = 1024;
+export const mib = 1024 * kib;
