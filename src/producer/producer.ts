@@ -3,6 +3,7 @@
 // A module that makes a producer is also loaded by builds, which have no variables, and by slots, whose
 // attempts each have a pass of their own. So nothing is read or remembered before a call.
 
+import { skeinSlot } from "../protocol/data/slot-mark.ts";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
@@ -116,22 +117,15 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
   return producer as unknown as Producer<App>;
 }
 
-interface Slot {
-  readonly loading: boolean;
-  /** Slots have this from 0.7.0 on. */
-  readonly aliases?: true;
-  readonly connect: (options: object) => Promise<Connection>;
-}
-
 /** Inside a task or a service, returns its `ctx.skein`, unless the options name another cluster. */
 function ofAttempt({ url }: ProducerOptions): Promise<Connection> | undefined {
-  const slot: Slot | undefined = Reflect.get(globalThis, Symbol.for("skein.slot"));
+  const slot = skeinSlot<Connection>();
   if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
   if (slot.loading) {
     const message = "A producer was called while a task's module was loaded on a worker.";
     throw new SkeinError("inside_task", message, { hint: "Call it in a task's run instead." });
   }
-  if (slot.aliases) return slot.connect({});
+  if (slot.aliases && slot.connect) return slot.connect({});
   throw new SkeinError("not_yet", "This worker is too old for a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",
   });

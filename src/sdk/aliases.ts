@@ -4,6 +4,7 @@
 //   onFailure: "hold"  "ask"        timeouts.idle       timeouts.silence      detached  outlive
 //   ctx.checkpoint     ctx.save     ctx.lastCheckpoint  ctx.saved
 
+import { skeinSlot } from "../protocol/data/slot-mark.ts";
 import { eitherName, withOlderNames } from "../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Cores } from "../protocol/policy/units.ts";
@@ -20,7 +21,7 @@ export function isDetached({ detached, outlive }: Options): boolean {
 // ── workers up to 0.6.0: `ctx` and `ctx.skein` are their code, so the bundle translates ─────
 
 function isOlderSlot(): boolean {
-  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as { aliases?: true } | undefined;
+  const slot = skeinSlot();
   return slot !== undefined && !slot.aliases;
 }
 

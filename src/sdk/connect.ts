@@ -1,5 +1,6 @@
 // Connects to an existing cluster, or starts a private laptop cluster if no address is given.
 
+import { skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { createClient, type Transport } from "../client/index.ts";
 import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
@@ -54,7 +55,7 @@ const slowMsDefault = 30_000;
  * @throws SkeinError `inside_task`, `other_cluster`, `unauthorized`, `unreachable`
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
-  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as AppSlot | undefined;
+  const slot = skeinSlot<Skein>();
   if (slot?.isApp) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
   const env = environmentFor(options);
@@ -103,15 +104,9 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   }
 }
 
-/** What a slot of an app offers. A bundle has another `connect` (in-task.ts), but an app imports this one. */
-interface AppSlot {
-  readonly isApp?: boolean;
-  readonly loading: boolean;
-  readonly connect: (options: ConnectOptions) => Promise<Skein>;
-}
-
-function connectInApp(slot: AppSlot, options: ConnectOptions): Promise<Skein> {
-  if (!slot.loading) return slot.connect(options);
+/** A bundle has another `connect` (in-task.ts), but an app imports this one. */
+function connectInApp(slot: SlotMark<Skein>, options: ConnectOptions): Promise<Skein> {
+  if (slot.connect && !slot.loading) return slot.connect(options);
   throw new SkeinError("inside_task", "connect() was called while a worker loaded the app.", {
     hint: "Call it inside a task's run, or use createProducer, which does nothing until its first call.",
   });

@@ -1,5 +1,6 @@
 // Defines tasks. This file is part of every bundle, so keep its imports small.
 
+import { skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
@@ -105,13 +106,8 @@ export function defineTask(
   skeinCheckFlowOptions(task, options);
   const defined = withModule(withCodec(task), module ?? callerUrl(defineTask));
   // A slot notes the definitions of its bundle, so that it finds a child that is not exported.
-  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as SlotRegistry | undefined;
-  slot?.note?.(defined);
+  skeinSlot()?.note?.(defined);
   return defined;
-}
-
-interface SlotRegistry {
-  readonly note?: (task: Task<never, unknown>) => void;
 }
 
 /** The options of `defineCommand`. */

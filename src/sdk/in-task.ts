@@ -1,6 +1,7 @@
 // Replaces `import … from "skein"` inside a bundle. It exports task definitions and errors without the rest
 // of the SDK, so that bundles do not include a client. Add no name at the top level: it could rename a user's own.
 
+import { skeinSlot, type ConnectTarget } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { skeinWithAliases } from "./aliases.ts";
 
@@ -11,14 +12,9 @@ export { SkeinError } from "../protocol/errors.ts";
 export { StoredFile } from "../files/stored-file.ts";
 export { parseDuration, parseSize } from "../protocol/policy/units.ts";
 
-interface Slot {
-  readonly loading: boolean;
-  readonly connect?: (options: unknown) => Promise<unknown>;
-}
-
 /** Returns `ctx.skein`. At a module's top level it throws `inside_task`, because loading must not submit work. */
-export function connect(options: unknown = {}): unknown {
-  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as Slot | undefined;
+export function connect(options: ConnectTarget = {}): unknown {
+  const slot = skeinSlot();
   if (slot?.connect && !slot.loading) return slot.connect(options).then(skeinWithAliases);
   if (slot && !slot.loading) {
     throw new SkeinError("inside_task", "This worker is too old for connect() inside a task.", {

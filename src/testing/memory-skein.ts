@@ -1,5 +1,6 @@
 // The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, also through a producer of its own.
 
+import { skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import { enqueueSql } from "../client/named/sql.ts";
@@ -41,14 +42,13 @@ function noCluster(act: string): SkeinError {
   });
 }
 
-const running = new AsyncLocalStorage<object>();
-const slotMark = Symbol.for("skein.slot");
+const running = new AsyncLocalStorage<SlotMark>();
 
 /** A producer and `connect()` find their attempt by the mark of a slot. Only the code that `act` runs sees this one. */
 export function asInSlot<T>(skein: Skein, act: () => T): T {
-  if (!Object.hasOwn(Object.getOwnPropertyDescriptor(globalThis, slotMark) ?? {}, "get")) {
-    let outside: unknown = Reflect.get(globalThis, slotMark);
-    Object.defineProperty(globalThis, slotMark, {
+  if (!Object.hasOwn(Object.getOwnPropertyDescriptor(globalThis, slotKey) ?? {}, "get")) {
+    let outside: unknown = skeinSlot();
+    Object.defineProperty(globalThis, slotKey, {
       configurable: true,
       get: () => running.getStore() ?? outside,
       set(mark: unknown) {

@@ -1,5 +1,6 @@
 // What a recipe returns, and how recipes read the files of users.
 
+import { skeinSlot } from "../../protocol/data/slot-mark.ts";
 import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import type { PutSource } from "../../files/source.ts";
@@ -30,10 +31,9 @@ export function invalid(message: string, hint: string): SkeinError {
 
 export function checkExists(path: string, namedBy = "The environment"): void {
   if (existsSync(path)) return;
-  const hint =
-    Symbol.for("skein.slot") in globalThis
-      ? "A task does not see the submitter's files. Give the environment to the parent, whose children inherit it."
-      : "Give a path on this machine. A relative one starts in the current folder.";
+  const hint = skeinSlot()
+    ? "A task does not see the submitter's files. Give the environment to the parent, whose children inherit it."
+    : "Give a path on this machine. A relative one starts in the current folder.";
   throw invalid(`${namedBy} names ${path}, which does not exist.`, hint);
 }
 

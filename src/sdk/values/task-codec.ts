@@ -7,6 +7,7 @@ import { StoredFile } from "../../files/stored-file.ts";
 import { codecMark, type ValueCodec } from "../../protocol/data/codec.ts";
 import { decodeParsed, decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
 import { encodeValue, isPlain } from "../../protocol/data/encode.ts";
+import { skeinSlot } from "../../protocol/data/slot-mark.ts";
 import { BadValue } from "../../protocol/data/values.ts";
 import type { StandardSchemaV1 } from "../standard-schema.ts";
 
@@ -20,7 +21,7 @@ const codec: ValueCodec = { decode: decodeValue, encode: encodeValue };
 
 export function withCodec<Task extends Functions>(task: Task): Task {
   // Slots of every version set this mark before they load a bundle.
-  const slot = Reflect.get(globalThis, Symbol.for("skein.slot")) as { codecs?: true } | undefined;
+  const slot = skeinSlot();
   // The key is enumerable, so that a copy such as `{ ...task, name }` keeps its format.
   return { ...task, ...(slot && !slot.codecs && forOlderSlot(task)), [codecMark]: codec };
 }

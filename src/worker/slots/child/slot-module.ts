@@ -9,6 +9,7 @@ import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../../files/bundle-packages.ts";
 import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
+import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
@@ -18,26 +19,6 @@ import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { ErrorClass } from "../steps/error-shape.ts";
 
 const taskMark = Symbol.for("skein.task");
-
-/**
- * Set on globalThis so that a bundled SDK can tell that it is in a slot. While a bundle's top level runs,
- * `loading` is true and connect() throws `inside_task`.
- */
-const slotMark = Symbol.for("skein.slot");
-
-export interface SlotMark {
-  loading: boolean;
-  /** The module is not bundled, so it has the whole SDK, whose `connect` must behave as that of a bundle. */
-  isApp: boolean;
-  /** Tells a definition that this slot calls its codec. */
-  readonly codecs: true;
-  /** Tells a definition that `ctx` knows the names in src/sdk/aliases.ts. */
-  readonly aliases: true;
-  /** `defineTask` calls this. */
-  readonly note: (task: TaskDefinition) => void;
-  /** `connect` calls this. */
-  connect?: (options: { readonly url?: string; readonly token?: string }) => Promise<unknown>;
-}
 
 /** A schema of any library that follows https://standardschema.dev. */
 export interface InputSchema {
@@ -89,7 +70,7 @@ let imported = "";
 let exportedTasks: readonly TaskDefinition[] = [];
 const definedTasks: TaskDefinition[] = [];
 
-const mark: SlotMark = {
+const mark: { -readonly [Name in keyof SlotMark]: SlotMark[Name] } = {
   loading: false,
   isApp: false,
   codecs: true,
@@ -97,7 +78,7 @@ const mark: SlotMark = {
   // Another slot would not find a definition that is made later.
   note: (task) => void (mark.loading && !mark.isApp && definedTasks.push(task)),
 };
-(globalThis as Record<symbol, unknown>)[slotMark] = mark;
+Reflect.set(globalThis, slotKey, mark);
 
 /** Sets what `connect()` returns in this slot once the bundle is loaded. */
 export function offerConnect(skein: () => unknown): void {
