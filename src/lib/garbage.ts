@@ -51,7 +51,9 @@ const ownThread: Collectable = {
  * for the whole of it, which with a large heap takes longer than a lease.
  */
 export async function collectInSteps(): Promise<unknown> {
-  // Node warns that the function is experimental, which would put plain text into a log of JSON lines.
+  // Node warns that the function is experimental, which would put plain text into a log of JSON lines. A "warning"
+  // listener cannot suppress that, and `--disable-warning` would hide every experimental warning and cannot be set
+  // by a running process. The replacement lasts for one synchronous call, so it cannot swallow any other warning.
   const emitWarning: unknown = Reflect.get(process, "emitWarning");
   process.emitWarning = () => {};
   try {

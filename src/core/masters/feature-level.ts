@@ -32,6 +32,18 @@ export const stepsLevel = 8;
 /** The levels that this version can read and write. */
 export const featureLevels = [1, stepsLevel] as const;
 
+/** The release that introduced each level. The state records only a master's levels, but messages name its version. */
+const releases: Record<number, string> & Record<(typeof featureLevels)[1], string> = {
+  1: "0.1.0",
+  [fleetLevel]: "0.2.0",
+  [dataLevel]: "0.3.0",
+  [servicesLevel]: "0.4.0",
+  [workLevel]: "0.5.0",
+  [pastLevel]: "0.6.0",
+  [safetyLevel]: "0.7.0",
+  [stepsLevel]: "0.8.0",
+};
+
 /**
  * Returns the entry that raises the level, if all masters can read a higher one. A master that is away still
  * counts, because it may be restarting with its old version. `candidate` replaces the record of its id.
@@ -59,8 +71,7 @@ export function checkSpecLevel(state: State, spec: JobSpec): Refusal | undefined
 export function checkLevel(state: State, level: number, what: string): Refusal | undefined {
   if (state.featureLevel >= level) return undefined;
   const old = [...state.masters.values()].filter(({ levels }) => levels[1] < level);
-  // Each release so far has brought one level.
-  const versions = new Set(old.map(({ levels }) => `0.${levels[1]}.0`));
+  const versions = new Set(old.map(({ levels }) => releases[levels[1]] ?? "an older version"));
   const ids = old.map(({ id }) => id).join(", ");
   const [who, them] =
     old.length > 1 ? [`Masters ${ids} run`, "them"] : [`Master ${ids} runs`, "it"];

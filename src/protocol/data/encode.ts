@@ -144,7 +144,7 @@ class Writer {
     }
     if (boxedTypes.has(type)) return this.special(value.valueOf(), "");
     const loss = lossOf(value, type);
-    if (loss !== undefined) throw new BadValue(loss);
+    if (loss !== undefined) throw new BadValue(loss, { hasAdvice: true });
     const isEmpty = type === "RegExp" || Object.keys(value).length === 0;
     const members = isEmpty ? membersOf(value) : [];
     return members.length > 0 ? this.#unsent(value, type, members) : this.#fields(value as Fields);
@@ -156,7 +156,7 @@ class Writer {
       type === "RegExp"
         ? "it is a RegExp. Send its source and flags"
         : `it is an object of the class ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
-    if (this.#field === undefined) throw new BadValue(loss);
+    if (this.#field === undefined) throw new BadValue(loss, { hasAdvice: true });
     warnOnce(name, `The field ${JSON.stringify(this.#field)} arrives empty: ${loss}.`);
     return tag(
       "Unsent",
@@ -173,7 +173,9 @@ class Writer {
   #reference({ job, task }: { job: string; task?: number }): string {
     const { onReference } = this.#options;
     if (onReference) return `{"$skein":${onReference(job, task)}}`;
-    throw new BadValue("it refers to a job's output, which only an input can. Await the result");
+    throw new BadValue("it refers to a job's output, which only an input can. Await the result", {
+      hasAdvice: true,
+    });
   }
 
   #list(items: readonly unknown[]): string {

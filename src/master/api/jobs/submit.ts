@@ -215,21 +215,20 @@ export function answerOf(
   { job, isNew, skipped }: AcceptedJob,
   wait?: Pick<JobWait, "ms" | "response">,
 ): Promise<JsonText> {
-  let answer: Promise<JsonText>;
+  const known: Known | undefined = isNew ? undefined : { isNew, ...(skipped && { skipped }) };
   if (wait && context.master.loop.peek(({ jobs }) => jobs.get(job)?.ended === "")) {
-    answer = waitForOutcome(context, { job, ms: wait.ms, response: wait.response });
-  } else {
-    const view = peekJob(context.master, job);
-    answer = view && wait ? withOutcome(context, job, view) : answerLater(context, job, view);
+    return waitForOutcome(context, { job, ms: wait.ms, response: wait.response }, known);
   }
-  return isNew ? answer : answer.then((known) => asKnown(known, skipped));
+  const view = peekJob(context.master, job);
+  return view && wait
+    ? withOutcome(context, job, view, known)
+    : withView(context, job, view, known);
 }
 
 /** Marks a job that existed already. A client that gives up may cancel only a job it created. */
-function asKnown({ text }: JsonText, skipped = false): JsonText {
-  const more = skipped ? `,"skipped":true` : "";
-  // Every response in this file is a string that holds a job view.
-  return new JsonText(`${(text as string).slice(0, -1)},"isNew":false${more}}`);
+interface Known {
+  readonly isNew: false;
+  readonly skipped?: true;
 }
 
 function peekJob({ loop }: Master, number: number): JobView | undefined {
@@ -240,12 +239,17 @@ function peekJob({ loop }: Master, number: number): JobView | undefined {
 }
 
 /** Responds with the job's view, which comes from the archive if the key belongs to a retired job. */
-async function answerLater(context: ApiContext, job: number, known?: JobView): Promise<JsonText> {
-  const view = known ?? (await seeJob(context, job, jobView, viewOfRow));
-  return new JsonText(JSON.stringify(view));
+async function withView(
+  context: ApiContext,
+  job: number,
+  peeked: JobView | undefined,
+  known: Known | undefined,
+): Promise<JsonText> {
+  const view = peeked ?? (await seeJob(context, job, jobView, viewOfRow));
+  return new JsonText(JSON.stringify(known ? { ...view, ...known } : view));
 }
 
-function waitForOutcome(context: ApiContext, wait: JobWait): Promise<JsonText> {
+function waitForOutcome(context: ApiContext, wait: JobWait, known?: Known): Promise<JsonText> {
   const { master } = context;
   return new Promise((resolve, reject) => {
     awaitEnd(context, wait, (how) => {
@@ -253,17 +257,26 @@ function waitForOutcome(context: ApiContext, wait: JobWait): Promise<JsonText> {
         return reject(new SkeinError("unreachable", "The client has disconnected."));
       // The state is known to be durable here only if the job's end triggered this callback.
       const view = how === "ended" ? peekJob(master, wait.job) : undefined;
-      resolve(view ? withOutcome(context, wait.job, view) : answerLater(context, wait.job));
+      resolve(
+        view
+          ? withOutcome(context, wait.job, view, known)
+          : withView(context, wait.job, view, known),
+      );
     });
   });
 }
 
 /** Responds for a job that has ended. The view of a single task gets its outcome. */
-async function withOutcome({ master }: ApiContext, job: number, view: JobView): Promise<JsonText> {
-  const text = JSON.stringify(view);
+async function withOutcome(
+  { master }: ApiContext,
+  job: number,
+  view: JobView,
+  known: Known | undefined,
+): Promise<JsonText> {
   const found = view.tasks === 1 ? smallOutcomes(master, job, 1) : undefined;
   const outcome = found instanceof Promise ? await found : found;
-  return new JsonText(outcome ? `${text.slice(0, -1)},"outcome":"${outcome}"}` : text);
+  // The view was created for this response, so it need not be copied.
+  return new JsonText(JSON.stringify(Object.assign(view, outcome && { outcome }, known)));
 }
 
 /**

@@ -278,8 +278,7 @@ export class FunctionRunner {
   #refuseResult(attempt: RunnerAttempt, error: unknown): void {
     if (isTooLong(error)) return endTooLarge(this.#runner, attempt, "more than 512 MiB");
     const why = error instanceof Error ? (error.message.split("\n", 1)[0] ?? "") : String(error);
-    // Most refusals of a codec have a second sentence, which says what to do.
-    const advises = isBadValue(error) && why.includes(". ");
+    const advises = isBadValue(error) && error.hasAdvice;
     const message = advises
       ? why
       : `the result cannot be written as JSON: ${why}. Return plain values`;
@@ -306,7 +305,7 @@ export function loadFailureOf(thrown: unknown): Failure {
   return { code, error: toTaskError(thrown) };
 }
 
-function isBadValue(error: unknown): error is Error {
+function isBadValue(error: unknown): error is Error & { readonly hasAdvice?: boolean } {
   return error instanceof Error && error.name === "BadValue";
 }
 
