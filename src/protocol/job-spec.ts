@@ -4,7 +4,8 @@ import { z } from "zod";
 import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
-import { backoffMaxDefaultMs, failureModes, overlaps, type JobSpec } from "./model.ts";
+import { backoffMaxDefaultMs, failureModes, overlaps } from "./model.ts";
+import { plainNames, type FieldName } from "./policy/job-fields.ts";
 
 export const rateSchema = z.strictObject({
   count: z.int().min(1).max(limits.rateCountMax),
@@ -107,7 +108,7 @@ const retrySchema = z
     return { attempts, backoffMs: Math.min(backoffMs, backoffMaxMs), backoffMaxMs, ...rest };
   });
 
-/** Each field must also be in `JobSpec`, and thus has a feature level. */
+/** The compiler requires exactly the fields of `jobFields` that a client can set. */
 export const jobSpecSchema = z.strictObject({
   /** The name of the task. */
   task: name,
@@ -190,7 +191,22 @@ export const jobSpecSchema = z.strictObject({
   cache: z.strictObject({ ageMs: z.int().min(0) }).optional(),
   /** The function has an `undo`, which runs for each task that starts and does not succeed. */
   undo: z.boolean().optional(),
-} satisfies Partial<Record<keyof JobSpec, z.ZodType>>);
+} satisfies Record<Exclude<FieldName, FieldName<"master">>, z.ZodType>);
+
+type Shape = typeof jobSpecSchema.shape;
+type Optional<Field> = Field extends z.ZodDefault<infer Inner> ? z.ZodOptional<Inner> : Field;
+
+/** The validators of these fields, optional and without their defaults. */
+export function optionalShape<Name extends keyof Shape>(names: readonly Name[]) {
+  const fields = names.map((field) => {
+    const schema: z.ZodType = jobSpecSchema.shape[field];
+    return [field, schema instanceof z.ZodDefault ? z.optional(schema.unwrap()) : schema];
+  });
+  // Object.fromEntries loses the key types.
+  return Object.fromEntries(fields) as { [Field in Name]: Optional<Shape[Field]> };
+}
+
+export const plainShape = optionalShape(plainNames);
 
 const priority = jobSpecSchema.shape.priority.unwrap().optional();
 

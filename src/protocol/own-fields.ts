@@ -1,14 +1,7 @@
 // Splits a submitted spec into what many submits have in common, and the fields that usually differ. A client
 // sends the common part once for a group, and a master validates it once.
 
-export const ownFieldNames = [
-  "labels",
-  "delayMs",
-  "after",
-  "concurrency",
-  "unique",
-  "tenant",
-] as const;
+import { ownOptionNames } from "./policy/job-fields.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -24,7 +17,7 @@ export interface SplitSpec {
 export function splitSpec(spec: Fields): SplitSpec {
   const common: Record<string, unknown> = { ...spec };
   const own: Record<string, unknown> = {};
-  for (const name of ownFieldNames) {
+  for (const name of ownOptionNames) {
     if (spec[name] === undefined) continue;
     own[name] = spec[name];
     common[name] = null;
@@ -32,10 +25,13 @@ export function splitSpec(spec: Fields): SplitSpec {
   return { common, own };
 }
 
-/** Whether `splitSpec` would return these two for `{ ...common, ...own }`. */
+/**
+ * Whether `splitSpec` would return these two for `{ ...common, ...own }`. A client of another version may split a
+ * spec differently, in which case the master validates all of it.
+ */
 export function areSplit(common: Fields, own: Fields): boolean {
   let count = 0;
-  for (const name of ownFieldNames) {
+  for (const name of ownOptionNames) {
     if (common[name] !== (own[name] === undefined ? undefined : null)) return false;
     if (common[name] === null) count++;
   }

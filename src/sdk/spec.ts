@@ -1,24 +1,25 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
 import type { JobSpecInput } from "../protocol/job-spec.ts";
-import type { Dependency, Overlap } from "../protocol/model.ts";
+import type { Dependency } from "../protocol/model.ts";
+import { fieldNames, plainNames } from "../protocol/policy/job-fields.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
   checkMemoryMax,
   checkNames,
   checkFitsNamed,
   givenSpec,
-  policyNames,
+  plainOptions,
   policySpec,
 } from "../protocol/policy/policy-spec.ts";
-import type { TaskPolicy } from "../protocol/policy/policy.ts";
+import type { PlainOptions, TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
-export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
+export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PlainOptions {
   /**
    * An idempotency key. For 24 hours, the same key and inputs return the same job, and different inputs are
    * refused. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
@@ -35,19 +36,6 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   readonly after?:
     | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
     | undefined;
-  /** Your jobs with this name run one at a time. */
-  readonly unique?: string | undefined;
-  /**
-   * What happens while an earlier job with the same `unique` name has not ended. With "follow" (the default),
-   * the new job waits, and replaces one that has not begun. "replace" cancels the earlier job. "skip" submits
-   * nothing, and returns the earlier job with `isNew: false`.
-   */
-  readonly overlap?: Overlap | undefined;
-  /**
-   * Whose work this is, such as a customer's id. The tenants of one queue and priority take turns, so one with
-   * many jobs does not hold up the others. A child inherits the tenant of its parent.
-   */
-  readonly tenant?: string | undefined;
   /** Inside a task: the job is not its child, so it goes on if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
   /** The older name of `detached`. */
@@ -77,7 +65,7 @@ export function toSpec(
   const policy = withOlderNames(task.policy);
   const options = withOlderNames(submitted);
   checkNames("", policy, definitionNames, task.undo && ["undo"]);
-  // A new option fails here until it is in `plainNames` or `submitNames`.
+  // A new option fails here until it is in `jobFields` or `submitNames`.
   checkNames("", options satisfies Record<UnlistedName, never>, submitNames, ["outlive"]);
   const spec = policySpec(policy, options);
   checkMemoryMax(spec);
@@ -98,22 +86,7 @@ export function toNamedSpec(
   const options = withOlderNames(submitted);
   checkFitsNamed(options);
   checkNames("", options, submitNames, ["outlive"]);
-  return Object.assign({ task }, givenSpec(options), plainOptions(options));
-}
-
-/**
- * These options have the same name and value in the SDK, on the command line and in the spec. Add a new one at the
- * end, because an idempotency key compares the text of a request.
- */
-const plainNames = ["unique", "overlap", "tenant"] as const;
-
-export type PlainOptions = Pick<SubmitOptions, (typeof plainNames)[number]>;
-
-/** Returns those of the plain options that are set. */
-export function plainOptions(options: PlainOptions): Pick<JobSpecInput, keyof PlainOptions> {
-  const given = plainNames.filter((name) => options[name] !== undefined);
-  const plain: PlainOptions = Object.fromEntries(given.map((name) => [name, options[name]]));
-  return plain;
+  return Object.assign({ task }, givenSpec(options));
 }
 
 /** Merges `options.after` with the jobs that the inputs reference, without duplicates. */
@@ -130,7 +103,7 @@ export function allDependencies(
   return [...all.values()];
 }
 
-const definitionNames = [...policyNames, "environment" as const, "cache" as const];
+const definitionNames = fieldNames({ sources: ["policy", "unnamedPolicy"] });
 
 const submitNames = [
   ...definitionNames,

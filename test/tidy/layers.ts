@@ -65,6 +65,7 @@ const coreMayUse = [
   "apps/undos",
   "compute/memory-max",
   "compute/tools",
+  "policy/job-fields",
 ];
 
 export const checkLayers: Rule = (sources) =>
@@ -140,7 +141,8 @@ function coreBreach(target: string, one: Import): string | undefined {
   return `core may import of protocol only ${coreMayUse.join(", ")} and the type ErrorCode.`;
 }
 
-/** `src/protocol/ids.ts` → `ids`. */
+/** `src/protocol/ids.ts` → `ids`. The files in the folder of a basic module count as that module. */
 function moduleOf(path: string): string {
-  return path.replace(/^src\/[^/]+\//, "").replace(/\.ts$/, "");
+  const module = path.replace(/^src\/[^/]+\//, "").replace(/\.ts$/, "");
+  return words.find((word) => module.startsWith(`${word}/`)) ?? module;
 }

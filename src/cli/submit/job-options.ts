@@ -5,15 +5,16 @@ import { parseRate } from "../../protocol/data/rate.ts";
 import { limits } from "../../protocol/limits.ts";
 import { overlaps } from "../../protocol/model.ts";
 import { eitherName } from "../../protocol/policy/older-names.ts";
-import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
-import { plainOptions, type PlainOptions, type SubmitOptions } from "../../sdk/spec.ts";
+import type { FieldName } from "../../protocol/policy/job-fields.ts";
+import type { PlainOptions, TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
+import type { SubmitOptions } from "../../sdk/spec.ts";
 import { amountOf, parseDuration, type Cores } from "../../protocol/policy/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
 import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { ms } from "../../protocol/policy/policy-spec.ts";
+import { ms, plainOptions } from "../../protocol/policy/policy-spec.ts";
 
 export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly queue?: string;
@@ -44,10 +45,10 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
 }
 
 const group = "Job options:";
+const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
 
 export function jobOptions(command: Command): Command {
-  const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
-  return command
+  command
     .addOption(option("--queue <name>", 'queue to submit to (default: "default")'))
     .addOption(
       option("--priority <n>", "-1000 to 1000, higher first").argParser(wholeNumber(-1_000, 1_000)),
@@ -94,20 +95,26 @@ export function jobOptions(command: Command): Command {
         "--on-failure <what>",
         "continue (default), stop the job, or hold the task for a manual retry",
       ).argParser(orOlder(oneOf("continue", "stop", "hold"), "ask")),
-    )
-    .addOption(option("--unique <name>", "run only one of your jobs with this name at a time"))
-    .addOption(
-      option(
-        "--overlap <what>",
-        "if one has not ended: follow (default) or replace it, or skip this one",
-      ).argParser(oneOf(...overlaps)),
-    )
-    .addOption(option("--tenant <name>", "whose work this is; the tenants of a queue take turns"))
+    );
+  for (const flag of Object.values(plainFlags())) command.addOption(flag);
+  return command
     .addOption(option("--scratch", "store one copy of large results instead of two"))
     .addOption(option("--label <k=v...>", "labels of the job").argParser(pairs))
     .addOption(
       option("--key <text>", "idempotency key: reusing it within 24 h returns the same job"),
     );
+}
+
+/** The compiler requires a flag for each plain option. The flag must be the option's name in kebab-case. */
+function plainFlags(): Record<FieldName<"plain">, Option> {
+  return {
+    unique: option("--unique <name>", "run only one of your jobs with this name at a time"),
+    overlap: option(
+      "--overlap <what>",
+      "if one has not ended: follow (default) or replace it, or skip this one",
+    ).argParser(oneOf(...overlaps)),
+    tenant: option("--tenant <name>", "whose work this is; the tenants of a queue take turns"),
+  };
 }
 
 function keyAndLimit(text: string): KeyLimit {

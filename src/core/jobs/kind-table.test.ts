@@ -6,7 +6,7 @@ import { createDigestMemory, digest, digestOf } from "../digest.ts";
 import { safetyLevel } from "../masters/feature-level.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
-import { ownFieldsOf, specFrom, wholeSpec } from "./kinds.ts";
+import { ownFieldsOf, rareOf, specFrom, wholeSpec } from "./kinds.ts";
 
 function newest(): Cluster {
   const cluster = new Cluster();
@@ -43,6 +43,28 @@ describe("kinds", () => {
       return cluster.entries.filter(({ kind }) => kind === "kindAdded");
     });
     expect(stored).toHaveLength(1);
+  });
+
+  test("a job's own fields keep the order that the digests of released versions depend on", () => {
+    const [job, task] = ["0000000000000001", 0];
+    const spec: JobSpec = {
+      ...plainSpec,
+      origin: { seed: "a" },
+      scheduled: { name: "s", wall: 1 },
+      undoOf: { job, task },
+      childOf: { job, task, depth: 1, keeps: false },
+      tenant: "t",
+      overlap: "skip",
+      unique: "u",
+      traceparent: "p",
+      after: [{ job, mode: "all" }],
+      parent: "",
+      retryOf: job,
+      concurrency: { key: "k", limit: 1 },
+    };
+    expect(Object.keys(rareOf(spec) ?? {}).join(" ")).toBe(
+      "traceparent after unique overlap tenant childOf undoOf scheduled origin parent retryOf key",
+    );
   });
 
   test.each<Partial<JobSpec>>([

@@ -2,8 +2,9 @@
 // (kind-table.ts), and measures how long its tasks run. Users never meet the word.
 
 import type { JobSpec, Labels } from "../../protocol/model.ts";
+import { fieldNames } from "../../protocol/policy/job-fields.ts";
 import type { Job, JobSettings, Kind } from "../state.ts";
-import type { RareFields } from "./rare-fields.ts";
+import { rareNames, type RareFields } from "./rare-fields.ts";
 
 /** What a job adds to its kind. Fields at their default are absent. */
 export type OwnFields = RareFields & Partial<Pick<JobSpec, "labels" | "delayMs">>;
@@ -11,23 +12,17 @@ export type OwnFields = RareFields & Partial<Pick<JobSpec, "labels" | "delayMs">
 const nothing: readonly never[] = [];
 const noLabels = "{}";
 
-/** The part of a spec that belongs to its kind. */
+const commonNames = fieldNames({ scope: "kind" });
+const ownNames: ReadonlySet<string> = new Set(fieldNames({ scope: "job" }));
+
+/** The part of a spec that belongs to its kind. Its JSON is the kind's key, so the fields keep their order. */
 export function commonOf(spec: JobSpec): JobSettings {
-  const {
-    labels: _labels,
-    delayMs: _delayMs,
-    traceparent: _traceparent,
-    tenant: _tenant,
-    unique: _unique,
-    overlap: _overlap,
-    childOf: _childOf,
-    undoOf: _undoOf,
-    scheduled: _scheduled,
-    origin: _origin,
-    ...common
-  } = spec;
   const concurrency = spec.concurrency && { ...spec.concurrency, key: "" };
-  return Object.assign(common, { concurrency, after: nothing, parent: null, retryOf: null });
+  // Every spec has these own fields, so the kind has placeholders for them.
+  const placeholders = { concurrency, after: nothing, parent: null, retryOf: null };
+  const kept = Object.entries(spec).filter(([name]) => !ownNames.has(name) || name in placeholders);
+  // Object.fromEntries loses the key types.
+  return Object.assign(Object.fromEntries(kept) as JobSettings, placeholders);
 }
 
 /**
@@ -41,58 +36,15 @@ export function isCopyOf(a: JobSettings, b: JobSettings): boolean {
   return commonNames.every((name) => a[name] === b[name]);
 }
 
-// The compiler demands that a new field of the spec is listed here, or among the own ones.
-const commonNames = Object.keys({
-  task: 0,
-  code: 0,
-  queue: 0,
-  priority: 0,
-  needs: 0,
-  timeouts: 0,
-  retry: 0,
-  onFailure: 0,
-  fenced: 0,
-  encoding: 0,
-  ifClientGone: 0,
-  namespace: 0,
-  group: 0,
-  by: 0,
-  scratch: 0,
-  serves: 0,
-  hook: 0,
-  gang: 0,
-  perSlot: 0,
-  environment: 0,
-  cache: 0,
-  undo: 0,
-} satisfies Record<
-  Exclude<keyof JobSettings, keyof RareFields | "concurrency">,
-  0
->) as (keyof JobSettings)[];
-
 export function rareOf(spec: JobSettings): RareFields | null {
-  const { traceparent, after, unique, childOf, scheduled, parent, retryOf, concurrency } = spec;
-  const some = traceparent ?? unique ?? childOf ?? scheduled ?? parent ?? retryOf ?? concurrency;
-  if (
-    (spec.tenant ?? spec.origin ?? spec.undoOf ?? some) === null &&
-    after.length === 0 &&
-    spec.overlap === undefined
-  )
-    return null;
-  return {
-    ...(traceparent !== undefined && { traceparent }),
-    ...(after.length > 0 && { after }),
-    ...(unique !== undefined && { unique }),
-    ...(spec.overlap !== undefined && { overlap: spec.overlap }),
-    ...(spec.tenant !== undefined && { tenant: spec.tenant }),
-    ...(childOf && { childOf }),
-    ...(spec.undoOf && { undoOf: spec.undoOf }),
-    ...(scheduled && { scheduled }),
-    ...(spec.origin && { origin: spec.origin }),
-    ...(parent !== null && { parent }),
-    ...(retryOf !== null && { retryOf }),
-    ...(concurrency && { key: concurrency.key }),
-  };
+  let rare: Record<string, unknown> | null = null;
+  for (const name of rareNames) {
+    const value = spec[name];
+    const isSet = name === "after" ? spec.after.length > 0 : value !== undefined && value !== null;
+    if (isSet) (rare ??= {})[name] = value;
+  }
+  if (spec.concurrency) (rare ??= {})["key"] = spec.concurrency.key;
+  return rare;
 }
 
 export function withRare(common: JobSettings, rare: RareFields | null): JobSettings {

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import type { JobSpec } from "../../protocol/model.ts";
+import { fieldNames, jobFields } from "../../protocol/policy/job-fields.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import type { Entry } from "../entry.ts";
 import { openTurn } from "../machine.ts";
@@ -70,6 +71,15 @@ test("a job with an origin needs level 8, and its origin is no part of its kind"
 test("this build reads every level that it writes", () => {
   const levels = Object.values(entryLevels).flatMap((versions) => Object.values(versions));
   expect(Math.max(...levels)).toBeLessThanOrEqual(featureLevels[1]);
+});
+
+test("some version of kindAdded can hold each field of a kind", () => {
+  const newest = Math.max(...Object.values(entryLevels.kindAdded));
+  const tooNew = fieldNames({ scope: "kind" }).filter((name) => {
+    const { level } = jobFields[name];
+    return typeof level === "number" && level > newest;
+  });
+  expect(tooNew).toEqual([]);
 });
 
 test("this build reads only the kinds and versions of the table", () => {

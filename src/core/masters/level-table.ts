@@ -1,12 +1,14 @@
-// The feature level of each entry and of each field of a job's spec (L11). Masters of different versions share a
-// journal during an upgrade, and an entry that one of them cannot read halts it. So `emit` asserts this table.
+// The feature level of each entry (L11). Masters of different versions share a journal during an upgrade, and an
+// entry that one of them cannot read halts it. So `emit` asserts this table, and the levels of a spec's fields in
+// src/protocol/policy/job-fields.ts.
 //
-// The compiler demands a row for each new kind, version and field. A new row gets the newest level, and a row
-// never changes.
+// The compiler demands a row for each new kind and version. A new row gets the newest level, and a row never changes.
 
-import type { JobSpec, TokenRole } from "../../protocol/model.ts";
+import type { TokenRole } from "../../protocol/model.ts";
+import { fieldNames, jobFields } from "../../protocol/policy/job-fields.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";
+import { rareNames, type RareFields } from "../jobs/rare-fields.ts";
 import type { JobSettings, State } from "../state.ts";
 import type { ScheduleSettings } from "../schedules/schedule.ts";
 
@@ -27,7 +29,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   moved: { 1: 2 },
   troubleSet: { 1: 6, 2: 7 },
 
-  // Jobs. Each level in `specLevels` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
+  // Jobs. Each level in `jobFields` has a version of `jobCreated` or, from level 7 on, of `kindAdded`.
   jobCreated: { 1: 1, 2: 3, 3: 4, 4: 5, 5: 7 },
   kindAdded: { 1: 7, 2: 8 },
   jobAdded: { 1: 7 },
@@ -120,46 +122,6 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   hookFired: { 1: 7 },
 };
 
-/** Field → the level that a spec needs if the field is set. A function gives the level if it depends on the value. */
-const specLevels = {
-  task: 1,
-  code: ({ code }) => (code.kind === "app" ? 7 : 1),
-  queue: 1,
-  priority: 1,
-  needs: 1,
-  timeouts: 1,
-  retry: ({ retry }) => (retry.memoryMax === undefined ? 1 : 7),
-  onFailure: ({ onFailure }) => (onFailure === "ask" ? 5 : 1),
-  concurrency: ({ concurrency }) => (concurrency?.rate === undefined ? 1 : 5),
-  fenced: 1,
-  delayMs: 1,
-  labels: 1,
-  after: ({ after }) => (after.some(({ on }) => on !== undefined) ? 5 : 1),
-  encoding: 1,
-  ifClientGone: 1,
-  namespace: 1,
-  by: 1,
-  parent: 1,
-  retryOf: 1,
-  traceparent: 1,
-  group: 1,
-  scratch: 3,
-  serves: 4,
-  childOf: 5,
-  unique: 5,
-  overlap: 5,
-  gang: 5,
-  scheduled: 5,
-  hook: 7,
-  perSlot: 7,
-  tenant: 7,
-  environment: 7,
-  cache: 7,
-  undo: 8,
-  undoOf: 8,
-  origin: 8,
-} satisfies Record<keyof JobSpec, number | ((spec: JobSettings) => number)>;
-
 /** The level from which on this version of an entry may be written. */
 export function levelOf<Kind extends EntryKind>(kind: Kind, v?: VersionOf<Kind>): number;
 export function levelOf(kind: EntryKind, v = 1): number {
@@ -186,11 +148,22 @@ export function entryLevel(entry: Entry): number {
   const own = levelOf(entry.kind, entry.v);
   if (entry.kind === "jobCreated" || entry.kind === "kindAdded")
     return Math.max(own, specLevel(entry.spec));
-  if (entry.kind === "jobAdded" && entry.rare?.origin) return specLevels.origin;
-  if (entry.kind === "jobAdded" && entry.rare?.undoOf) return specLevels.undoOf;
+  if (entry.kind === "jobAdded" && entry.rare) return Math.max(own, rareLevel(entry.rare));
   if (entry.kind === "tokenMade" && entry.role === "producer") return roleLevel(entry.role);
   if (entry.kind !== "scheduleChanged" || entry.change.kind !== "set") return own;
   return Math.max(own, scheduleLevel(entry.change.settings));
+}
+
+/** The rare fields that were introduced after `jobAdded` itself. */
+const laterRareFields = rareNames.flatMap((field) => {
+  const { level } = jobFields[field];
+  return typeof level === "number" && level > levelOf("jobAdded") ? [{ field, level }] : [];
+});
+
+function rareLevel(rare: RareFields): number {
+  let needed = 1;
+  for (const { field, level } of laterRareFields) if (rare[field]) needed = Math.max(needed, level);
+  return needed;
 }
 
 export function scheduleLevel({ spec, bounds }: ScheduleSettings): number {
@@ -202,9 +175,10 @@ export function roleLevel(role: TokenRole): number {
   return levelOf(role === "producer" ? "appSet" : "tokenMade");
 }
 
-// The cast only restores the type of the keys. Each submit walks this list, so it leaves out the first level.
-const laterFields = (Object.keys(specLevels) as (keyof JobSettings)[])
-  .map((field) => ({ field, level: specLevels[field] }))
+// Each submit walks this list, so it omits the first level. The cast is safe, because the two fields that
+// `JobSettings` lacks have that level.
+const laterFields = (fieldNames() as (keyof JobSettings)[])
+  .map((field) => ({ field, level: jobFields[field].level }))
   .filter(({ level }) => level !== 1);
 
 /** The level that a spec needs. A field that is false counts as not set. */

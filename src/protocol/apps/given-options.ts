@@ -2,12 +2,17 @@
 
 import { z } from "zod";
 import { labels, milliseconds, name } from "../fields.ts";
-import { amountsSchema, jobSpecSchema, retryFields } from "../job-spec.ts";
+import { amountsSchema, jobSpecSchema, plainShape, retryFields } from "../job-spec.ts";
 import { limits } from "../limits.ts";
+import type { FieldName } from "../policy/job-fields.ts";
 
 const { shape } = jobSpecSchema;
+const { tenant, ...otherPlain } = plainShape;
 
-/** Its result is a `GivenOptions`. `givenSpec` in policy/policy-spec.ts makes its input from what users write. */
+/**
+ * Its result is a `GivenOptions`. `givenSpec` in policy/policy-spec.ts builds its input from what users write. Do not
+ * reorder the fields: a schedule stores the result, and compares its JSON when it is set again.
+ */
 export const givenSchema = z
   .strictObject({
     queue: shape.queue.unwrap(),
@@ -29,14 +34,19 @@ export const givenSchema = z
     ifClientGone: shape.ifClientGone.unwrap(),
     namespace: shape.namespace.unwrap(),
     scratch: z.boolean(),
-    tenant: shape.tenant,
-    unique: shape.unique,
-    overlap: shape.overlap,
+    tenant,
+    ...otherPlain,
     gang: z.boolean(),
     /** With 1, each attempt gets a process of its own, whatever the definition says. */
     perSlot: z.int().min(1).max(limits.perSlotMax),
-  })
+  } satisfies Record<GivenName, z.ZodType>)
   .partial();
+
+type GivenName =
+  | FieldName<"plain" | "converted" | "policy">
+  | "encoding"
+  | "ifClientGone"
+  | "namespace";
 
 /** The `spec` of a submit by name, such as that of a child. The master finds the app by the task's name. */
 export const namedSpecSchema = givenSchema.extend({

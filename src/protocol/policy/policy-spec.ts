@@ -5,7 +5,8 @@ import { SkeinError } from "../errors.ts";
 import type { JobSpecInput } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { Concurrency, Labels } from "../model.ts";
-import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
+import { plainNames } from "./job-fields.ts";
+import type { PlainOptions, TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
 import { checkCache } from "../compute/cache.ts";
@@ -90,11 +91,18 @@ function ageOf(cache: Policy["cache"]): number | undefined {
  * The options of a named job, for `givenSchema`. Unlike in `policySpec`, a value that equals the default stays, because it
  * overrides the task's definition. They must have the older names. @throws SkeinError `invalid`
  */
-export function givenSpec(options: Options): PolicySpec {
+export function givenSpec(options: Options & PlainOptions): PolicySpec {
   const spec = policySpec({}, options);
   const { needs, scratch, gang, perSlot } = options;
   if (spec.needs && needs) spec.needs = { ...spec.needs, amounts: amountsOf(needs) };
-  return Object.assign(spec, defined({ scratch, gang, perSlot }));
+  return Object.assign(spec, defined({ scratch, gang, perSlot }), plainOptions(options));
+}
+
+/** Returns the plain options that are set, in the order of the table. */
+export function plainOptions(options: PlainOptions): Pick<JobSpecInput, keyof PlainOptions> {
+  const given = plainNames.filter((name) => options[name] !== undefined);
+  const plain: PlainOptions = Object.fromEntries(given.map((name) => [name, options[name]]));
+  return plain;
 }
 
 /** For the definition or the options of a named task. @throws SkeinError `invalid` */
@@ -134,19 +142,6 @@ function checkPerSlot(perSlot: number): number {
 }
 
 const needNames = ["cpu", "memory", "gpu", "custom", "labels"];
-export const policyNames = [
-  "queue",
-  "priority",
-  "needs",
-  "timeouts",
-  "retry",
-  "concurrency",
-  "onFailure",
-  "fenced",
-  "scratch",
-  "gang",
-  "perSlot",
-] satisfies (keyof TaskPolicy)[];
 
 /** An option that is set to undefined does not override the definition. */
 function merged<T extends object>(definition: T | undefined, options: T | undefined): Partial<T> {

@@ -3,9 +3,10 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { callerPath, jobRef, labels, name } from "../fields.ts";
-import { jobSpecSchema } from "../job-spec.ts";
+import { jobSpecSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import { jobStates, overlaps } from "../model.ts";
+import { jobStates } from "../model.ts";
+import type { FieldName } from "../policy/job-fields.ts";
 import type { Route } from "../route.ts";
 import { waitQuery } from "./time-queries.ts";
 import { jobSchema } from "../views.ts";
@@ -19,6 +20,14 @@ const duration = z.union([z.string(), z.number()]);
 const option = (description: string) => z.looseObject({}).meta({ description });
 const dependency = jobSpecSchema.shape.after.unwrap().element;
 
+type OptionName =
+  | Exclude<FieldName<"plain" | "converted" | "policy">, "delayMs">
+  | "input"
+  | "id"
+  | "at"
+  | "delay"
+  | "traceparent";
+
 /** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
 export const enqueuedJobSchema = z
   .strictObject({
@@ -29,10 +38,8 @@ export const enqueuedJobSchema = z
     }),
     at,
     delay: duration.meta({ description: 'Such as "5m", or milliseconds. Not together with at.' }),
-    tenant: jobSpecSchema.shape.tenant,
     labels,
-    unique: jobSpecSchema.shape.unique,
-    overlap: z.enum(overlaps),
+    ...plainShape,
     after: z.array(z.union([jobRef, dependency])),
     traceparent: z.string().meta({ description: "It replaces the request's header." }),
     queue: name,
@@ -46,7 +53,7 @@ export const enqueuedJobSchema = z
     scratch: z.boolean(),
     gang: z.boolean(),
     perSlot: z.int(),
-  })
+  } satisfies Record<OptionName, z.ZodType>)
   .partial()
   .extend({ task: name });
 

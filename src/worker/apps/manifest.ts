@@ -7,6 +7,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model.ts";
+import { policyNames } from "../../protocol/policy/job-fields.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
 import {
   checkFitsNamed,
@@ -14,7 +15,6 @@ import {
   checkNames,
   checkUndo,
   defined,
-  policyNames,
   policySpec,
 } from "../../protocol/policy/policy-spec.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";

@@ -5,7 +5,7 @@ import { z } from "zod";
 import type { Parent } from "../../../core/flows/flow.ts";
 import { mayRound, parseExact, stringifyExact } from "../../../protocol/data/exact-json.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { jobSpecSchema, submitSchema } from "../../../protocol/job-spec.ts";
+import { jobSpecSchema, optionalShape, submitSchema } from "../../../protocol/job-spec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
   commandsLabel,
@@ -18,7 +18,8 @@ import {
   stepsLabel,
 } from "../../../protocol/model.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
-import { splitSpec, type ownFieldNames } from "../../../protocol/own-fields.ts";
+import { splitSpec } from "../../../protocol/own-fields.ts";
+import { ownOptionNames } from "../../../protocol/policy/job-fields.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";
@@ -50,19 +51,9 @@ const newline = 10;
 const headSchema = submitSchema.omit({ inputs: true });
 const defaultsSchema = jobSpecSchema.omit({ code: true, environment: true });
 const namedHeadSchema = headSchema.extend({ spec: namedSpecSchema });
-const { labels, delayMs, after, concurrency, unique, tenant } = jobSpecSchema.shape;
 /** A head whose spec has only own fields. They get no defaults, because the common part has those. */
 const ownHeadSchema = z.compile(
-  headSchema.extend({
-    spec: z.object({
-      labels: labels.unwrap().optional(),
-      delayMs: delayMs.unwrap().optional(),
-      after: after.unwrap().optional(),
-      concurrency: concurrency.unwrap().optional(),
-      unique,
-      tenant,
-    } satisfies Record<(typeof ownFieldNames)[number], z.ZodType>),
-  }),
+  headSchema.extend({ spec: z.object(optionalShape(ownOptionNames)) }),
 );
 const commonsMax = 1_024;
 

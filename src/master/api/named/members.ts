@@ -15,14 +15,10 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { GivenOptions } from "../../../protocol/model.ts";
+import { fieldNames, ownOptionNames } from "../../../protocol/policy/job-fields.ts";
 import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
-import {
-  checkNames,
-  checkFitsNamed,
-  givenSpec,
-  policyNames,
-} from "../../../protocol/policy/policy-spec.ts";
+import { checkNames, checkFitsNamed, givenSpec } from "../../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../../protocol/policy/units.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { decodeJson, isDeeper, isObject, parseBody, refuseTags } from "../http/validation.ts";
@@ -45,10 +41,10 @@ export interface Member {
 }
 
 const bodySchema = z.strictObject({ jobs: z.array(z.unknown()).max(limits.enqueueJobsMax) });
-const fieldNames = Object.keys(enqueuedJobSchema.shape);
-const knownNames = new Set(fieldNames);
-const kindNames = new Set<string>(policyNames.filter((name) => name !== "concurrency"));
-const ownNames = new Set(["labels", "tenant", "unique", "overlap", "after", "concurrency"]);
+const memberNames = Object.keys(enqueuedJobSchema.shape);
+const knownNames = new Set(memberNames);
+const kindNames = new Set<string>(fieldNames({ sources: ["policy", "plain"], scope: "kind" }));
+const ownNames = new Set<string>(ownOptionNames);
 const optionsSchema = z.compile(givenSchema);
 const noOptions: GivenOptions = {};
 
@@ -125,7 +121,7 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
   for (const name of Object.keys(member)) {
     if (!knownNames.has(name)) {
       checkFitsNamed(member);
-      checkNames("", member, fieldNames);
+      checkNames("", member, memberNames);
     }
     // Many languages write an option that is not set as null.
     if (member[name] === null) continue;
