@@ -7,7 +7,7 @@ import { systemClock } from "../../src/lib/clock.ts";
 import { silentLog } from "../../src/lib/log.ts";
 import { Dialer } from "../../src/lib/tls/dialer.ts";
 import { protocolVersion } from "../../src/protocol/messages.ts";
-import type { WorkerInfo } from "../../src/protocol/model.ts";
+import type { WorkerInfo } from "../../src/protocol/model/workers.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
 import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
 import { MasterConnections } from "../../src/worker/sessions/sessions.ts";

@@ -22,7 +22,7 @@ import type {
 } from "../protocol/views.ts";
 import type { DeletedView } from "../protocol/apps/deleted-view.ts";
 import type { StepsView } from "../protocol/apps/step-views.ts";
-import type { EventOutcome } from "../protocol/model.ts";
+import type { EventOutcome } from "../protocol/model/steps.ts";
 import {
   explainNoSummaries,
   type AskRequest,

@@ -5,7 +5,8 @@
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
-import { drillQueue, taskState, type Needs, environmentHash } from "../protocol/model.ts";
+import { taskState, type Needs, environmentHash } from "../protocol/model.ts";
+import { drillQueue } from "../protocol/model/drills.ts";
 import { present } from "./invariants.ts";
 import { byAge, insertJob, jobsIn, makeLine, removeJob } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";

@@ -2,7 +2,8 @@
 // placed as in the master's loop.
 
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
-import type { JobSpec, WorkerInfo } from "../protocol/model.ts";
+import type { JobSpec } from "../protocol/model.ts";
+import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { QueueChange } from "./jobs/queue.ts";
 import type { StartedAttempt } from "./workers/worker.ts";
 import { noBlobs } from "./data/blob-facts.ts";

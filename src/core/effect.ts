@@ -2,7 +2,8 @@
 // leader performs them, and every master feeds its archive from them. They are facts, never decisions.
 
 import type { JobNumber, WorkerNumber } from "../protocol/ids.ts";
-import type { JobSpec, StepRecord } from "../protocol/model.ts";
+import type { JobSpec } from "../protocol/model.ts";
+import type { StepRecord } from "../protocol/model/steps.ts";
 import type { Note } from "./note.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 

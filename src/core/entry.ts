@@ -2,14 +2,10 @@
 // version of Skein cannot disagree with its own history. Every kind has a version `v`.
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type {
-  JobSpec,
-  LossCause,
-  QueueSettings,
-  ReplicaPlace,
-  TokenRole,
-} from "../protocol/model.ts";
-import type { WorkerInfo } from "../protocol/model.ts";
+import type { JobSpec } from "../protocol/model.ts";
+import type { QueueSettings, TokenRole } from "../protocol/model/cluster.ts";
+import type { ReplicaPlace } from "../protocol/model/services.ts";
+import type { LossCause, WorkerInfo } from "../protocol/model/workers.ts";
 import type { ReplicaRecord, ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { ScheduleChanged, ScheduleFired } from "./schedules/schedule.ts";
 import type { FlowEntry } from "./flows/entries.ts";

@@ -7,7 +7,8 @@ import type { ServiceChange, ServiceRecord } from "./services/service.ts";
 import type { Stopped, Token } from "./state.ts";
 import type { ScheduleNote } from "./schedules/schedule.ts";
 import type { TroubleNote } from "./troubles/trouble.ts";
-import type { LossCause, QueueSettings } from "../protocol/model.ts";
+import type { QueueSettings } from "../protocol/model/cluster.ts";
+import type { LossCause } from "../protocol/model/workers.ts";
 import type { AppNote } from "./apps/app.ts";
 import type { HookNote } from "./hooks/hook.ts";
 

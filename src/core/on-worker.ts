@@ -2,7 +2,8 @@
 // The columns remain the source of truth: a range may include tasks that have since left the worker. The
 // index is compacted when those are the majority, so its size stays proportional to the worker's tasks.
 
-import { isDrillWorker, taskState } from "../protocol/model.ts";
+import { taskState } from "../protocol/model.ts";
+import { isDrillWorker } from "../protocol/model/drills.ts";
 import type { JobNumber } from "../protocol/ids.ts";
 import { isHeld, stateOf, workerOf } from "./columns.ts";
 import type { Columns, Job, State, TaskRange, Worker } from "./state.ts";

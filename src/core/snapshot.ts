@@ -1,7 +1,8 @@
 // Converts the state to plain data and back, for snapshots. Derived data, such as classes, timers, and
 // unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
-import { servicesQueue, taskState } from "../protocol/model.ts";
+import { taskState } from "../protocol/model.ts";
+import { servicesQueue } from "../protocol/model/services.ts";
 import { awakeOn, countAhead, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";

@@ -2,7 +2,9 @@
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
-import type { EndState, JobSpec, QueueSettings, WorkerInfo } from "../protocol/model.ts";
+import type { EndState, JobSpec } from "../protocol/model.ts";
+import type { QueueSettings } from "../protocol/model/cluster.ts";
+import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import type { Service } from "./services/service.ts";
 import { createTimers, type Timers } from "./timers.ts";

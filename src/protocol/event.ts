@@ -1,6 +1,6 @@
 // The kinds, levels, and topics of timeline events. See docs/reference/events.md.
 
-import type { LossCause } from "./model.ts";
+import type { LossCause } from "./model/workers.ts";
 
 /** Job events are frequent, whereas cluster events are rare. */
 const jobEventKinds = [

@@ -1,6 +1,7 @@
 // The fields that each list in the API can be filtered by, the values they accept, and how a term names them.
 
-import { attemptStates, jobStates, shownTaskStates, workerStates } from "./model.ts";
+import { attemptStates, jobStates, shownTaskStates } from "./model.ts";
+import { workerStates } from "./model/workers.ts";
 
 export const labelPrefix = "label.";
 /** Matches a value under any name. No label is called "*". */

@@ -9,8 +9,13 @@ import type { JobEnvironment } from "./compute/environment.ts";
 import type { Measured, SlotSample } from "./compute/slot-samples.ts";
 import type { BlobNews, BlobOrder, DataOffer } from "./data/blob-messages.ts";
 import type { Incarnation, JobId, JobNumber, TaskNumber, WorkerId } from "./ids.ts";
-import type { Devices, Code, JournalPosition, Labels, Needs, Serves, Timeouts } from "./model.ts";
-import type { FollowUp, Manifest, RangeOrigin, ServedFunction, WorkerInfo } from "./model.ts";
+import type { Code, Labels, Needs, Serves, Timeouts } from "./model.ts";
+import type { JournalPosition } from "./model/cluster.ts";
+import type { Devices, WorkerInfo } from "./model/workers.ts";
+import type { RangeOrigin } from "./model.ts";
+import type { Manifest } from "./model/apps.ts";
+import type { ServedFunction } from "./model/services.ts";
+import type { FollowUp } from "./model/steps.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 import type { AttemptSuspension } from "./outcome-block.ts";
 

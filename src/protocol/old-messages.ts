@@ -5,7 +5,8 @@
 
 import { SkeinError } from "./errors.ts";
 import type { EventFacts } from "./event.ts";
-import type { Facts, LossCause } from "./model.ts";
+import type { Facts } from "./model/cluster.ts";
+import type { LossCause } from "./model/workers.ts";
 import type { FactsOf } from "./past/troubles.ts";
 
 // ── stored troubles ──────────────────────────────────────────────────────────────────────

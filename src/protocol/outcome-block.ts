@@ -14,7 +14,7 @@
 
 import { ByteReader, ByteWriter } from "./varint.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
-import type { Suspension } from "./model.ts";
+import type { Suspension } from "./model/steps.ts";
 
 /** The core takes this type from here, because it may not import schemas. */
 export type { AttemptFacts };

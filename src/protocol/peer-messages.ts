@@ -5,7 +5,7 @@
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
 import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
-import type { Facts } from "./model.ts";
+import type { Facts } from "./model/cluster.ts";
 
 export const peerProtocol = { min: 1, max: 1 } as const;
 

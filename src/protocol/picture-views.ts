@@ -2,7 +2,7 @@
 // items.
 
 import { z } from "zod";
-import { workerStates } from "./model.ts";
+import { workerStates } from "./model/workers.ts";
 import { counts } from "./views.ts";
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────

@@ -1,7 +1,7 @@
 // The description of one API route.
 
 import type { z } from "zod";
-import type { Role } from "./model.ts";
+import type { Role } from "./model/cluster.ts";
 
 /** A token's role, an invitation, an attempt's pass, or "master": the cluster's own token, which is also an admin. */
 export type Party = Role | "invitation" | "pass" | "master";

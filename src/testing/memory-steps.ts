@@ -1,7 +1,7 @@
 // The leader's part of steps for `runTask`: the records of one task in memory, under a virtual clock.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model.ts";
+import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model/steps.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import { toTaskError } from "../worker/slots/shared/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";

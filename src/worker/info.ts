@@ -5,7 +5,8 @@ import { networkId } from "../lib/network-id.ts";
 import { deviceAmounts } from "../protocol/compute/devices.ts";
 import { limits } from "../protocol/limits.ts";
 import { protocolVersion } from "../protocol/messages.ts";
-import type { Amounts, WorkerInfo } from "../protocol/model.ts";
+import type { Amounts } from "../protocol/model.ts";
+import type { WorkerInfo } from "../protocol/model/workers.ts";
 import { detectAmounts } from "./machine.ts";
 import { labelsOf, type WorkerOptions } from "./options.ts";
 

@@ -6,7 +6,7 @@
 import { mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Log } from "../lib/log.ts";
-import type { WorkerInfo } from "../protocol/model.ts";
+import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { Agent } from "./agent/agent.ts";
 
 export interface WorkerExit {

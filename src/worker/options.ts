@@ -9,17 +9,16 @@ import { SkeinError } from "../protocol/errors.ts";
 import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import {
-  type Devices,
   commandsLabel,
   filesLabel,
   sharingLabel,
   type Amounts,
   type Labels,
-  type Takes,
   computeLabel,
   stepsLabel,
   prepareLabel,
 } from "../protocol/model.ts";
+import type { Devices, Takes } from "../protocol/model/workers.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
 import type { DataOptions } from "./data/worker-data.ts";
 import type { PrepareOptions } from "./environments/environments.ts";

@@ -7,7 +7,7 @@ import type { Client, JobSpecInput } from "skein/client";
 import { createClient } from "skein/client";
 import { hashOfSecret } from "../../src/lib/tls/certificate.ts";
 import { newToken, parseToken } from "../../src/protocol/access/token.ts";
-import type { Role } from "../../src/protocol/model.ts";
+import type { Role } from "../../src/protocol/model/cluster.ts";
 import { ProcessCluster, type ProcessClusterOptions } from "../processes/process-cluster.ts";
 import { findChromium, findLightChromium, howToGetChromium } from "../tools/find-chromium.ts";
 

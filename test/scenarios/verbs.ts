@@ -9,12 +9,8 @@ import type { StartedAttempt } from "../../src/core/workers/worker.ts";
 import type { PartInput } from "../../src/core/jobs/create.ts";
 import type { Request, AnswerOf } from "../../src/core/machine.ts";
 import { attemptOf } from "../../src/core/columns.ts";
-import {
-  endReasons,
-  ownTokenName,
-  tokenRoles,
-  type QueueSettings,
-} from "../../src/protocol/model.ts";
+import { endReasons } from "../../src/protocol/model.ts";
+import { ownTokenName, tokenRoles, type QueueSettings } from "../../src/protocol/model/cluster.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../src/protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../src/protocol/outcome-block.ts";
 import { parseDuration, parseTasks, type Command } from "./script.ts";

@@ -18,7 +18,7 @@ import {
   type DigestCheck,
 } from "../../src/master/deciding/state-machine/replay.ts";
 import type { LoadedState } from "../../src/master/deciding/state-machine/state-machine.ts";
-import type { WorkerInfo } from "../../src/protocol/model.ts";
+import type { WorkerInfo } from "../../src/protocol/model/workers.ts";
 import { assertState, digestOf } from "../simulator/check-state.ts";
 import { ScriptClock, ScriptJournal } from "./machine.ts";
 import { showEffects, showEntry, showTime, unexplained } from "./show.ts";

@@ -1,7 +1,8 @@
 // Slots in virtual time. A task's input describes its behavior (see `SimInput`), so its result depends only
 // on the job, the task and the attempt.
 
-import { endReasons, unstartedCode, type Manifest } from "../../src/protocol/model.ts";
+import { endReasons, unstartedCode } from "../../src/protocol/model.ts";
+import type { Manifest } from "../../src/protocol/model/apps.ts";
 import type { JobDescriptor } from "../../src/protocol/messages.ts";
 import type {
   Executor,
@@ -16,7 +17,7 @@ import { SimReplica } from "./services/replica.ts";
 import { SimSharedSlot } from "./sharing/slot.ts";
 import type { WorkerPlan } from "./worker-plan.ts";
 import type { World } from "./world.ts";
-import type { FollowUp } from "../../src/protocol/model.ts";
+import type { FollowUp } from "../../src/protocol/model/steps.ts";
 
 export interface SimInput {
   readonly n: number;

@@ -4,7 +4,7 @@
 import type { Effect } from "../../src/core/effect.ts";
 import type { Entry } from "../../src/core/entry.ts";
 import type { Request } from "../../src/core/machine.ts";
-import { ownTokenName } from "../../src/protocol/model.ts";
+import { ownTokenName } from "../../src/protocol/model/cluster.ts";
 import { SimApi } from "./api.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { SimWorker } from "./worker.ts";

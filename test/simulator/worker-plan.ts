@@ -1,6 +1,6 @@
 // Draws each worker's resources and labels from the seed.
 
-import type { WorkerInfo } from "../../src/protocol/model.ts";
+import type { WorkerInfo } from "../../src/protocol/model/workers.ts";
 import type { Random } from "./random.ts";
 
 export interface WorkerPlan {

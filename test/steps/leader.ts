@@ -11,14 +11,9 @@ import { recordsForRetry } from "../../src/core/steps/copy.ts";
 import { StepCluster } from "../../src/core/steps/steps.fixture.ts";
 import { nextTimerAt } from "../../src/core/timers.ts";
 import { suspensionIn } from "../../src/protocol/apps/suspension.ts";
-import {
-  endReason,
-  endReasons,
-  flowsProtocol,
-  stepLabel,
-  stepsLabel,
-} from "../../src/protocol/model.ts";
-import type { JobSpec, StepRecord } from "../../src/protocol/model.ts";
+import { endReason, endReasons, flowsProtocol, stepsLabel } from "../../src/protocol/model.ts";
+import { stepLabel, type StepRecord } from "../../src/protocol/model/steps.ts";
+import type { JobSpec } from "../../src/protocol/model.ts";
 import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../src/protocol/outcome-block.ts";
 import type { VirtualClock } from "./clock.ts";
 import { attempts, type Child } from "./programs.ts";

@@ -12,7 +12,6 @@ const tables = new Set([
   "src/core/state.ts",
   "src/master/wiring/wiring.ts",
   "src/protocol/errors.ts",
-  "src/protocol/model.ts",
   "src/protocol/routes.ts",
 ]);
 

@@ -4,7 +4,7 @@
 import { useQuery } from "@tanstack/react-query";
 import { orFromLeader } from "../../../src/client/from-leader.ts";
 import type { JobView } from "../../../src/client/index.ts";
-import { servicesQueue } from "../../../src/protocol/model.ts";
+import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { client } from "./client.ts";
 import { masterNow } from "./clock.ts";
 import { isRefused } from "./lists.ts";

@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import { count } from "../../../src/protocol/text.ts";
 import { useJobs, useStatus, useWorkers } from "../api/queries.ts";
-import { servicesQueue } from "../../../src/protocol/model.ts";
+import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { useCli } from "../ui/cli.tsx";
 import { Card, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Running } from "./overview.tsx";

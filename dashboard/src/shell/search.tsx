@@ -6,7 +6,7 @@ import { useEffect, useState } from "react";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { anyLabel, isTerm } from "../../../src/protocol/filter-fields.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { servicesQueue } from "../../../src/protocol/model.ts";
+import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { labelText, plural, shortId } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
 import { useMoment } from "../api/moment.ts";

@@ -7,7 +7,7 @@ import { measuredText } from "../../protocol/compute/use-text.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { workerStates } from "../../protocol/model.ts";
+import { workerStates } from "../../protocol/model/workers.ts";
 import { forEach } from "../invocation/bulk.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
 import { findCluster, type ClusterOptions } from "../connection/connection.ts";

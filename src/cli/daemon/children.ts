@@ -8,7 +8,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import type { Unfinished } from "../../master/master.ts";
-import type { WorkerInfo } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { defer } from "../../sdk/deferred.ts";
 import type { Io } from "../process/io.ts";
 

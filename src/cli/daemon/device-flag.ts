@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { devicesFault, devicesHint } from "../../protocol/compute/devices.ts";
-import type { Devices } from "../../protocol/model.ts";
+import type { Devices } from "../../protocol/model/workers.ts";
 import { collected } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 

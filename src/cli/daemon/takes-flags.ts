@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Takes } from "../../protocol/model.ts";
+import type { Takes } from "../../protocol/model/workers.ts";
 import { collected, wholeNumber } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 

@@ -1,7 +1,7 @@
 // The default id of a local worker, and a description of the resources it offers.
 
 import { hostname } from "node:os";
-import type { WorkerInfo } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { amount } from "../../protocol/text.ts";
 
 /** Returns the host name, sanitized to be a valid id. */

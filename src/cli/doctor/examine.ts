@@ -7,7 +7,7 @@ import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { clientProtocol } from "../../protocol/messages.ts";
-import { isDrillWorker } from "../../protocol/model.ts";
+import { isDrillWorker } from "../../protocol/model/drills.ts";
 import { joinedFiles } from "../../sdk/joined.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import {

@@ -5,7 +5,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { version } from "../../lib/version.ts";
-import { drillAmount, drillOf, drillQueue } from "../../protocol/model.ts";
+import { drillAmount, drillOf, drillQueue } from "../../protocol/model/drills.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 import { clientOf } from "../connection/connection.ts";
 import { startChild, type Child } from "../daemon/children.ts";

@@ -13,7 +13,7 @@ import { networkId } from "../../lib/network-id.ts";
 import { newToken, parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { drillWorkers } from "../../protocol/model.ts";
+import { drillWorkers } from "../../protocol/model/drills.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import type { BegunDrill } from "../../protocol/past/drill-routes.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";

@@ -9,7 +9,7 @@ import type {
   ServiceView,
 } from "../../client/index.ts";
 import { jobTitle } from "../../protocol/command-line.ts";
-import { servicesQueue } from "../../protocol/model.ts";
+import { servicesQueue } from "../../protocol/model/services.ts";
 import { replicasText, worstFirst } from "../../protocol/services/service-words.ts";
 import { serviceTable } from "../services/service-text.ts";
 import { between, count, duration, plural, shortId } from "../../protocol/text.ts";

@@ -6,7 +6,7 @@
 import type { Client, MastersView, WorkerView } from "../../client/index.ts";
 import { delay, linkAbortController } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { isDrillWorker } from "../../protocol/model.ts";
+import { isDrillWorker } from "../../protocol/model/drills.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { clientOf } from "../connection/connection.ts";

@@ -1,6 +1,7 @@
 // What the state knows about apps: their versions, and the definition that each task's name stands for (U1).
 
-import type { AppCode, ManifestTask, Timeouts } from "../../protocol/model.ts";
+import type { AppCode, Timeouts } from "../../protocol/model.ts";
+import type { ManifestTask } from "../../protocol/model/apps.ts";
 
 export interface App {
   readonly name: string;

@@ -1,6 +1,7 @@
 // Manifests, workers with apps and named jobs for tests.
 
-import type { GivenOptions, Manifest, ManifestTask, WorkerInfo } from "../../protocol/model.ts";
+import type { GivenOptions, Manifest, ManifestTask } from "../../protocol/model/apps.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { plainSpec, type Cluster, type Submitted } from "../cluster.fixture.ts";
 import { featureLevels } from "../masters/feature-level.ts";
 import type { Job } from "../state.ts";

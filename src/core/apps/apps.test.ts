@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, type GivenOptions } from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import { digestOf } from "../digest.ts";
 import { stuckTasks } from "../explain/stuck.ts";

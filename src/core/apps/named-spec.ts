@@ -1,6 +1,7 @@
 // Builds the spec of a named job from its task's definition and the options that the caller gave (U3).
 
-import type { AppCode, GivenOptions, JobSpec, ManifestTask } from "../../protocol/model.ts";
+import type { AppCode, JobSpec } from "../../protocol/model.ts";
+import type { GivenOptions, ManifestTask } from "../../protocol/model/apps.ts";
 import type { Needs, Retry } from "../../protocol/model.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { checkLevel } from "../masters/feature-level.ts";

@@ -1,6 +1,6 @@
 // Applies `appSet`, stores apps in snapshots, and derives the definition of each task's name (U2).
 
-import type { ManifestTask } from "../../protocol/model.ts";
+import type { ManifestTask } from "../../protocol/model/apps.ts";
 import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { State } from "../state.ts";

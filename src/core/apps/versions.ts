@@ -1,7 +1,8 @@
 // Decides which versions of an app are kept and which one is current, as its workers come and go (U1, U2).
 
 import { limits } from "../../protocol/limits.ts";
-import type { Manifest, WorkerInfo } from "../../protocol/model.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { frontOf } from "../job-line.ts";
 import { checkLevel, stepsLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";

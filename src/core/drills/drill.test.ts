@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { drillAmount, drillQueue, drillWorkers } from "../../protocol/model.ts";
+import { drillAmount, drillQueue, drillWorkers } from "../../protocol/model/drills.ts";
 import { lines } from "../cluster.fixture.ts";
 import { pastLevel } from "../masters/feature-level.ts";
 import { tokenStatus } from "../tokens/token-table.ts";

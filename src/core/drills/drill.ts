@@ -2,7 +2,8 @@
 // and the ids of its workers and the names of their tokens contain that job's id. Both requests can be repeated.
 
 import { limits } from "../../protocol/limits.ts";
-import { drillAmount, drillQueue, drillWorkers, taskState } from "../../protocol/model.ts";
+import { taskState } from "../../protocol/model.ts";
+import { drillAmount, drillQueue, drillWorkers } from "../../protocol/model/drills.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Actor } from "../audit.ts";
 import { checkLevel, pastLevel } from "../masters/feature-level.ts";

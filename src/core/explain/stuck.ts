@@ -1,7 +1,7 @@
 // Finds ready tasks that will never start without intervention, so that users can be warned. Placement does
 // not use this. There may be 10,000 classes, so the search has a budget.
 
-import { drillQueue } from "../../protocol/model.ts";
+import { drillQueue } from "../../protocol/model/drills.ts";
 import type { Job, State, TaskClass } from "../state.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";

@@ -2,7 +2,8 @@
 // its earlier attempts (F2).
 
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, stepLabel, type JobSpec } from "../../protocol/model.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
 import { isLendable } from "../accounting.ts";
 import { sortedAmounts } from "../classes.ts";
 import { isEnded, workerOf } from "../columns.ts";

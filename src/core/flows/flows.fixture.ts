@@ -1,6 +1,7 @@
 // A cluster for the tests of flows, whose tasks submit children.
 
-import { flowsProtocol, type JobSpec, type WorkerInfo } from "../../protocol/model.ts";
+import { flowsProtocol, type JobSpec } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { Cluster, lines, plainSpec, type Submitted } from "../cluster.fixture.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import { workLevel } from "../masters/feature-level.ts";

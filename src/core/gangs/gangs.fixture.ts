@@ -1,6 +1,7 @@
 // A cluster for the tests of gangs.
 
-import { flowsProtocol, type JobSpec, type WorkerInfo } from "../../protocol/model.ts";
+import { flowsProtocol, type JobSpec } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { decodeOutcomes, encodeOutcomes, outcomeItem } from "../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { attemptOf, workerOf } from "../columns.ts";

@@ -3,7 +3,8 @@
 
 import type { JobId } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
-import { hooksQueue, sharingLabel, webhookTask, type JobSpec } from "../../protocol/model.ts";
+import { sharingLabel, type JobSpec } from "../../protocol/model.ts";
+import { hooksQueue, webhookTask } from "../../protocol/model/hooks.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { asciiJson } from "../ascii-json.ts";
 import type { Actor } from "../audit.ts";

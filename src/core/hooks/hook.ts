@@ -1,7 +1,7 @@
 // The types of hooks: their records in the state, their entries, and their notes for the timeline.
 
 import type { JobId } from "../../protocol/ids.ts";
-import type { HookEventType } from "../../protocol/model.ts";
+import type { HookEventType } from "../../protocol/model/hooks.ts";
 import type { Trouble } from "../troubles/trouble.ts";
 
 export interface HookSettings {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, sharingLabel, webhookTask } from "../../protocol/model.ts";
+import { endReasons, sharingLabel } from "../../protocol/model.ts";
+import { webhookTask } from "../../protocol/model/hooks.ts";
 import { apply } from "../apply.ts";
 import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
 import { lines, plainSpec } from "../cluster.fixture.ts";

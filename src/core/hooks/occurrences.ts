@@ -2,7 +2,9 @@
 // hooks from firing each other (C7).
 
 import { limits } from "../../protocol/limits.ts";
-import { drillQueue, endReasons, taskState, webhookTask } from "../../protocol/model.ts";
+import { endReasons, taskState } from "../../protocol/model.ts";
+import { drillQueue } from "../../protocol/model/drills.ts";
+import { webhookTask } from "../../protocol/model/hooks.ts";
 import type { EndState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { parentOf } from "../flows/families.ts";

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, type GivenOptions } from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { GivenOptions } from "../../protocol/model/apps.ts";
 import { appWorker, manifestOf } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { Cluster, lines } from "../cluster.fixture.ts";

@@ -2,7 +2,8 @@
 // body return the same job, and the same key with a different body is refused.
 
 import { limits } from "../../protocol/limits.ts";
-import { drillQueue, type JobSpec } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { drillQueue } from "../../protocol/model/drills.ts";
 import {
   bytesOfPart,
   bytesPerInput,

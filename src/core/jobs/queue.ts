@@ -1,6 +1,7 @@
 // Creates and configures queues. A queue is created automatically by its first job (K9).
 
-import type { JobSpec, QueueSettings, Rate } from "../../protocol/model.ts";
+import type { JobSpec, Rate } from "../../protocol/model.ts";
+import type { QueueSettings } from "../../protocol/model/cluster.ts";
 import type { Effect } from "../effect.ts";
 import type { QueueSet } from "../entry.ts";
 import { setQueueRate } from "../rates/rates.ts";

@@ -2,7 +2,8 @@
 // whose unique name is taken.
 
 import { limits } from "../../protocol/limits.ts";
-import { stepLabel, type JobSpec } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
 import { findKey } from "./keys.ts";
 import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type SubmitRequest } from "./create.ts";

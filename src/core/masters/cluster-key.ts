@@ -1,6 +1,6 @@
 // Records the pin of the cluster's key, so that a master with another key can tell that it must not start.
 
-import { ownTokenName } from "../../protocol/model.ts";
+import { ownTokenName } from "../../protocol/model/cluster.ts";
 import type { Effect } from "../effect.ts";
 import type { Keyed } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";

@@ -8,7 +8,7 @@
 // The list of elections is not part of the digest, so masters that do not keep it agree with those that do.
 
 import { limits } from "../../protocol/limits.ts";
-import type { JournalPosition } from "../../protocol/model.ts";
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import type { Election, State } from "../state.ts";
 
 export function noteElection(elections: Election[], election: Election): void {

@@ -4,7 +4,7 @@
 //
 // The compiler demands a row for each new kind and version. A new row gets the newest level, and a row never changes.
 
-import type { TokenRole } from "../../protocol/model.ts";
+import type { TokenRole } from "../../protocol/model/cluster.ts";
 import { fieldNames, jobFields } from "../../protocol/policy/job-fields.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";

@@ -5,7 +5,7 @@
 // to scan all workers again. Cost is counted in "looks", where one look is one check of one worker.
 
 import { limits } from "../../protocol/limits.ts";
-import { servicesQueue } from "../../protocol/model.ts";
+import { servicesQueue } from "../../protocol/model/services.ts";
 import { fitCount, freeSlots, roomNow, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";

@@ -8,18 +8,16 @@ import { classFor } from "../classes.ts";
 import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
 import { firstOf } from "../job-line.ts";
 import {
-  type Devices,
-  drillQueue,
-  isDrillWorker,
   flowsProtocol,
   isHiddenLabel,
   sharingLabel,
-  replicasProtocol,
-  servicesQueue,
   computeLabel,
   stepsLabel,
   prepareLabel,
 } from "../../protocol/model.ts";
+import { drillQueue, isDrillWorker } from "../../protocol/model/drills.ts";
+import { replicasProtocol, servicesQueue } from "../../protocol/model/services.ts";
+import type { Devices } from "../../protocol/model/workers.ts";
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { hasResultAsleep, lacksWhatSleepersKeep } from "../flows/sleep.ts";

@@ -5,7 +5,7 @@
 // - The choice is made anew in each turn, so a reservation ends when its workers, queue or key no longer serve.
 
 import { limits } from "../../protocol/limits.ts";
-import { servicesQueue } from "../../protocol/model.ts";
+import { servicesQueue } from "../../protocol/model/services.ts";
 import { present } from "../invariants.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { gangOf } from "../gangs/ends.ts";

@@ -1,7 +1,7 @@
 // Decides whose turn it is (S3). Queues are ordered by their current share of the cluster, and the classes in
 // a queue by priority, depth, turn and age. This code runs for each of up to 10,000 queues per turn, so it must be cheap.
 
-import { servicesQueue } from "../../protocol/model.ts";
+import { servicesQueue } from "../../protocol/model/services.ts";
 import { byText } from "../classes.ts";
 import { byTicket, frontOf } from "../job-line.ts";
 import { amountEach } from "../sharing.ts";

@@ -3,7 +3,8 @@
 // only a request. An entry is written when the worker gives the attempts back.
 
 import { limits } from "../../protocol/limits.ts";
-import { servicesQueue, taskState } from "../../protocol/model.ts";
+import { taskState } from "../../protocol/model.ts";
+import { servicesQueue } from "../../protocol/model/services.ts";
 import { fitCount, freeSlots } from "../accounting.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { present } from "../invariants.ts";

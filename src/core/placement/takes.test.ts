@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Takes } from "../../protocol/model.ts";
+import type { Takes } from "../../protocol/model/workers.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { stuckTasks } from "../explain/stuck.ts";
 

@@ -1,6 +1,6 @@
 // A worker may take only some queues, or only a range of priorities (S12).
 
-import type { Takes } from "../../protocol/model.ts";
+import type { Takes } from "../../protocol/model/workers.ts";
 import { listed } from "../../protocol/text.ts";
 import type { JobSettings, TaskClass, Worker } from "../state.ts";
 

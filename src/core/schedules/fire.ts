@@ -3,7 +3,8 @@
 // early, late or twice does no harm, and each run happens once, whoever leads (C1).
 
 import { limits } from "../../protocol/limits.ts";
-import { ownTokenName, type JobSpec } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { ownTokenName } from "../../protocol/model/cluster.ts";
 import { shortId } from "../../protocol/text.ts";
 import { findKey } from "../jobs/keys.ts";
 import { vouchesFor } from "../tokens/token-table.ts";

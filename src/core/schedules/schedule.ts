@@ -1,7 +1,8 @@
 // The types of schedules: their records in the state, their entries, and their notes for the timeline.
 
 import type { JobId, PayloadHash } from "../../protocol/ids.ts";
-import type { EndState, GivenOptions, JobSpec, Overlap } from "../../protocol/model.ts";
+import type { EndState, JobSpec, Overlap } from "../../protocol/model.ts";
+import type { GivenOptions } from "../../protocol/model/apps.ts";
 
 export type Timing =
   | { readonly kind: "cron"; readonly cron: string; readonly timezone: string }

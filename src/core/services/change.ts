@@ -1,7 +1,8 @@
 // Decides what people and the scaling policy ask of a service. It changes only the record: tend.ts does the rest.
 
 import { limits } from "../../protocol/limits.ts";
-import type { JobSpec, ServiceRoute } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import type { ServiceRoute } from "../../protocol/model/services.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { wholeSpec } from "../jobs/kinds.ts";

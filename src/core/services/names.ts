@@ -1,6 +1,6 @@
 // A name, a route and a function each lead to at most one service.
 
-import type { ServedFunction, ServiceRoute } from "../../protocol/model.ts";
+import type { ServedFunction, ServiceRoute } from "../../protocol/model/services.ts";
 import { listed } from "../../protocol/text.ts";
 import { byText } from "../classes.ts";
 import { refuse, type Refusal } from "../refusal.ts";

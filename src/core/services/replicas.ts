@@ -1,6 +1,7 @@
 // Reads the replicas of a service from the columns of its jobs and from its records.
 
-import { taskState, type ReplicaState, type Serves } from "../../protocol/model.ts";
+import { taskState, type Serves } from "../../protocol/model.ts";
+import type { ReplicaState } from "../../protocol/model/services.ts";
 import { attemptOf, stateOf, workerOf } from "../columns.ts";
 import { runningRecord } from "./service-record.ts";
 import { isDraining, shownState } from "../workers/worker.ts";

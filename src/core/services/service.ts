@@ -2,7 +2,7 @@
 // the job's columns say where a replica runs. This file has the rest.
 
 import type { JobNumber, WorkerNumber } from "../../protocol/ids.ts";
-import type { ReplicaPlace, ServedFunction, ServiceRoute } from "../../protocol/model.ts";
+import type { ReplicaPlace, ServedFunction, ServiceRoute } from "../../protocol/model/services.ts";
 
 export interface Service {
   record: ServiceRecord;

@@ -1,6 +1,8 @@
 // Drives services in the pure state machine. The test plays the workers and the gateways.
 
-import { endReasons, type ServedFunction, type WorkerInfo } from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { ServedFunction } from "../../protocol/model/services.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
 import { servicesLevel } from "../masters/feature-level.ts";

@@ -1,7 +1,7 @@
 // Records what workers and gateways say about replicas. Whatever is about an attempt that no longer runs is
 // ignored, and what is already known makes no entry. So both may be said late, and twice.
 
-import type { ReplicaPlace, ServedFunction } from "../../protocol/model.ts";
+import type { ReplicaPlace, ServedFunction } from "../../protocol/model/services.ts";
 import { changeReplica, failNext, runningRecord, serviceOf } from "./service-record.ts";
 import { setRecord, withVersion } from "./service-record.ts";
 import type { Answer } from "../refusal.ts";

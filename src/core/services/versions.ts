@@ -1,6 +1,7 @@
 // Turns a requested change into the job of a new version. Settings that are not given stay as they were.
 
-import { servicesQueue, type Code, type JobSpec, type Needs } from "../../protocol/model.ts";
+import type { Code, JobSpec, Needs } from "../../protocol/model.ts";
+import { servicesQueue } from "../../protocol/model/services.ts";
 import { prepareLabel, sentFiles, type Labels, type Serves } from "../../protocol/model.ts";
 import { byText } from "../classes.ts";
 

@@ -1,8 +1,12 @@
 // Applies records. Each one is folded into the task's steps, and passed on to the archive. A record that ends a
 // wait wakes the task if it is suspended.
 
-import { countedStepTypes, isWaitType } from "../../protocol/model.ts";
-import type { StepRecord, WaitType } from "../../protocol/model.ts";
+import {
+  countedStepTypes,
+  isWaitType,
+  type StepRecord,
+  type WaitType,
+} from "../../protocol/model/steps.ts";
 import { markBlobs } from "../data/blobs.ts";
 import { dataOf } from "../data/job-data.ts";
 import { useStored } from "../data/payload-uses.ts";

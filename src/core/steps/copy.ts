@@ -1,6 +1,6 @@
 // Selects the records that the retry of a task begins with (Q9).
 
-import type { StepRecord } from "../../protocol/model.ts";
+import type { StepRecord } from "../../protocol/model/steps.ts";
 
 /** The records of one task of a part. */
 export interface StepsCopy {

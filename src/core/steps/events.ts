@@ -1,7 +1,7 @@
 // Records an event among the steps of a task. A task gets either an event or its timeout, and never both (Q4).
 
 import { limits } from "../../protocol/limits.ts";
-import type { EventOutcome } from "../../protocol/model.ts";
+import type { EventOutcome } from "../../protocol/model/steps.ts";
 import { isEnded } from "../columns.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";

@@ -5,7 +5,12 @@
 // - The attempt of a cancelled task may still record the values of steps that were running (Q12).
 
 import { limits } from "../../protocol/limits.ts";
-import { firstStepTypes, isWaitType, type StepAsk, type StepRecord } from "../../protocol/model.ts";
+import {
+  firstStepTypes,
+  isWaitType,
+  type StepAsk,
+  type StepRecord,
+} from "../../protocol/model/steps.ts";
 import { count } from "../../protocol/text.ts";
 import { blobsAmong, type NamesBlobs } from "../data/blobs.ts";
 import { attemptOver, isHeldUpBy, runningJob, stepBody } from "../flows/children.ts";

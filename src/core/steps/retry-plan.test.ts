@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { CallFacts, StepRecord, StepType } from "../../protocol/model.ts";
+import type { CallFacts, StepRecord, StepType } from "../../protocol/model/steps.ts";
 import { planTask, replayedFailures, unfinishedInvokes, type RetryMode } from "./retry-plan.ts";
 
 /** Reads "TYPE NAME VALUE" items. With a slash, the name of the outer step comes first. */

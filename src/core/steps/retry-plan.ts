@@ -1,6 +1,6 @@
 // Decides what the retry of one task takes over. The retries of jobs and of invoked children all come through here.
 
-import type { StepRecord } from "../../protocol/model.ts";
+import type { StepRecord } from "../../protocol/model/steps.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import { recordsForRetry } from "./copy.ts";
 import { rewind, type Rewind } from "./rewind.ts";

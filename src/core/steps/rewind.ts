@@ -1,6 +1,6 @@
 // Discards a call and what followed it, so that a retry runs them again (Q15).
 
-import type { StepRecord, StepType } from "../../protocol/model.ts";
+import type { StepRecord, StepType } from "../../protocol/model/steps.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { recordsForRetry, rewritten } from "./copy.ts";

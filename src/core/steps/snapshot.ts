@@ -1,6 +1,6 @@
 // Converts a job's steps to the short rows that a snapshot holds and back, and rebuilds what is derived from them.
 
-import type { WaitType } from "../../protocol/model.ts";
+import type { WaitType } from "../../protocol/model/steps.ts";
 import { isEnded, isParked } from "../columns.ts";
 import { levelOf } from "../masters/level-table.ts";
 import type { Plain } from "../plain.ts";

@@ -1,6 +1,7 @@
 // A cluster for the tests of steps, whose attempts record, wait and suspend.
 
-import { endReasons, stepLabel, type JobSpec, type StepAsk } from "../../protocol/model.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import { stepLabel, type StepAsk } from "../../protocol/model/steps.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { attemptOf, workerOf } from "../columns.ts";
 import { FlowCluster } from "../flows/flows.fixture.ts";

@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, type JobSpec, type StepRecord } from "../../protocol/model.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import type { StepRecord } from "../../protocol/model/steps.ts";
 import { lines, plainSpec } from "../cluster.fixture.ts";
 import { attemptOf, isParked } from "../columns.ts";
 import { digestOf } from "../digest.ts";

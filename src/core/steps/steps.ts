@@ -2,7 +2,7 @@
 // keeps only what the core decides by: their number, the open waits, and the names of events.
 
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
-import type { StepRecord, WaitType } from "../../protocol/model.ts";
+import type { StepRecord, WaitType } from "../../protocol/model/steps.ts";
 
 export interface TaskSteps {
   readonly task: number;

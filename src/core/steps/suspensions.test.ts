@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import type { FollowUp, StepAsk } from "../../protocol/model.ts";
+import type { FollowUp, StepAsk } from "../../protocol/model/steps.ts";
 import { digestOf } from "../digest.ts";
 import { attempts } from "../flows/flows.fixture.ts";
 import { decodeState, encodeState } from "../snapshot.ts";

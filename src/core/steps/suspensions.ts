@@ -3,7 +3,7 @@
 // function has stayed idle. A late call wakes the task, and so does a confirmation that never comes (Q11).
 
 import { limits } from "../../protocol/limits.ts";
-import type { FollowUp, WakeCause } from "../../protocol/model.ts";
+import type { FollowUp, WakeCause } from "../../protocol/model/steps.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { attemptOf, isEnded } from "../columns.ts";
 import { jobNumbered } from "../invariants.ts";

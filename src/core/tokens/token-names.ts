@@ -2,7 +2,7 @@
 // gets a token of that name is that person, program or worker.
 
 import { namePattern } from "../../protocol/ids.ts";
-import { ownTokenName, type TokenRole } from "../../protocol/model.ts";
+import { ownTokenName, type TokenRole } from "../../protocol/model/cluster.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Turn } from "../turn.ts";
 import { tokensNamed, tokenStatus } from "./token-table.ts";

@@ -2,7 +2,7 @@
 // sends its hash, so the hash is also the request's idempotency key. The API checks roles before it asks.
 
 import { limits } from "../../protocol/limits.ts";
-import { ownTokenName, type TokenRole } from "../../protocol/model.ts";
+import { ownTokenName, type TokenRole } from "../../protocol/model/cluster.ts";
 import type { TokenMade } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";

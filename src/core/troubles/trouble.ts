@@ -1,6 +1,6 @@
 // A trouble is something that `skein status` reports as wrong. The journal says when it began and ended (X11).
 
-import type { Facts } from "../../protocol/model.ts";
+import type { Facts } from "../../protocol/model/cluster.ts";
 
 export interface Trouble {
   /** A key of `troubleSubjects`. A newer master may have written a name that this version does not know. */

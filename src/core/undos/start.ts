@@ -2,7 +2,8 @@
 // leads (Q17).
 
 import { undoName } from "../../protocol/apps/undos.ts";
-import { stepLabel, type JobSpec } from "../../protocol/model.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
 import { jobIdOf } from "../hooks/fire.ts";
 import { present } from "../invariants.ts";
 import { createJob } from "../jobs/create.ts";

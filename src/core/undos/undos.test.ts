@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, stepLabel } from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
 import { namedSpec } from "../apps/named-spec.ts";
 import { policyOf } from "../apps/policy.ts";

@@ -2,7 +2,7 @@
 // network, a zone or the leader than the workers or their tasks.
 
 import { limits } from "../../protocol/limits.ts";
-import { isDrillWorker } from "../../protocol/model.ts";
+import { isDrillWorker } from "../../protocol/model/drills.ts";
 import type { Effect } from "../effect.ts";
 import type { Braked } from "../entry.ts";
 import { silenceOf } from "../explain/silence.ts";

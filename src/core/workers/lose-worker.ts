@@ -3,7 +3,8 @@
 // shared its slot only becomes a suspect.
 
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, taskState, type LossCause } from "../../protocol/model.ts";
+import { endReasons, taskState } from "../../protocol/model.ts";
+import type { LossCause } from "../../protocol/model/workers.ts";
 import { awakeOn, unbookAll } from "../accounting.ts";
 import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";

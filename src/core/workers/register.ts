@@ -1,8 +1,9 @@
 // Registers a worker. If it is a new incarnation of a known worker, the previous one is declared lost first.
 
 import { limits } from "../../protocol/limits.ts";
-import { drillOf, drillQueue, isDrillWorker, type WorkerInfo } from "../../protocol/model.ts";
-import type { Manifest } from "../../protocol/model.ts";
+import { drillOf, drillQueue, isDrillWorker } from "../../protocol/model/drills.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
 import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";

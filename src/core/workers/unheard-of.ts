@@ -3,7 +3,8 @@
 // is recognized by a job, attempt, or recorded report that does not exist here.
 
 import { decodeOutcomes } from "../../protocol/outcome-block.ts";
-import { taskState, type WorkerInfo } from "../../protocol/model.ts";
+import { taskState } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { attemptOf, stateOf, workerOf } from "../columns.ts";
 import type { ReportedBlock } from "../jobs/report.ts";
 import type { HeldRange } from "./reconcile.ts";

@@ -1,6 +1,6 @@
 // Changes the availability of a registered worker: suspect, active again, draining, and drained.
 
-import type { WorkerState } from "../../protocol/model.ts";
+import type { WorkerState } from "../../protocol/model/workers.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerChanged } from "../entry.ts";
 import { present } from "../invariants.ts";

@@ -5,7 +5,7 @@ import { hostname } from "node:os";
 import { present } from "../../core/invariants.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { ownTokenName } from "../../protocol/model.ts";
+import { ownTokenName } from "../../protocol/model/cluster.ts";
 import type { May, Party } from "../../protocol/route.ts";
 
 export interface Bearer {

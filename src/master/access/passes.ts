@@ -15,7 +15,7 @@ import { workerKey } from "../../payloads/transfer/grants.ts";
 import { passSecret } from "../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { outboxName, ownTokenName } from "../../protocol/model.ts";
+import { outboxName, ownTokenName } from "../../protocol/model/cluster.ts";
 import { readState } from "../deciding/loop/propose.ts";
 import { attemptOver, type Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";

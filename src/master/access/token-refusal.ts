@@ -3,7 +3,7 @@
 import { tokenStatus } from "../../core/tokens/token-table.ts";
 import type { Token, TokenEnd } from "../../core/state.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { ownTokenName } from "../../protocol/model.ts";
+import { ownTokenName } from "../../protocol/model/cluster.ts";
 
 /** This answer lacks `ended`, so a worker keeps asking (D9). */
 export function unknownToken(): SkeinError {

@@ -9,7 +9,7 @@ import { brakeText } from "../../core/explain/silence.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { LossCause } from "../../protocol/model.ts";
+import type { LossCause } from "../../protocol/model/workers.ts";
 import type { SessionsPorts } from "./session-ports.ts";
 
 /** The calls back into sessions.ts. */

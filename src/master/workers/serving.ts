@@ -16,7 +16,7 @@ import type {
   WorkerPort,
   WorkerServing,
 } from "../../protocol/messages.ts";
-import type { ReplicaPlace } from "../../protocol/model.ts";
+import type { ReplicaPlace } from "../../protocol/model/services.ts";
 import { replicaId } from "../../protocol/services/calls.ts";
 import { busyUntil } from "./busy-replicas.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";

@@ -9,7 +9,7 @@ import type {
   WorkerHello,
   WorkerMessage,
 } from "../../protocol/messages.ts";
-import type { WorkerInfo } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import type { BlobPorts } from "../data/blobs/blob-ports.ts";
 import type { Blobs } from "../data/blobs/blobs.ts";
 import type { Loop } from "../deciding/loop/loop.ts";

@@ -21,7 +21,8 @@ import {
 } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { unstoredMax, type WorkerLoad, type WorkerMessage } from "../../protocol/messages.ts";
-import { endReasons, type Manifest } from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
 import {
   decodeOutcomes,
   decodeStored,
@@ -47,7 +48,7 @@ import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { takesSchema } from "../../protocol/job-spec.ts";
 import { factsSchema } from "../../protocol/compute/facts.ts";
 import { isStepName } from "../../protocol/apps/step-name.ts";
-import { followUpKinds } from "../../protocol/model.ts";
+import { followUpKinds } from "../../protocol/model/steps.ts";
 
 interface Life {
   readonly id: WorkerId;

@@ -1,7 +1,7 @@
 // What the API says about tokens. No view contains a token or its hash, except the answer to a new master.
 
 import { z } from "zod";
-import { tokenRoles } from "../model.ts";
+import { tokenRoles } from "../model/cluster.ts";
 
 /** Only an invitation can have the role "master". */
 export const roleSchema = z.enum(tokenRoles);

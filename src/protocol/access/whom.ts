@@ -1,6 +1,6 @@
 // Names the holder of a token in a sentence.
 
-import { ownTokenName } from "../model.ts";
+import { ownTokenName } from "../model/cluster.ts";
 
 /** The name of the cluster's own token is "token", which says nothing after "by". */
 export function whom(by: string): string {

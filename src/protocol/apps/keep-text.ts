@@ -1,7 +1,7 @@
 // Says how long a queue keeps its jobs.
 
 import { limits } from "../limits.ts";
-import type { QueueSettings } from "../model.ts";
+import type { QueueSettings } from "../model/cluster.ts";
 import { duration } from "../text.ts";
 
 /** For example "for 1d, and failed ones for 14d". */

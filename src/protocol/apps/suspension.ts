@@ -1,6 +1,6 @@
 // Reads the outcome with which a slot ends a suspended attempt.
 
-import type { Suspension } from "../model.ts";
+import type { Suspension } from "../model/steps.ts";
 
 declare const TextDecoder: new () => { decode(bytes: Uint8Array): string };
 

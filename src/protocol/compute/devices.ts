@@ -1,7 +1,8 @@
 // Devices are amounts whose units have names. The leader only counts them, and the worker chooses the names.
 
 import { limits } from "../limits.ts";
-import type { Amounts, Devices } from "../model.ts";
+import type { Amounts } from "../model.ts";
+import type { Devices } from "../model/workers.ts";
 
 export const devicesPrefix = "SKEIN_DEVICES_";
 

@@ -1,7 +1,7 @@
 // What Skein's own clients and masters put into HTTP headers: positions in the journal (Skein-Position,
 // Skein-Seen), the step of a task (Skein-Step), and idempotency keys.
 
-import type { JournalPosition } from "../model.ts";
+import type { JournalPosition } from "../model/cluster.ts";
 
 /** The newest batch that the response may be based on. */
 export const positionHeader = "skein-position";

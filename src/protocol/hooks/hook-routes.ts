@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { name } from "../fields.ts";
 import { limits } from "../limits.ts";
-import { hookEventTypes } from "../model.ts";
+import { hookEventTypes } from "../model/hooks.ts";
 import type { Route } from "../route.ts";
 import type { HookEvent } from "./hook-event.ts";
 

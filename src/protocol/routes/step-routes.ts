@@ -4,7 +4,7 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobRef, milliseconds } from "../fields.ts";
 import { limits } from "../limits.ts";
-import { eventOutcomes, stepTypes, valueAskTypes } from "../model.ts";
+import { eventOutcomes, stepTypes, valueAskTypes } from "../model/steps.ts";
 import type { Route } from "../route.ts";
 import { isStepName, stepNameRule } from "../apps/step-name.ts";
 import { stepsSchema } from "../apps/step-views.ts";

@@ -3,7 +3,7 @@
 
 import { SkeinError } from "../errors.ts";
 import { jobPrefixPattern } from "../ids.ts";
-import type { ServiceRoute } from "../model.ts";
+import type { ServiceRoute } from "../model/services.ts";
 
 /** One label of a host name (RFC 1123), so a service's name is safe in a host, in a URL and in `web@3`. */
 const labelPattern = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;

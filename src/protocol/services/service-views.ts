@@ -1,7 +1,7 @@
 // The API's response schemas for services.
 
 import { z } from "zod";
-import { replicaStates } from "../model.ts";
+import { replicaStates } from "../model/services.ts";
 
 /** `short` has fewer ready replicas than wanted. `failed` has no version that ever started. */
 export const serviceStates = [

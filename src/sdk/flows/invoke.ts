@@ -1,7 +1,7 @@
 // Submits the child of a `ctx.invoke` or `ctx.invokeAll`. Its label lets a later attempt find it by its step (Q6).
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { stepLabel } from "../../protocol/model.ts";
+import { stepLabel } from "../../protocol/model/steps.ts";
 import type { Skein } from "../skein.ts";
 import type { SubmitOptions } from "../spec.ts";
 import { isTask, type Task } from "../task.ts";

@@ -11,7 +11,8 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
-import type { Amounts, WorkerInfo } from "../../protocol/model.ts";
+import type { Amounts } from "../../protocol/model.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { Agent, type AgentPorts } from "./agent.ts";
 import type {

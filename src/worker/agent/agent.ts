@@ -21,12 +21,10 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
-import {
-  endReasons,
-  type FollowUp,
-  type JournalPosition,
-  type WorkerInfo,
-} from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
+import type { FollowUp } from "../../protocol/model/steps.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import type { Blobs } from "../data/blobs.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";

@@ -8,7 +8,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { HeldDevices, WorkerLoad } from "../../protocol/messages.ts";
-import type { Devices } from "../../protocol/model.ts";
+import type { Devices } from "../../protocol/model/workers.ts";
 import type {
   DeviceLease,
   Executor,

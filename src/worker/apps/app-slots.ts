@@ -10,7 +10,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import type { Manifest } from "../../protocol/model.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
 import type { AppOffer, Executor, Slot, SlotHandlers } from "../slots/executor.ts";
 import { deadSlot } from "../slots/parent/process-executor.ts";
 import type { AppLaunch } from "../slots/shared/app-launch.ts";

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { realpathSync } from "node:fs";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
-import type { Devices } from "../../protocol/model.ts";
+import type { Devices } from "../../protocol/model/workers.ts";
 import { duration } from "../../protocol/text.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
 import { sandboxCommand, type SandboxOptions } from "../slots/parent/sandbox.ts";

@@ -17,7 +17,8 @@ import {
 } from "../../protocol/outcome-block.ts";
 import { RangeList } from "./ranges.ts";
 import { suspensionIn } from "../../protocol/apps/suspension.ts";
-import { endReasons, type FollowUp } from "../../protocol/model.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { FollowUp } from "../../protocol/model/steps.ts";
 
 /** Durable storage for unrecorded reports. Calls return immediately and write in the background. */
 export interface Spool {

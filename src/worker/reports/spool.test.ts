@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { silentLog } from "../../lib/log.ts";
 import type { WorkerReport } from "../../protocol/messages.ts";
-import type { JournalPosition } from "../../protocol/model.ts";
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./spool.ts";
 
 let folder: string;

@@ -17,7 +17,7 @@ import type { Log } from "../../lib/log.ts";
 import { renameDurably } from "../../lib/files/whole-file.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { WorkerReport } from "../../protocol/messages.ts";
-import type { JournalPosition } from "../../protocol/model.ts";
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import type { Spool } from "./reports.ts";
 
 const format = 1;

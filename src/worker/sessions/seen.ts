@@ -5,7 +5,7 @@
 // worker start, cancel, or forget something then advances it.
 
 import type { MasterMessage } from "../../protocol/messages.ts";
-import type { JournalPosition } from "../../protocol/model.ts";
+import type { JournalPosition } from "../../protocol/model/cluster.ts";
 
 export class Seen {
   position: JournalPosition | null;

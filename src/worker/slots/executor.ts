@@ -16,7 +16,9 @@
 
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
-import type { Devices, Manifest, RangeOrigin } from "../../protocol/model.ts";
+import type { RangeOrigin } from "../../protocol/model.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
+import type { Devices } from "../../protocol/model/workers.ts";
 import type { UnstoredReason } from "../../protocol/compute/cache.ts";
 
 /** One attempt for a slot. `input` is a line of JSON without its line end, references resolved. */

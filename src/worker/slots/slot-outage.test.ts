@@ -10,7 +10,8 @@ import { silentLog } from "../../lib/log.ts";
 import { formatToken } from "../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
-import { endReason, endReasons, type StepRecord } from "../../protocol/model.ts";
+import { endReason, endReasons } from "../../protocol/model.ts";
+import type { StepRecord } from "../../protocol/model/steps.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 
 const away = new SkeinError("outcome_unknown", "The database is away.");

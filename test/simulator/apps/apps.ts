@@ -3,7 +3,8 @@
 
 import type { HookChange, HookSettings } from "../../../src/core/hooks/hook.ts";
 import { asError } from "../../../src/lib/as-error.ts";
-import { ownTokenName, type Manifest } from "../../../src/protocol/model.ts";
+import type { Manifest } from "../../../src/protocol/model/apps.ts";
+import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
 import { SimApi } from "../api.ts";
 import type { Random } from "../random.ts";
 import type { World } from "../world.ts";

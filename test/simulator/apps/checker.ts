@@ -7,7 +7,7 @@ import type { Assigned, AttemptFailed, Entry, PartAdded } from "../../../src/cor
 import type { HookInput, HookSettings } from "../../../src/core/hooks/hook.ts";
 import { decodeState, encodeState } from "../../../src/core/snapshot.ts";
 import type { Job } from "../../../src/core/state.ts";
-import type { Manifest } from "../../../src/protocol/model.ts";
+import type { Manifest } from "../../../src/protocol/model/apps.ts";
 import type { SimInput } from "../executor.ts";
 import type { SimApps } from "../world.ts";
 import { IdChecker } from "./id-checker.ts";

@@ -1,6 +1,6 @@
 // The parameters of a seed with an app, and the versions of that app.
 
-import type { Manifest, ManifestTask } from "../../../src/protocol/model.ts";
+import type { Manifest, ManifestTask } from "../../../src/protocol/model/apps.ts";
 import type { Knobs } from "../knobs.ts";
 import { plainSpec } from "../plans.ts";
 import type { Random } from "../random.ts";

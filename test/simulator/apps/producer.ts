@@ -11,7 +11,7 @@ import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../src/protocol/routes/enqueue-routes.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { clientKeyText } from "../../../src/protocol/headers/own-headers.ts";
-import type { EventOutcome } from "../../../src/protocol/model.ts";
+import type { EventOutcome } from "../../../src/protocol/model/steps.ts";
 import { keyText } from "../checker.ts";
 import type { SimApps } from "../world.ts";
 import { isRepeated, SimCaller, type Route } from "./caller.ts";

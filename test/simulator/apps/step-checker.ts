@@ -6,8 +6,12 @@ import { policyOf } from "../../../src/core/apps/policy.ts";
 import type { AttemptName } from "../../../src/core/flows/flow.ts";
 import { stepsLevel } from "../../../src/core/masters/feature-level.ts";
 import { isSuspended } from "../../../src/core/steps/steps.ts";
-import { endReason, endReasons, isWaitType } from "../../../src/protocol/model.ts";
-import type { EventOutcome, StepRecord } from "../../../src/protocol/model.ts";
+import { endReason, endReasons } from "../../../src/protocol/model.ts";
+import {
+  isWaitType,
+  type EventOutcome,
+  type StepRecord,
+} from "../../../src/protocol/model/steps.ts";
 import { decodeOutcomes, outcomeItem } from "../../../src/protocol/outcome-block.ts";
 import type { SimApps } from "../world.ts";
 import type { Act } from "./plans.ts";

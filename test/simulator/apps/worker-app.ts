@@ -1,7 +1,7 @@
 // The app of one simulated worker: the real `AppSlots`, over files that a deploy replaces.
 
 import { silentLog } from "../../../src/lib/log.ts";
-import type { Manifest } from "../../../src/protocol/model.ts";
+import type { Manifest } from "../../../src/protocol/model/apps.ts";
 import type { LoadedApp } from "../../../src/worker/apps/app-loader.ts";
 import { AppSlots, type AppSlotsOptions } from "../../../src/worker/apps/app-slots.ts";
 import type { SimExecutor } from "../executor.ts";

@@ -10,7 +10,8 @@ import type {
 } from "../../../src/core/schedules/schedule.ts";
 import { calendar } from "../../../src/master/controllers/schedules/calendar.ts";
 import { limits } from "../../../src/protocol/limits.ts";
-import { overlaps, ownTokenName } from "../../../src/protocol/model.ts";
+import { overlaps } from "../../../src/protocol/model.ts";
+import { ownTokenName } from "../../../src/protocol/model/cluster.ts";
 import { SimApi } from "../api.ts";
 import { partInput } from "../clients.ts";
 import { plainSpec } from "../plans.ts";

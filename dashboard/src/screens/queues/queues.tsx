@@ -8,7 +8,7 @@ import { keepText } from "../../../../src/protocol/apps/keep-text.ts";
 import { rateText } from "../../../../src/protocol/data/rate.ts";
 import type { QueueActivity } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { servicesQueue } from "../../../../src/protocol/model.ts";
+import { servicesQueue } from "../../../../src/protocol/model/services.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast } from "../../api/moment.ts";

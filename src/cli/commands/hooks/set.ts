@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import type { HookView } from "../../../client/index.ts";
-import { hookEventTypes, type HookEventType } from "../../../protocol/model.ts";
+import { hookEventTypes, type HookEventType } from "../../../protocol/model/hooks.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";

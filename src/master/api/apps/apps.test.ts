@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
-import type { Manifest } from "../../../protocol/model.ts";
+import type { Manifest } from "../../../protocol/model/apps.ts";
 import { startMessages } from "../../workers/orders.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf } from "../jobs/flow-world.fixture.ts";

@@ -5,7 +5,7 @@ import { networkId } from "../../../lib/network-id.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { drillWorkers } from "../../../protocol/model.ts";
+import { drillWorkers } from "../../../protocol/model/drills.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { requireAccess } from "../../access/bearer.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";

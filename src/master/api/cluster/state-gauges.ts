@@ -6,7 +6,9 @@
 
 import { shownState } from "../../../core/workers/worker.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
-import { drillQueue, servicesQueue, workerStates } from "../../../protocol/model.ts";
+import { drillQueue } from "../../../protocol/model/drills.ts";
+import { servicesQueue } from "../../../protocol/model/services.ts";
+import { workerStates } from "../../../protocol/model/workers.ts";
 import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../health/metrics/series.ts";
 import { sleepingTasks } from "../../health/metrics/series.ts";
 import type { State } from "../../../core/state.ts";

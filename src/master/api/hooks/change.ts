@@ -4,7 +4,7 @@ import type { HookChange, HookSettings, HookTarget } from "../../../core/hooks/h
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { HookChangedView, HookSettingsInput } from "../../../protocol/hooks/hook-routes.ts";
-import { hookEventTypes } from "../../../protocol/model.ts";
+import { hookEventTypes } from "../../../protocol/model/hooks.ts";
 import { isAmong } from "../../access/bearer.ts";
 import { sealWebhook } from "../../access/webhook-secrets.ts";
 import { propose } from "../../deciding/loop/propose.ts";

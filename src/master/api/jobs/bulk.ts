@@ -8,7 +8,7 @@ import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { parseFilter, type Term } from "../../../protocol/filter.ts";
-import { servicesQueue } from "../../../protocol/model.ts";
+import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { propose } from "../../deciding/loop/propose.ts";

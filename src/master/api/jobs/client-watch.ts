@@ -4,7 +4,7 @@
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { drillQueue } from "../../../protocol/model.ts";
+import { drillQueue } from "../../../protocol/model/drills.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 const looksPerSilence = 10;

@@ -14,7 +14,8 @@ import {
   type Term,
 } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
-import { endStates, isEndState, jobStates, stepLabel } from "../../../protocol/model.ts";
+import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
+import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { EndState, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";

@@ -10,13 +10,13 @@ import { limits } from "../../../protocol/limits.ts";
 import {
   commandsLabel,
   filesLabel,
-  ownTokenName,
   type Code,
-  type GivenOptions,
   type JobSpec,
   sentFiles,
   stepsLabel,
 } from "../../../protocol/model.ts";
+import type { GivenOptions } from "../../../protocol/model/apps.ts";
+import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec } from "../../../protocol/own-fields.ts";
 import { ownOptionNames } from "../../../protocol/policy/job-fields.ts";

@@ -4,7 +4,7 @@ import { receiptFor } from "../../../core/ids/outbox.ts";
 import { databaseOf } from "../../../journal/postgres/database.ts";
 import { OutboxTable, type OutboxRow } from "../../../journal/postgres/outbox.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { outboxName } from "../../../protocol/model.ts";
+import { outboxName } from "../../../protocol/model/cluster.ts";
 import { OutboxDrain, type Drained } from "../../controllers/outbox/drain.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { isOfCluster } from "../jobs/submit-group.ts";

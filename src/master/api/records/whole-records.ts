@@ -1,7 +1,7 @@
 // Reads the records of a task from the archive, and refuses to answer with some of them missing (Q7).
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { StepRecord } from "../../../protocol/model.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 import type { JobRow } from "../../storage/archive/archive.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -1,7 +1,7 @@
 // The metrics of services and their calls. They are read at scrape time, so a removed service leaves none behind.
 
 import { replicasOf } from "../../../core/services/replicas.ts";
-import { replicaStates } from "../../../protocol/model.ts";
+import { replicaStates } from "../../../protocol/model/services.ts";
 import { callBucketsMs, callOutcomes } from "../../../protocol/services/calls.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";

@@ -2,7 +2,8 @@
 // gateways.
 
 import { replicasOf, type Replica } from "../../../core/services/replicas.ts";
-import { endReasons, replicasProtocol } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { replicasProtocol } from "../../../protocol/model/services.ts";
 import type { Beat, Table } from "../../../protocol/services/gateway-views.ts";
 import type { ServiceChangeInput } from "../../../protocol/services/service-routes.ts";
 import { propose } from "../../deciding/loop/propose.ts";

@@ -14,7 +14,7 @@ import { securePayloads } from "../jobs/named-payloads.ts";
 import { checkInbox } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { payloadsOf, readLine } from "../data/kept-line.ts";
-import { firstStepTypes, type StepRecord } from "../../../protocol/model.ts";
+import { firstStepTypes, type StepRecord } from "../../../protocol/model/steps.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,

@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { EventOutcome } from "../../../protocol/model.ts";
+import type { EventOutcome } from "../../../protocol/model/steps.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { rangesText } from "../../storage/store-error.ts";

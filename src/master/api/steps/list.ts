@@ -3,7 +3,8 @@
 import { isEnded } from "../../../core/columns.ts";
 import type { StepsView, StepView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
-import type { StepType, TaskError } from "../../../protocol/model.ts";
+import type { TaskError } from "../../../protocol/model.ts";
+import type { StepType } from "../../../protocol/model/steps.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";

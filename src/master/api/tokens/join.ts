@@ -7,7 +7,7 @@ import { joinedName } from "../../../core/tokens/tokens.ts";
 import { tokenPrefix } from "../../../protocol/access/token.ts";
 import type { JoinedView } from "../../../protocol/access/token-views.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { TokenRole } from "../../../protocol/model.ts";
+import type { TokenRole } from "../../../protocol/model/cluster.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";

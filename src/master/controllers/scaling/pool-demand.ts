@@ -27,15 +27,9 @@ import { mayStart } from "../../../core/services/stop-first.ts";
 import type { Job, State, TaskClass, Worker } from "../../../core/state.ts";
 import type { Pace } from "../../../core/rates/pace-state.ts";
 import { limits } from "../../../protocol/limits.ts";
-import {
-  type Devices,
-  flowsProtocol,
-  isHiddenLabel,
-  replicasProtocol,
-  taskState,
-  type Labels,
-  type Takes,
-} from "../../../protocol/model.ts";
+import { flowsProtocol, isHiddenLabel, taskState, type Labels } from "../../../protocol/model.ts";
+import { replicasProtocol } from "../../../protocol/model/services.ts";
+import type { Devices, Takes } from "../../../protocol/model/workers.ts";
 
 /** What one machine offers. */
 export interface Shape {

@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { WorkerInfo } from "../../../protocol/model.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 
 export interface ServicesPorts {

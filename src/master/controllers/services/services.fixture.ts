@@ -9,7 +9,7 @@ import { servicesLevel } from "../../../core/masters/feature-level.ts";
 import { present } from "../../../core/invariants.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
-import { replicasProtocol } from "../../../protocol/model.ts";
+import { replicasProtocol } from "../../../protocol/model/services.ts";
 import type { Beat, ServiceLoad, Table } from "../../../protocol/services/gateway-views.ts";
 import type { BeatAnswer, ServiceTerm } from "./service-term.ts";
 import { Services } from "./services.ts";

@@ -8,7 +8,8 @@ import { isLeaving, jobOf, lastResortsOf, replicasOf } from "../../../core/servi
 import { servesOf, takesCalls, type Replica } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
-import type { ReplicaPlace, WorkerInfo } from "../../../protocol/model.ts";
+import type { ReplicaPlace } from "../../../protocol/model/services.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
 import type {
   Table,

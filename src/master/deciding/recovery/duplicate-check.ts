@@ -12,7 +12,7 @@ import { containsPosition } from "../../../core/masters/elections.ts";
 import type { State } from "../../../core/state.ts";
 import type { Journal } from "../../../journal/journal.ts";
 import { delay } from "../../../lib/abort.ts";
-import type { JournalPosition } from "../../../protocol/model.ts";
+import type { JournalPosition } from "../../../protocol/model/cluster.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Loop } from "../loop/loop.ts";
 import {

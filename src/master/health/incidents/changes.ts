@@ -1,6 +1,7 @@
 // Lists what changed around an incident. A report shows these as changes, never as the cause (X18).
 
-import { drillQueue, isDrillWorker, ownTokenName } from "../../../protocol/model.ts";
+import { ownTokenName } from "../../../protocol/model/cluster.ts";
+import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { listed, shortId } from "../../../protocol/text.ts";
 import type { ArchiveReads, TimelineRow } from "../../storage/archive/archive.ts";
 import type { NewCode, NewVersion, SpanFacts } from "../../past/incident-facts.ts";

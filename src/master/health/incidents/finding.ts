@@ -1,6 +1,6 @@
 // A finding is one thing that went wrong: a leader that ended, lost workers, or a trouble.
 
-import type { Facts } from "../../../protocol/model.ts";
+import type { Facts } from "../../../protocol/model/cluster.ts";
 import { oldTroubleFacts } from "../../../protocol/old-messages.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";

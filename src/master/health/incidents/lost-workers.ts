@@ -1,6 +1,6 @@
 // Finds the workers that were lost, apart from those whose loss was planned (X16).
 
-import { isDrillWorker } from "../../../protocol/model.ts";
+import { isDrillWorker } from "../../../protocol/model/drills.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";

@@ -2,7 +2,8 @@
 
 import type { Entry, JobCreated, WorkerRegistered } from "../../../core/entry.ts";
 import type { State } from "../../../core/state.ts";
-import { isDrillWorker, type Code } from "../../../protocol/model.ts";
+import type { Code } from "../../../protocol/model.ts";
+import { isDrillWorker } from "../../../protocol/model/drills.ts";
 import type { NewCode, NewVersion, SpanFacts } from "../../past/incident-facts.ts";
 
 const tasksMax = 10_000;

@@ -2,7 +2,7 @@
 
 import type { Note } from "../../../core/note.ts";
 import { holds } from "../../../protocol/filter.ts";
-import type { Facts } from "../../../protocol/model.ts";
+import type { Facts } from "../../../protocol/model/cluster.ts";
 import type { TroubleName } from "../../../protocol/past/troubles.ts";
 import type { TimelineQuery, TimelineRow } from "../../storage/archive/archive.ts";
 import { noteWords } from "../../storage/archive/timeline/timeline-words.ts";

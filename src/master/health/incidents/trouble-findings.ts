@@ -1,7 +1,7 @@
 // Makes a finding of the two rows of each trouble. The trouble's own words speak of the present and have the
 // numbers of their moment. So they serve as proof, and a trouble that has stopped gets a sentence in the past.
 
-import { isDrillWorker } from "../../../protocol/model.ts";
+import { isDrillWorker } from "../../../protocol/model/drills.ts";
 import { retellOldTrouble } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";

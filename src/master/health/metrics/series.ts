@@ -5,7 +5,8 @@
 import { unended } from "../../../core/columns.ts";
 import type { Queue, State, Worker } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { drillQueue, servicesQueue } from "../../../protocol/model.ts";
+import { drillQueue } from "../../../protocol/model/drills.ts";
+import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { SeriesView } from "../../../protocol/picture-views.ts";
 import { frontOf } from "../../../core/job-line.ts";
 

@@ -6,7 +6,7 @@ import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
-import { ownTokenName } from "../../../protocol/model.ts";
+import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { listed } from "../../../protocol/text.ts";

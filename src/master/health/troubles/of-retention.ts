@@ -3,7 +3,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { servicesQueue } from "../../../protocol/model.ts";
+import { servicesQueue } from "../../../protocol/model/services.ts";
 import { age, listed, sizeText } from "../../../protocol/text.ts";
 import type { ArchiveExtent } from "../../storage/archive/archive.ts";
 import { asTrouble, warn, type Problem } from "./problem.ts";

@@ -1,7 +1,7 @@
 // A problem is one line of `skein status`. It names the troubles that it stands for, so the status and the
 // journal have one source and cannot disagree.
 
-import type { Facts } from "../../../protocol/model.ts";
+import type { Facts } from "../../../protocol/model/cluster.ts";
 import type { FactsOf, TroubleName } from "../../../protocol/past/troubles.ts";
 
 export interface Words {

@@ -3,7 +3,7 @@
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
 import { whom } from "../../../protocol/access/whom.ts";
-import { ownTokenName } from "../../../protocol/model.ts";
+import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { count, shortId } from "../../../protocol/text.ts";
 

@@ -4,7 +4,7 @@
 import { connect } from "node:net";
 import { unlessAborted } from "../../../lib/abort.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
-import type { JournalPosition } from "../../../protocol/model.ts";
+import type { JournalPosition } from "../../../protocol/model/cluster.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import type { MasterIdentity } from "../../deciding/state-machine/state-machine.ts";
 import {

@@ -2,7 +2,8 @@
 
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { QueueSettings, WorkerInfo } from "../../../protocol/model.ts";
+import type { QueueSettings } from "../../../protocol/model/cluster.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion } from "../../../protocol/past/what-if-routes.ts";
 import { listed, plural } from "../../../protocol/text.ts";

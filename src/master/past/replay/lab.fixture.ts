@@ -9,7 +9,7 @@ import { openTurn, type AnswerOf, type Request } from "../../../core/machine.ts"
 import type { Job } from "../../../core/state.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
 import { emit } from "../../../core/turn.ts";
-import type { WorkerInfo } from "../../../protocol/model.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { historyOf, type Batch } from "./history.fixture.ts";
 import type { History } from "./what-if.ts";
 

@@ -3,7 +3,8 @@
 import type { Entry, EntryKind } from "../../../core/entry.ts";
 import type { Request } from "../../../core/machine.ts";
 import type { JobId } from "../../../protocol/ids.ts";
-import type { JobSpec, WorkerInfo } from "../../../protocol/model.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 
 /** The entries that can hold load. Of `jobStopping`, for example, only a person's cancel is load. */
 const loadKinds = [

@@ -7,7 +7,8 @@ import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
-import { drillQueue, endReason, isDrillWorker, taskState } from "../../../protocol/model.ts";
+import { endReason, taskState } from "../../../protocol/model.ts";
+import { drillQueue, isDrillWorker } from "../../../protocol/model/drills.ts";
 import { decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
 
 /** Job → by task, whether it counts. */

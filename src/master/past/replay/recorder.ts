@@ -10,13 +10,15 @@ import { isAsking } from "../../../core/flows/asks.ts";
 import { suspendedIn } from "../../../core/steps/steps.ts";
 import type { State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
-import { endReasons, isDrillWorker, type WorkerInfo } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { isDrillWorker } from "../../../protocol/model/drills.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { isLoad, type EntryOf, type JobLoad, type Load, type WorkerEntry } from "./load.ts";
 import { Meter } from "./meter.ts";
 import { Programs } from "./programs.ts";
 import { RunTimes } from "./run-times.ts";
 import { serviceRequest } from "./service-load.ts";
-import { isWaitType } from "../../../protocol/model.ts";
+import { isWaitType } from "../../../protocol/model/steps.ts";
 
 /** A moment in cluster time and on the clock. */
 export interface Times {

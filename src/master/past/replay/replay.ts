@@ -9,7 +9,7 @@ import type { State } from "../../../core/state.ts";
 import { expire } from "../../../core/timeouts.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
 import { emitAtAnyLevel, type Turn } from "../../../core/turn.ts";
-import type { WorkerInfo } from "../../../protocol/model.ts";
+import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { Agenda } from "./agenda.ts";
 import type { Change } from "./change.ts";
 import type { Arrival, EntryOf, Load, WorkerEntry } from "./load.ts";

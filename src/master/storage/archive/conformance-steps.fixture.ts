@@ -1,7 +1,7 @@
 // Conformance cases for the records of steps and events.
 
 import { deepEqual, ok } from "node:assert/strict";
-import { stepLabel, type StepRecord } from "../../../protocol/model.ts";
+import { stepLabel, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { ArchiveEvent } from "./archive.ts";
 import type { ArchiveCase } from "./conformance.fixture.ts";
 import { endEvent, jobEvent, type TestJob } from "./job-events.fixture.ts";

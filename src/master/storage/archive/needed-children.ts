@@ -1,7 +1,7 @@
 // Decides which ended jobs must stay because the retry of a parent may need them (Q14). The `invoked` records say
 // so, and a retry has copies of them. So a child stays as long as its parent or a retry of that does.
 
-import { stepLabel } from "../../../protocol/model.ts";
+import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { JobRow } from "./archive.ts";
 import { decodeJob } from "./job-json.ts";
 

@@ -1,7 +1,7 @@
 // The records of steps and events, as the archive takes and returns them.
 
 import type { JobNumber, TaskNumber } from "../../../protocol/ids.ts";
-import type { StepRecord } from "../../../protocol/model.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 
 export interface StepReads {
   /** The records of a task's steps whose numbers are above `after`, in order. */

@@ -24,7 +24,7 @@ import { makeDir } from "../../../lib/files/make-dir.ts";
 import { mastersDir } from "../../../lib/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { outboxName, ownTokenName } from "../../../protocol/model.ts";
+import { outboxName, ownTokenName } from "../../../protocol/model/cluster.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";

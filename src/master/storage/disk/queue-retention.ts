@@ -3,7 +3,7 @@
 
 import { deletedAtOnce, type JobName } from "../../../core/deletion/delete.ts";
 import type { Term } from "../../../protocol/filter.ts";
-import { servicesQueue } from "../../../protocol/model.ts";
+import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Archive, JobsQuery } from "../archive/archive.ts";

@@ -3,7 +3,7 @@
 // the marker counts. One listing thus reads all markers.
 
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
-import type { JournalPosition } from "../../../protocol/model.ts";
+import type { JournalPosition } from "../../../protocol/model/cluster.ts";
 import { call, type Steps } from "./rounds.ts";
 import type { PlaceCalls, StorePorts, UpkeepOwner } from "./store-ports.ts";
 

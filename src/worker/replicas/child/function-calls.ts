@@ -8,7 +8,7 @@ import { codecMark } from "../../../protocol/data/codec.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { ServedFunction } from "../../../protocol/model.ts";
+import type { ServedFunction } from "../../../protocol/model/services.ts";
 import { callHeaders } from "../../../protocol/services/calls.ts";
 import { slotEnd, taskLog } from "../../slots/child/slot-context.ts";
 import { ModuleProblem, type TaskDefinition, taskNamed } from "../../slots/child/slot-module.ts";

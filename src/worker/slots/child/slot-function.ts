@@ -4,7 +4,8 @@
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
-import { endReasons, hookInputStart } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { hookInputStart } from "../../../protocol/model/hooks.ts";
 import { phase } from "../shared/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {

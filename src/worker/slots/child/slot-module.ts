@@ -13,7 +13,7 @@ import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
-import { webhookTask } from "../../../protocol/model.ts";
+import { webhookTask } from "../../../protocol/model/hooks.ts";
 import type { InputIssue } from "../shared/input-issues.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { ErrorClass } from "../steps/error-shape.ts";

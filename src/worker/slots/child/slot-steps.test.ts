@@ -2,7 +2,8 @@
 
 import { setImmediate } from "node:timers/promises";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { endReasons, type StepRecord } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 import type { StepPort } from "../steps/step-port.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotTaskContext } from "./slot-context.ts";

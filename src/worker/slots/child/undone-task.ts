@@ -1,7 +1,8 @@
 // Builds the third argument of an `undo` from the records of its task. It needs no slot, so `runTask` uses it too.
 
 import type { KeySource } from "../../../lib/step-key.ts";
-import type { StepRecord, TaskError } from "../../../protocol/model.ts";
+import type { TaskError } from "../../../protocol/model.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { checkedKey } from "./slot-keys.ts";
 import { restoreDefaults, type Default } from "../steps/input-defaults.ts";

@@ -6,7 +6,7 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { devicesSchema } from "../../../protocol/fields.ts";
-import type { Devices } from "../../../protocol/model.ts";
+import type { Devices } from "../../../protocol/model/workers.ts";
 import type { DeviceLease } from "../executor.ts";
 import { killStraysGently } from "../shared/process-tree.ts";
 import type { SlotChild } from "./slot-child.ts";

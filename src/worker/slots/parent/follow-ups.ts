@@ -3,7 +3,8 @@
 
 import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { suspensionIn } from "../../../protocol/apps/suspension.ts";
-import { endReasons, type FollowUp } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { FollowUp } from "../../../protocol/model/steps.ts";
 import type { Row } from "../shared/rows.ts";
 import type { SlotFollowUps } from "../shared/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";

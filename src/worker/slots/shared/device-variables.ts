@@ -1,7 +1,8 @@
 // The variables that tell a slot's programs which devices they have.
 
 import { devicesPrefix, deviceVariable } from "../../../protocol/compute/devices.ts";
-import type { Devices, Labels } from "../../../protocol/model.ts";
+import type { Labels } from "../../../protocol/model.ts";
+import type { Devices } from "../../../protocol/model/workers.ts";
 import type { DeviceLease } from "../executor.ts";
 
 const cudaName = "CUDA_VISIBLE_DEVICES";

@@ -9,7 +9,7 @@
 // - Changed code waits only for a call that was seen to win against the outcome. A sequential flow has none.
 
 import { nextTick } from "node:process";
-import type { CallFacts, StepRecord } from "../../../protocol/model.ts";
+import type { CallFacts, StepRecord } from "../../../protocol/model/steps.ts";
 import { isSameCode } from "./code-digest.ts";
 import type { Gap } from "./step-errors.ts";
 import type { CallType, StepLog } from "./step-log.ts";

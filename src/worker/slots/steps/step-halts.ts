@@ -1,7 +1,8 @@
 // The ways in which an attempt ends although its function neither returns nor throws.
 
 import type { SkeinError } from "../../../protocol/errors.ts";
-import { endReasons, type Suspension } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { Suspension } from "../../../protocol/model/steps.ts";
 import { errorJson } from "../shared/task-errors.ts";
 
 export class Halt {

@@ -5,8 +5,12 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { countedStepTypes } from "../../../protocol/model.ts";
-import type { StepAsk, StepRecord, WaitType } from "../../../protocol/model.ts";
+import {
+  countedStepTypes,
+  type StepAsk,
+  type StepRecord,
+  type WaitType,
+} from "../../../protocol/model/steps.ts";
 import type { StepAnswer, StepPort, StepRequest } from "./step-port.ts";
 
 /** `wait` is a `waitFor`, `child` an `invoke`, and `stop` a `stopWaiting`. */

@@ -1,7 +1,7 @@
 // What the steps of an attempt need from outside. A slot connects this to the leader, and `runTask` to memory.
 
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
-import type { StepAsk, StepRecord } from "../../../protocol/model.ts";
+import type { StepAsk, StepRecord } from "../../../protocol/model/steps.ts";
 import type { ErrorClass } from "./error-shape.ts";
 import type { Halt } from "./step-halts.ts";
 

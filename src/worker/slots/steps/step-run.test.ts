@@ -4,7 +4,8 @@
 import { expect, test } from "vitest";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
-import { endReasons, type StepRecord } from "../../../protocol/model.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import type { StepRecord } from "../../../protocol/model/steps.ts";
 import type { Halt } from "./step-halts.ts";
 import type { StepPort, StepRequest } from "./step-port.ts";
 import { StepRun } from "./step-run.ts";

@@ -12,7 +12,7 @@
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { SkipCause } from "../../../protocol/model.ts";
+import type { SkipCause } from "../../../protocol/model/steps.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
 import { isBlocked, Patience } from "./patience.ts";
 import { StepErrors, type Gap } from "./step-errors.ts";

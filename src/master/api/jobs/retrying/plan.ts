@@ -10,12 +10,8 @@ import { originOfRetry } from "../../../../core/steps/origin.ts";
 import { planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
 import type { RetryMode, TaskRetry } from "../../../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
-import {
-  stepsLabel,
-  type JobSpec,
-  type Origin,
-  type StepRecord,
-} from "../../../../protocol/model.ts";
+import { stepsLabel, type JobSpec, type Origin } from "../../../../protocol/model.ts";
+import type { StepRecord } from "../../../../protocol/model/steps.ts";
 import type { Position } from "../../../../protocol/outcome-stream.ts";
 import { count } from "../../../../protocol/text.ts";
 import { readState, toError } from "../../../deciding/loop/propose.ts";

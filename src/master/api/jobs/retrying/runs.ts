@@ -2,7 +2,7 @@
 // the runs of both form chains, and no two jobs can continue the same child.
 
 import { SkeinError } from "../../../../protocol/errors.ts";
-import { stepLabel, type StepRecord } from "../../../../protocol/model.ts";
+import { stepLabel, type StepRecord } from "../../../../protocol/model/steps.ts";
 import { readState } from "../../../deciding/loop/propose.ts";
 import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";

@@ -1,6 +1,6 @@
 // The SQL statements of the table of jobs.
 
-import { stepLabel } from "../../../../protocol/model.ts";
+import { stepLabel } from "../../../../protocol/model/steps.ts";
 import { archiveLimits } from "../archive.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { inHashes, numberOfKey } from "./job-hashes.ts";

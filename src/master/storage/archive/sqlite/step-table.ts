@@ -1,6 +1,6 @@
 // The table of the records of steps and events. They stay as long as their job.
 
-import type { CallFacts } from "../../../../protocol/model.ts";
+import type { CallFacts } from "../../../../protocol/model/steps.ts";
 import type { ArchivedStep, StepsRecorded } from "../step-records.ts";
 import type { ArchiveConnection } from "./connection.ts";
 

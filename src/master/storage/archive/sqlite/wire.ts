@@ -6,7 +6,8 @@
 //   event   a kind byte, then its fields: varints, length-prefixed bytes, and the lengths of texts
 //   spec    its place in the list of specs that both sides keep, and its text, which is empty if it is known
 
-import type { EndState, StepRecord } from "../../../../protocol/model.ts";
+import type { EndState } from "../../../../protocol/model.ts";
+import type { StepRecord } from "../../../../protocol/model/steps.ts";
 import { endStates } from "../../../../protocol/model.ts";
 import { ByteReader, ByteWriter } from "../../../../protocol/varint.ts";
 import { eventKinds, eventLevels } from "../../../../protocol/event.ts";

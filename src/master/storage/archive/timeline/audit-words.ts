@@ -4,7 +4,7 @@ import type { Asked } from "../../../../core/entry.ts";
 import type { DataNote } from "../../../../core/note.ts";
 import type { Token } from "../../../../core/state.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
-import { ownTokenName } from "../../../../protocol/model.ts";
+import { ownTokenName } from "../../../../protocol/model/cluster.ts";
 
 /** For each action, its words and the field of the row that names its object. */
 const actions = {

@@ -3,7 +3,7 @@
 
 import { eventKinds, isEventKind, type EventKind } from "../../../../protocol/event.ts";
 import { limits } from "../../../../protocol/limits.ts";
-import { servicesQueue } from "../../../../protocol/model.ts";
+import { servicesQueue } from "../../../../protocol/model/services.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../../protocol/outcome-block.ts";
 import type {
   AddedBatch,

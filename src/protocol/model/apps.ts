@@ -1,0 +1,41 @@
+// The manifests of apps, and the options that a caller sets for a named job.
+
+import type { JobSpec, Needs, Retry, Some, Timeouts } from "../model.ts";
+
+/** One version of an app, as a worker has loaded it. */
+export interface Manifest {
+  readonly app: string;
+  readonly version: string;
+  /** Sorted by name. */
+  readonly tasks: readonly ManifestTask[];
+}
+
+/** An exported task and its policy, with all defaults filled in. */
+export interface ManifestTask extends Pick<JobSpec, PolicyField> {
+  readonly name: string;
+  /** The defaults that the definition states itself. As a child, the task does not inherit these from its parent. */
+  readonly statedDefaults?: readonly ("queue" | "priority")[] | undefined;
+}
+
+/** What a caller has set for a named job. The rest comes from the task's definition, field by field. */
+export type GivenOptions = Some<
+  Omit<JobSpec, "task" | "code" | "by" | "serves" | "needs" | "timeouts" | "retry"> & {
+    needs: Some<Needs>;
+    timeouts: Some<Timeouts>;
+    retry: Some<Retry>;
+  }
+>;
+
+type PolicyField =
+  | "queue"
+  | "priority"
+  | "needs"
+  | "timeouts"
+  | "retry"
+  | "onFailure"
+  | "concurrency"
+  | "fenced"
+  | "scratch"
+  | "gang"
+  | "perSlot"
+  | "undo";

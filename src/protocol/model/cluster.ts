@@ -1,0 +1,53 @@
+// What belongs to the cluster as a whole: journal positions, queue settings, roles and the facts of troubles.
+
+import type { Rate } from "../model.ts";
+
+/**
+ * Uniquely identifies a batch. Two journals that forked from one copy of the data reuse indexes, but never
+ * with the same leader incarnation.
+ */
+export interface JournalPosition {
+  /** The term and incarnation of the leader that appended the batch. */
+  readonly term: number;
+  readonly incarnation: string;
+  readonly index: number;
+}
+
+export interface QueueSettings {
+  /** Share of the cluster relative to other queues, in thousandths; 1000 is one. */
+  readonly weight: number;
+  /** Attempts assigned at once; 0 means no limit. */
+  readonly runningMax: number;
+  /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
+  readonly queuedMax: number;
+  /** Its jobs are deleted this long after their end. Without it, only the archive's limits count. */
+  readonly keepMs?: number | undefined;
+  /** The same for failed jobs, which otherwise follow `keepMs`. */
+  readonly keepFailedMs?: number | undefined;
+  readonly rate?: Rate | undefined;
+}
+
+/** What the holder of a token may do. Each of the first four roles includes those before it. */
+export const roles = [
+  "viewer",
+  "submitter",
+  "operator",
+  "admin",
+  "worker",
+  "gateway",
+  "producer",
+] as const;
+export type Role = (typeof roles)[number];
+
+/** An invitation may also be for a master, which then uses the cluster's own token. */
+export const tokenRoles = [...roles, "master"] as const;
+export type TokenRole = (typeof tokenRoles)[number];
+
+/** The name of the cluster's own token, as in a job's `by`. No other token can have it. */
+export const ownTokenName = "token";
+
+/** The owner of the jobs that were enqueued in SQL. No token's name can begin with a colon. */
+export const outboxName = ":outbox";
+
+/** The fields from which a trouble's sentences were written. `FactsOf` in past/troubles.ts has their names. */
+export type Facts = Readonly<Record<string, string | number | boolean>>;

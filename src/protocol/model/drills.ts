@@ -1,0 +1,26 @@
+// The reserved names of a drill's queue, workers and amount.
+
+import type { JobId } from "../ids.ts";
+
+/** The queue of a drill's tasks, and the pool of its workers. Users' names cannot begin with a colon. */
+export const drillQueue = ":drill";
+
+/** Whether a drill has started the worker with this id. What happens to it is no trouble and no incident. */
+export function isDrillWorker(id: string): boolean {
+  return id.startsWith(drillQueue);
+}
+
+/** The ids of a drill's two workers. A drill has the id of its job. */
+export function drillWorkers(drill: JobId): readonly string[] {
+  return [`${drillQueue}-${drill}-1`, `${drillQueue}-${drill}-2`];
+}
+
+/** The drill that the worker with this id belongs to. */
+export function drillOf(worker: string): JobId {
+  return worker.split("-")[1] ?? "";
+}
+
+/** The only amount that a drill's workers offer and its tasks need. So two drills do not share their workers. */
+export function drillAmount(drill: JobId): string {
+  return `drill-${drill}`;
+}

@@ -1,0 +1,18 @@
+// The events that hooks react to, and the reserved names of their jobs.
+
+export const hookEventTypes = [
+  "job.failed",
+  "job.succeeded",
+  "job.cancelled",
+  "trouble.began",
+  "trouble.ended",
+] as const;
+export type HookEventType = (typeof hookEventTypes)[number];
+
+export const hooksQueue = "hooks";
+
+/** The task of a webhook's jobs. Users' names cannot begin with a colon. */
+export const webhookTask = ":webhook";
+
+/** How the input of a hook's job begins. Workers of version 0.7.0 recognize such a job by it, so it must stay. */
+export const hookInputStart = '{"skeinHook":';

@@ -1,0 +1,43 @@
+// The routes, functions and replicas of services.
+
+/** The queue of all replicas. No user can name it, because a name cannot begin with a colon. */
+export const servicesQueue = ":services";
+
+/** The first version of the session protocol whose workers run replicas. */
+export const replicasProtocol = 3;
+
+/** Where browsers reach a service. An empty host means `localhost` and the gateway's own addresses. */
+export interface ServiceRoute {
+  readonly host: string;
+  /** It begins with a slash. Only "/" also ends with one. */
+  readonly path: string;
+}
+
+/** A task that a module exports, and that `skein.call` can run. */
+export interface ServedFunction {
+  readonly name: string;
+  /** Its `retry.attempts` is above 1, so a gateway may send a broken call again. */
+  readonly repeatable: boolean;
+}
+
+/** Where a replica takes calls. */
+export interface ReplicaPlace {
+  /** On its own machine: "127.0.0.1:PORT" for a command, or the absolute path of a module's Unix socket. */
+  readonly local: string;
+  /** For other machines: its worker's port, as http(s)://host:port. Empty if the worker has none. */
+  readonly via: string;
+  /** The pin of that port's certificate. Empty without TLS. */
+  readonly pin: string;
+}
+
+/** A replica is `waiting` for room or for its restart, and `starting` until its worker calls it ready. */
+export const replicaStates = [
+  "waiting",
+  "starting",
+  "ready",
+  "sick",
+  "replacing",
+  "leaving",
+  "stopping",
+] as const;
+export type ReplicaState = (typeof replicaStates)[number];

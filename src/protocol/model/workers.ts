@@ -1,0 +1,65 @@
+// What a worker reports about itself, and the states that the leader gives it.
+
+import type { Incarnation, WorkerId } from "../ids.ts";
+import type { Amounts, Labels } from "../model.ts";
+
+/**
+ * A `suspect` worker is silent and gets no new work. A `cordoned` worker takes no new work and stays. A
+ * `draining` worker takes no new work and leaves when done. A `lost` worker's tasks start elsewhere.
+ */
+export const workerStates = [
+  "active",
+  "suspect",
+  "cordoned",
+  "draining",
+  "drained",
+  "lost",
+  "gone",
+] as const;
+export type WorkerState = (typeof workerStates)[number];
+
+/** Which jobs a worker takes. It takes any that no field rules out. */
+export interface Takes {
+  readonly queues?: readonly string[] | undefined;
+  readonly priorityMin?: number | undefined;
+  readonly priorityMax?: number | undefined;
+}
+
+export interface WorkerInfo {
+  readonly id: WorkerId;
+  readonly incarnation: Incarnation;
+  readonly version: string;
+  readonly protocol: number;
+  readonly hostname: string;
+  readonly pid: number;
+  readonly node: string;
+  readonly platform: string;
+  /** The host:port that the worker listens on. Masters dial it to confirm that the worker has exited. */
+  readonly address: string;
+  /**
+   * Identifies the kernel and network that the address belongs to (lib/network-id.ts). A master dials the
+   * address only if it shares both. Absent if the worker cannot tell, and in older journals.
+   */
+  readonly network?: string;
+  readonly amounts: Amounts;
+  readonly devices?: Devices;
+  /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
+  readonly slotsMax?: number;
+  /** Absent if it takes the jobs of every queue and priority. */
+  readonly takes?: Takes;
+  /** The version of an app that it runs. The manifest is stored once, apart from its workers. */
+  readonly app?: { readonly name: string; readonly version: string };
+  readonly labels: Labels;
+  readonly pool: string;
+  readonly namespace: string;
+  readonly by: string;
+}
+
+/** The names of the units of some amounts, such as `{ gpu: ["0", "1"] }`. */
+export type Devices = Readonly<Record<string, readonly string[]>>;
+
+/**
+ * How the leader found that a worker was lost. `silence`: it gave no sign for too long. `exit`: its session and its
+ * port closed. `absence`: it had no session, and its port was closed. `restart`: a new process took its place.
+ */
+export type LossCause = "silence" | "exit" | "absence" | "restart";
