@@ -37,6 +37,8 @@ export class Loop {
   #electedIndex = 0;
   #halted = false;
   #rebuilding = false;
+  /** The discarded state may include a batch that was lost, so its index must not be reported. */
+  #durableBeforeRebuild = 0;
   /** Reads that wait for the rebuild. */
   readonly #afterRebuild: (() => void)[] = [];
   readonly #candidacy: Candidacy;
@@ -98,7 +100,7 @@ export class Loop {
   }
 
   get durableIndex(): number {
-    return this.#turns.durableIndex;
+    return this.#rebuilding ? this.#durableBeforeRebuild : this.#turns.durableIndex;
   }
 
   /** When this leader's last successful append began, or now if no other master is known. */
@@ -254,6 +256,7 @@ export class Loop {
 
   /** Discards the state and has it rebuilt. */
   #rebuild(why: string): void {
+    this.#durableBeforeRebuild = this.durableIndex;
     for (const read of this.#turns.abandonBatch()) this.#afterRebuild.push(read.lost);
     this.#rebuilding = true;
     this.#ports.rebuild(why);
