@@ -79,10 +79,14 @@ export function loseWorker(turn: Turn, worker: Worker, loss: Loss): void {
   }
 }
 
-/** Poison means three deaths on different workers or, if fewer workers could run the task, on all of them. */
+/**
+ * Poison means three deaths on different workers or, if fewer workers could run the task, on all of them.
+ * While the others are cordoned or reserved, the task returns to the same worker, so the total is bounded too.
+ */
 function isPoison(state: State, number: number, deaths: readonly number[]): boolean {
   const job = state.jobs.get(number);
   if (!job || deaths.length < limits.deathsMax) return false;
+  if (deaths.length >= 3 * limits.deathsMax) return true;
   let live = 0;
   for (const worker of state.workers.values()) {
     if (worker.state === "lost" || worker.state === "gone") continue;

@@ -156,6 +156,19 @@ describe("a task under which workers die", () => {
     }
     expect(cluster.letters(job)).toBe("F");
   });
+
+  it("is poison after nine deaths of one worker, if the other one is unavailable", () => {
+    const cluster = new Cluster();
+    const drained = cluster.worker("other");
+    cluster.ask({ kind: "drain", worker: drained, undo: false, deadlineMs: 0, exit: false });
+    const job = cluster.submit();
+    for (let life = 1; life <= 9; life++) {
+      const worker = cluster.worker("w", { cpu: 1_000 }, { incarnation: `w-${life}` });
+      expect(cluster.letters(job)).toBe("a");
+      cluster.lose(worker);
+    }
+    expect(cluster.letters(job)).toBe("F");
+  });
 });
 
 describe("a drained worker", () => {
