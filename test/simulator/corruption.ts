@@ -53,6 +53,8 @@ export function planCorruption(world: World): void {
   const ms = knobs.faultsMs * (0.1 + 0.7 * random.faults.float());
   timeline.after(ms, "a bit flips", () => {
     const master = (random.faults.chance(0.5) && world.leader) || random.faults.pick(masters);
-    if (master.life?.parts) world.corruption = new Corruption(world, master.life);
+    // While the journal knows one master, nobody can outvote its digest, and every replay must halt (L10).
+    const known = master.life?.parts?.loop.peek((state) => state.masters.size) ?? 0;
+    if (master.life && known > 1) world.corruption = new Corruption(world, master.life);
   });
 }
