@@ -56,7 +56,7 @@ export function total(numbers: readonly number[]): number {
 
 export function checkResult(work: Work, n: number, result: unknown): void {
   const right = isFlow(work) ? total(childrenOf(n)) : n;
-  if (result !== right) throw new Error(`job ${n} gave ${String(result)}, not ${right}`);
+  if (result !== right) throw new Error(`job ${n} returned ${String(result)}, not ${right}`);
 }
 
 export function checkLog(n: number, log: string): void {

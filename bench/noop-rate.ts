@@ -11,6 +11,6 @@ export async function noopRate(skein: Skein, count: number): Promise<number> {
   const rate = (count * 1000) / (performance.now() - began);
   if (results.length !== count) throw new Error(`${results.length} results of ${count} tasks`);
   const wrong = results.findIndex((result, i) => result !== i);
-  if (wrong >= 0) throw new Error(`task ${wrong} gave ${results[wrong]}`);
+  if (wrong >= 0) throw new Error(`task ${wrong} returned ${results[wrong]}`);
   return rate;
 }

@@ -13,7 +13,7 @@ export async function ratioOfRates(
   const pairs = await inPairs(rounds, first, second);
   const samples = pairs.map(([a, b]) => a / b);
   const side = (at: 0 | 1) => median(pairs.map((pair) => pair[at]));
-  const note = `${figure(side(0))} and ${figure(side(1))} a second; ${rounds === 1 ? "one pair" : `${rounds} pairs`}`;
+  const note = `${figure(side(0))} and ${figure(side(1))} per second; ${rounds === 1 ? "one pair" : `${rounds} pairs`}`;
   return { value: median(samples), unit: "×", note, sides: [side(0), side(1)], samples };
 }
 

@@ -39,7 +39,7 @@ type Trip = (index: number) => Promise<unknown>;
 function tripOf(skein: Skein): Trip {
   return async (i) => {
     const result = await skein.run(noop, i);
-    if (result !== i) throw new Error(`task ${i} gave ${String(result)}`);
+    if (result !== i) throw new Error(`task ${i} returned ${String(result)}`);
   };
 }
 

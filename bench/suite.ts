@@ -53,7 +53,8 @@ export async function runMeasures(
 
 export function checkOnly(wanted: readonly string[], names: readonly string[]): void {
   const unknown = wanted.find((name) => !names.includes(name));
-  if (unknown !== undefined) throw new Error(`--only takes ${names.join(", ")}, not "${unknown}".`);
+  if (unknown !== undefined)
+    throw new Error(`--only expects ${names.join(", ")}, not "${unknown}".`);
 }
 
 /** The file of a suite in bench/results, which has each measurement under its name. */

@@ -37,8 +37,8 @@ export function withSpeed(readme: string): string {
   const lines = [
     ["on one machine with 2 cores", "Skein on SQLite", "BullMQ on Redis"],
     ["---", "---:", "---:"],
-    named("64 concurrent callers, fire-and-forget", /each and go on/),
-    named("64 concurrent callers, awaiting each result", /^64 callers wait/),
+    named("64 concurrent callers, fire-and-forget", /^64 callers, fire-and-forget ÷/),
+    named("64 concurrent callers, awaiting each result", /^64 callers, awaiting/),
     named("enqueuing 50,000 delayed jobs", /delayed jobs ÷/),
     ["latency of a durable step, p99", find("apps", /^a step, p99/).text, ""],
   ];
@@ -78,15 +78,15 @@ function appLines(): Line[] {
   const own = (what: string, row: RegExp): Line => [what, find("apps", row)];
   const named = (what: string, row: RegExp): Line => [what, ...sides("named-jobs", row)];
   return [
-    named("64 callers enqueue one job each and go on", /each and go on/),
-    named("the same, and every fsync is 2 ms slower", /slower/),
-    named("64 callers wait for each result", /^64 callers wait/),
-    named("jobs that wait 200 ms, 200 at once", /^jobs that wait 200 ms, 200 at/),
+    named("64 callers, fire-and-forget", /^64 callers, fire-and-forget ÷/),
+    named("the same, with 2 ms added to each fsync", /each fsync/),
+    named("64 callers, awaiting each result", /^64 callers, awaiting/),
+    named("jobs that wait 200 ms, concurrency 200", /^jobs that wait 200 ms, concurrency 200 /),
     named("enqueuing 50,000 delayed jobs", /delayed jobs ÷/),
-    named("flows of 10 children by `after`, whose parent reads 10 results", /`after`/),
-    own("a step, p99", /^a step, p99/),
-    own("an event, until the code goes on, p99", /^an event .* p99/),
-    own("a saved file, until a job runs the new code", /^a saved/),
+    named("flows of 10 children using `after`, whose parent reads 10 results", /`after`/),
+    own("step latency, p99", /^a step, p99/),
+    own("event to resumed code, p99", /^event .* p99/),
+    own("file saved, until a job runs the new code", /file saved/),
   ];
 }
 
@@ -98,7 +98,7 @@ function taskLines(): Line[] {
   };
   return [
     [
-      "tasks, as one job of many",
+      "throughput of one large job",
       goal(/^no-op tasks, end/),
       goal(/always: no-op/),
       goal(/tuned preset: no-op/),
@@ -126,16 +126,16 @@ function postgresLines(): Line[] {
     sides("cloud", new RegExp(`${row} ÷ pg-boss`))[1],
   ];
   return [
-    jobs("64 callers in one program, by HTTP", "one program: Skein"),
+    jobs("64 callers in one program, over HTTP", "one program: Skein"),
     jobs("the same in SQL", "one program: Skein in SQL"),
-    jobs("4 programs with one caller each, by HTTP", "each: Skein"),
-    jobs("the same in SQL", "each: Skein in SQL"),
+    jobs("4 producers, over HTTP", "producers: Skein"),
+    jobs("the same in SQL", "producers: Skein in SQL"),
     own("tasks of one large job, as a multiple of SQLite's rate", /on SQLite/),
-    own("an enqueue in SQL, until the task starts, p99", /^an enqueue/),
-    own("leader killed, the longest wait for a result", /SIGKILL/),
-    own("a master's start on an empty disk, with 1 GB of results", /1,000 MB of results/),
-    own("a put of 400 MB, until a bucket has it", /^a put/),
-    own("the same file straight to that bucket", /straight/),
+    own("SQL enqueue, until the task starts, p99", /^SQL enqueue/),
+    own("leader killed, longest wait for a result", /SIGKILL/),
+    own("master startup on an empty disk, with 1 GB of results", /1,000 MB of results/),
+    own("upload of 400 MB, until a bucket has it", /^upload of/),
+    own("the same file directly to that bucket", /directly/),
   ];
 }
 
@@ -158,17 +158,17 @@ function failoverLines(): Line[] {
   ];
 }
 
-const addedTime = () => find("calls", /^time added at the median,/);
+const addedTime = () => find("calls", /^added latency, p50,/);
 const toMany = () => find("data", /to 16 workers/);
 
 function serviceLines(): Line[] {
   return [
-    ["time that a gateway adds to a call, p50", addedTime()],
-    ["calls through one gateway", ...sides("calls", /^calls a second/)],
-    ["CPU time for a call, as a multiple of nginx's", find("calls", /for a call ÷ nginx/)],
+    ["gateway latency per call, p50", addedTime()],
+    ["calls through one gateway", ...sides("calls", /^calls per second/)],
+    ["CPU time per call, as a multiple of nginx's", find("calls", /per call ÷ nginx/)],
     ["failed calls while a version is deployed", find("calls", /is deployed/)],
     ["512 MiB from worker to worker", find("data", /one core each/), find("data", /HTTP, and SHA/)],
-    ["the same by TLS", find("data", /^the same by TLS/), find("data", /TLS, and SHA/)],
+    ["the same over TLS", find("data", /^the same over TLS/), find("data", /TLS, and SHA/)],
     ["512 MiB to 16 workers, as a multiple of one transfer", toMany()],
   ];
 }
@@ -176,8 +176,8 @@ function serviceLines(): Line[] {
 function sizeLines(): Line[] {
   return [
     ["submitting 1,000,000 tasks", find("goals", /tasks: submit/)],
-    ["their memory on a master, beyond their inputs", find("goals", /memory beyond/)],
-    ["a master's start with them", find("goals", /cold start/)],
+    ["master memory for those tasks, excluding inputs", find("goals", /memory beyond/)],
+    ["master startup with those tasks", find("goals", /cold start/)],
     ["rate with 1,000 workers, as a multiple of that with 10", find("goals", /simulated workers/)],
     ["`skein run -- true`", find("goals", /^skein run/)],
     ["the first `skein status --at`", find("past", /^first `skein status/)],

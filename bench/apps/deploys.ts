@@ -38,7 +38,7 @@ export async function savedFile(rounds: number): Promise<Row> {
     await until(() => quotes(price));
     seconds.push((performance.now() - began) / 1_000);
   }
-  const what = "a saved TypeScript file to a result of the new code, under `skein up --app`";
+  const what = "TypeScript file saved → first result from the new code, under `skein up --app`";
   return { what, unit: "s", goal: { atMost: 2 }, ...medianOf(seconds) };
 }
 
@@ -79,7 +79,7 @@ export async function oldCode(): Promise<Row> {
     value,
     unit: "attempts",
     goal: { atMost: 0 },
-    note: `of ${figure(later.length)}; ${figure(crossed)} resumed a job that the old code had begun`,
+    note: `of ${figure(later.length)}; ${figure(crossed)} resumed a job that the old code had started`,
     samples: [value],
   };
 }

@@ -27,7 +27,8 @@ export async function secondTenant(rounds: number, backlog: number): Promise<Row
       await until(async () => (await client.queue("default")).assigned === 0);
     }
     const { waiting } = await client.queue("default");
-    if (waiting < backlog) throw new Error(`only ${waiting} jobs of the first tenant wait`);
+    if (waiting < backlog)
+      throw new Error(`only ${waiting} of the first tenant's jobs are waiting`);
     const before = notes().length;
     await jobs.enqueue("turn", tenant, { tenant, id: tenant });
     if (isPaused) await client.setQueue("default", { paused: false });
@@ -39,8 +40,8 @@ export async function secondTenant(rounds: number, backlog: number): Promise<Row
     assigned.push(await placeOf(`paused-${round}`, true));
     started.push(await placeOf(`busy-${round}`, false));
   }
-  const what = `a second tenant behind ${figure(backlog)} jobs: its place among the next assignments`;
-  const busy = "its place among the next starts of a busy slot, with tasks of 20 ms sent ahead";
+  const what = `a second tenant behind ${figure(backlog)} jobs: position among the next assignments`;
+  const busy = "position among the next starts on a busy slot, with tasks of 20 ms sent ahead";
   return [
     { what, unit: "", goal: { atMost: 2 }, ...worstOf(assigned) },
     { what: busy, unit: "", ...medianOf(started) },
@@ -63,7 +64,7 @@ export async function manyFailures(failures: number): Promise<Row[]> {
   const failedIn = `the jobs failed within ${figure((performance.now() - began) / 1_000)} s`;
   await until(() => total(counts) >= failures, 180_000);
   if (total(counts) > failures)
-    throw new Error(`the webhook was told of ${total(counts)} failures`);
+    throw new Error(`the webhook was notified of ${total(counts)} failures`);
   const isDone = async () =>
     (await client.hook("refund")).waiting === 0 && (await count("state:unfinished")) === 0;
   await until(isDone, 600_000);
@@ -80,11 +81,11 @@ export async function manyFailures(failures: number): Promise<Row[]> {
       samples: [wrong],
     },
     {
-      what: "the calls of a webhook for them",
+      what: "webhook calls for those failures",
       value: counts.length,
       unit: "calls",
       goal: { atMost: 2 },
-      note: `they told of ${counts.join(" + ")} failures`,
+      note: `they reported ${counts.join(" + ")} failures`,
       samples: [counts.length],
     },
   ];

@@ -31,7 +31,7 @@ export async function runApps(args: readonly string[]): Promise<void> {
   const countOf = (name: "flows" | "archived") => {
     const value = Number(values[name] ?? size[name]);
     if (Number.isInteger(value) && value >= 10) return value;
-    throw new Error(`--${name} takes a whole number from 10 on, not "${values[name]}".`);
+    throw new Error(`--${name} expects an integer of at least 10, not "${values[name]}".`);
   };
   const [flows, archived] = [countOf("flows"), countOf("archived")];
   const { rounds, seconds, samples, flood } = size;

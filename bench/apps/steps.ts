@@ -39,7 +39,7 @@ export async function stepTimes(samples: number): Promise<Row[]> {
       { what: `${what}, p99`, value: p99, unit: "ms", goal: { atMost }, note, samples: [p99] },
     ];
   };
-  return [...rowsOf("a step", steps, 5), ...rowsOf("an event to the resumed code", events, 50)];
+  return [...rowsOf("a step", steps, 5), ...rowsOf("event to resumed code", events, 50)];
 }
 
 /** The time from `began` until the code of the suspended flow `n` has its event. */
@@ -81,14 +81,14 @@ export async function manySuspended(rounds: number, flows: number, idleMs: numbe
   if (left !== flows - rounds) throw new Error(`${left} flows are left, not ${flows - rounds}`);
   return [
     {
-      what: `${figure(flows)} suspended flows with ${stepsEach} steps each: their processes`,
+      what: `${figure(flows)} suspended flows with ${stepsEach} steps each: processes used`,
       value: held,
       unit: "slots",
       goal: { atMost: 0 },
       samples: [held],
     },
-    { what: "a master's memory at rest", unit: "GiB", goal: { atMost: 1.5 }, ...worstOf(gib) },
-    { what: "a snapshot of them", value: snapshot, unit: "s", samples: [snapshot] },
+    { what: "idle master memory", unit: "GiB", goal: { atMost: 1.5 }, ...worstOf(gib) },
+    { what: "snapshot of those flows", value: snapshot, unit: "s", samples: [snapshot] },
     {
       what: "leader killed, until an event has resumed one of them",
       unit: "s",
@@ -106,7 +106,7 @@ async function suspendAll(world: World, flows: number): Promise<void> {
     await enqueueRange(world.jobs, "flow", from, sent);
     await until(() => sleep(500).then(async () => (await suspendedOf(world)) === sent), boundMs);
     const rate = figure((1_000 * sent) / (performance.now() - began));
-    console.error(`${figure(sent)} of ${figure(flows)} flows, ${rate} a second`);
+    console.error(`${figure(sent)} of ${figure(flows)} flows, ${rate} per second`);
   }
 }
 
@@ -120,7 +120,7 @@ async function standBy({ client }: World, master: MasterProcess): Promise<void> 
   const { index } = (await client.status()).journal;
   master.spawn();
   await until(async () => {
-    if (!master.lives) throw new Error(`master ${master.id} ended while it started`);
+    if (!master.lives) throw new Error(`master ${master.id} exited during startup`);
     const isCurrent = ((await master.status())?.journal.index ?? 0) >= index;
     return isCurrent && (await client.status()).masters.standingBy.includes(master.id);
   }, boundMs);

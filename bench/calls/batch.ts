@@ -33,14 +33,14 @@ export async function besideBatch(rounds: number, seconds: number): Promise<Row[
   const [alone, beside] = [all.map((one) => one.alone), all.map((one) => one.beside)];
   return [
     {
-      what: "p99 of calls beside a batch job ÷ alone",
+      what: "call p99 alongside a batch job ÷ alone",
       unit: "×",
       goal: { atMost: 3 },
       ...medianOf(all.map((one) => one.beside / one.alone)),
-      note: `${middle(beside)} and ${middle(alone)} ms, at ${figure(rate)} calls a second`,
+      note: `${middle(beside)} and ${middle(alone)} ms, at ${figure(rate)} calls per second`,
     },
     {
-      what: "the batch job's work ÷ what the calls leave",
+      what: "batch job's CPU share ÷ share left by the calls",
       unit: "×",
       goal: { atLeast: 0.9 },
       ...medianOf(all.map(({ kept, left }) => (left < leftMin ? NaN : kept / left))),

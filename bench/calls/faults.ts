@@ -80,7 +80,7 @@ export async function killReplica(world: World): Promise<number> {
   const { replicaList } = await world.skein.client.service("web");
   const attempts = (all: Readonly<typeof replicaList>) =>
     all.reduce((sum, { attempt }) => sum + attempt, 0);
-  if (!victim) throw new Error("no replica answers");
+  if (!victim) throw new Error("no replica responds");
   const began = performance.now();
   process.kill(victim.pid, "SIGKILL");
   await world.replicasAre((all) => all.every(isReady) && attempts(all) > attempts(replicaList));

@@ -88,33 +88,33 @@ function rowsOf(rounds: readonly Map<string, Figures>[], withPeers: boolean): Ro
     `${ways.map((way) => `${way} ${figure(median(of(way, name)))}`).join(", ")} ${unit}`;
   const own: Row[] = [
     {
-      what: "time added at the median, one connection",
+      what: "added latency, p50, one connection",
       unit: "ms",
       goal: { atMost: 0.2 },
       ...medianOf(added("gateway")),
       note: list("p50Ms", "ms"),
     },
     {
-      what: `calls a second, ${connections} connections`,
+      what: `calls per second, ${connections} connections`,
       unit: "/s",
       ...medianOf(of("gateway", "rate")),
-      note: list("rate", "a second"),
+      note: list("rate", "per second"),
       ...(rounds[0]?.has("nginx") && {
         sides: [median(of("gateway", "rate")), median(of("nginx", "rate"))] as const,
       }),
     },
     {
-      what: "processor time for a call in the gateway",
+      what: "CPU time per call in the gateway",
       unit: "µs",
       ...medianOf(of("gateway", "cpuUs")),
     },
   ];
   if (!withPeers) return own;
-  const halfRate = `at ${figure(median(of("gateway", "halfRate")))} calls a second`;
+  const halfRate = `at ${figure(median(of("gateway", "halfRate")))} calls per second`;
   return [
     ...own,
     {
-      what: "time added at the median ÷ nginx",
+      what: "added latency, p50 ÷ nginx",
       unit: "×",
       goal: { atMost: 2.5 },
       ...ratio(added("gateway"), added("nginx")),
@@ -127,7 +127,7 @@ function rowsOf(rounds: readonly Map<string, Figures>[], withPeers: boolean): Ro
       note: list("p99Ms", `ms, ${halfRate}`),
     },
     {
-      what: "processor time for a call ÷ nginx",
+      what: "CPU time per call ÷ nginx",
       unit: "×",
       goal: { atMost: 3.5 },
       ...toNginx("cpuUs"),
@@ -154,7 +154,7 @@ export async function functionCall(rounds: number): Promise<Row> {
     figure(median(pairs.map((pair) => pair[side] ?? NaN))),
   );
   return {
-    what: "`skein.call` of a no-op, above a direct call",
+    what: "`skein.call` of a no-op, overhead over a direct call",
     unit: "ms",
     goal: { atMost: 0.25 },
     ...medianOf(pairs.map(([own, other]) => own - other)),

@@ -42,7 +42,7 @@ export async function wake(rounds: number): Promise<Row> {
     );
   }
   return {
-    what: "first call to a sleeping service ÷ `node` by itself",
+    what: "first call to a service scaled to zero ÷ bare `node`",
     unit: "×",
     goal: { atMost: 3 },
     ...medianOf(own.map((ms, n) => ms / (plain[n] ?? NaN))),

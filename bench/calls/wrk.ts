@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 export interface Load {
   readonly connections: number;
   readonly seconds: number;
-  /** The calls a second. Without it, each connection calls again at once. */
+  /** The calls per second. Without it, each connection calls again at once. */
   readonly rate?: number;
 }
 

@@ -43,14 +43,14 @@ export async function blobsToBucket(rounds: number, mb: number): Promise<Row[]> 
   }
   return [
     {
-      what: `a put of ${figure(mb)} MB, until the bucket lists it`,
+      what: `upload of ${figure(mb)} MB, until the bucket lists it`,
       unit: "MB/s",
       goal: { atLeast: 100 },
       ...medianOf(rates),
     },
-    { what: "the same file straight to the bucket", unit: "MB/s", ...medianOf(direct) },
+    { what: "the same file directly to the bucket", unit: "MB/s", ...medianOf(direct) },
     {
-      what: "the most memory that these puts add to the leader",
+      what: "peak leader memory added by these uploads",
       ...once(peak - before),
       unit: "MiB",
       goal: { atMost: 128 },

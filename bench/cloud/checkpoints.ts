@@ -29,7 +29,7 @@ export async function checkpointBytes(scale: number): Promise<Row> {
   let sent = 0;
   let first: Checkpoint | undefined;
   while (!(first = await newest(cloud))) {
-    if (sent > 1e6) throw new Error("a million jobs have led to no checkpoint");
+    if (sent > 1e6) throw new Error("no checkpoint was taken after a million jobs");
     await smallJobs(cloud, sent, (sent += 10_000 * scale));
   }
   const { snapshot, archive, segments, kept, index } = first;
@@ -37,7 +37,7 @@ export async function checkpointBytes(scale: number): Promise<Row> {
   const history = app.total([...segments, ...kept].map(({ bytes }) => bytes));
   const [stored, size] = [snapshot.bytes + archive.bytes, snapshot.size + archive.size];
   return {
-    what: "bytes of checkpoints ÷ bytes of the journal, computed for a lasting stream of small jobs",
+    what: "checkpoint bytes ÷ journal bytes, computed for a sustained stream of small jobs",
     ...once(stored / (size * growthShare) + history / journal),
     unit: "×",
     goal: { atMost: 2 },
@@ -80,12 +80,12 @@ export async function emptyStarts(scale: number): Promise<Row[]> {
     await jobs.job("now", (await jobs.enqueue("now")).id).result();
     await until(async () => (await count("state:succeeded")) === succeeded + 1, boundMs);
     const seconds = (performance.now() - began) / 1_000;
-    if ((await readBack()) !== results) throw new Error("the new master has other results");
+    if ((await readBack()) !== results) throw new Error("the new master has different results");
     const download = from
       ? `an archive of ${mb(from.archive.size)}, stored as ${mb(from.archive.bytes)}`
       : "no checkpoint";
     return {
-      what: `a start on an empty disk with ${mb(bytes)} of results, until a new job has run`,
+      what: `startup on an empty disk with ${mb(bytes)} of results, until a new job has run`,
       ...once(seconds),
       unit: "s",
       goal: { atMost },

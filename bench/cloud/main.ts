@@ -35,8 +35,7 @@ export async function runCloud(args: readonly string[]): Promise<void> {
   };
   const all = {
     jobs: () => besidePeers({ what: "64 callers in one program", callers: 64 }, plan),
-    programs: () =>
-      besidePeers({ what: "4 programs with one caller each", callers: 1, programs: 4 }, plan),
+    programs: () => besidePeers({ what: "4 producers", callers: 1, programs: 4 }, plan),
     tasks: () => besideSqlite(rounds, 100_000 * scale),
     outbox: () => outboxTimes(500 * scale, 20_000 * scale),
     failover: () => failovers(rounds),

@@ -14,7 +14,7 @@ export async function failovers(rounds: number): Promise<Row[]> {
   const measure = async (signal: NodeJS.Signals, atMost: number): Promise<Row> => {
     const gaps: number[] = [];
     while (gaps.length < rounds) gaps.push(await longestJobMs(cloud, signal));
-    const what = `the longest wait for a job's result while the leader gets ${signal}`;
+    const what = `longest wait for a job's result when the leader receives ${signal}`;
     return { what, unit: "ms", goal: { atMost }, ...worstOf(gaps) };
   };
   return [await measure("SIGKILL", 3_000), await measure("SIGTERM", 1_000)];
@@ -54,14 +54,14 @@ export async function idleLoad(seconds: number): Promise<Row[]> {
   const connections = await number("select count(client_addr) from pg_stat_activity");
   return [
     {
-      what: "statements of two idle masters, as the server logs them",
+      what: "statements from two idle masters, as logged by the server",
       ...once(logged / passed),
       unit: "/s",
       goal: { atMost: 25 },
-      note: `pg_stat_statements counts each part of a message, and so ${figure(parts / passed)} a second`,
+      note: `pg_stat_statements counts each part of a message, and so ${figure(parts / passed)} per second`,
     },
     {
-      what: "connections of two idle masters",
+      what: "connections from two idle masters",
       ...once(connections),
       unit: "",
       goal: { atMost: 6 },

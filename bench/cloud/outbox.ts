@@ -36,14 +36,14 @@ export async function outboxTimes(singles: number, backlog: number): Promise<Row
   );
   return [
     {
-      what: "an enqueue in SQL with its commit, until the task starts, p99",
+      what: "SQL enqueue and commit, until the task starts, p99",
       ...once(percentile(waits, 0.99)),
       unit: "ms",
       goal: { atMost: 300 },
       note: `p50 ${figure(median(waits))} ms; ${singles} jobs`,
     },
     {
-      what: `${figure(backlog)} rows of the outbox are drained, while their jobs run`,
+      what: `${figure(backlog)} outbox rows drained while their jobs run`,
       ...once(rate),
       unit: "/s",
       goal: { atLeast: 1_000 },

@@ -32,7 +32,7 @@ export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promis
     peers.map((peer, k): Row => {
       const [own, other] = [rates[i] ?? [], rates[ways.length + k] ?? []];
       const sides = [median(own), median(other)] as const;
-      const note = `${sides.map(figure).join(" and ")} jobs a second; ${words}`;
+      const note = `${sides.map(figure).join(" and ")} jobs per second; ${words}`;
       const what = `${load.what}: ${way} ÷ ${peer} ${peerVersion(peer)}`;
       return { what, ...ratioOf(own, other), goal: { atLeast: 1 }, sides, seconds, note };
     }),

@@ -32,7 +32,7 @@ export async function timeOf({ argv, env }: Start): Promise<Spent> {
   const began = performance.now();
   const child = spawn(process.execPath, argv, { env, stdio: "ignore" });
   const code = await new Promise((resolve) => child.once("exit", resolve));
-  if (code !== 0) throw new Error(`${argv.join(" ")} ended with ${String(code)}`);
+  if (code !== 0) throw new Error(`${argv.join(" ")} exited with ${String(code)}`);
   return { ms: performance.now() - began, cpuMs: childrenCpuMs() - cpuBefore };
 }
 

@@ -15,7 +15,7 @@ export async function firstTask(rounds: number): Promise<Row> {
     inNewWorld("skein run --conda ffmpeg -- ffmpeg -version"),
     inNewWorld(`${installLine("ffmpeg")}; tools/bin/ffmpeg -version`),
   );
-  const what = "the first ffmpeg task on a new worker ÷ micromamba by hand";
+  const what = "the first ffmpeg task on a new worker ÷ running micromamba directly";
   return { what, goal: { atMost: 1.2 }, ...ratioOf(pairs) };
 }
 
@@ -41,5 +41,8 @@ export async function smallFiles(rounds: number, count: number): Promise<Row> {
     return seconds;
   };
   const pairs = await inPairs(rounds, map("--out out", "{out}"), map("--cwd $PWD", "out"));
-  return { what: `${count} tiny files, sent and returned ÷ in a shared folder`, ...ratioOf(pairs) };
+  return {
+    what: `${count} tiny files, sent and returned ÷ in a shared directory`,
+    ...ratioOf(pairs),
+  };
 }

@@ -54,7 +54,7 @@ export async function segments(rounds: number, count: number): Promise<Row[]> {
       ...ratioOf(pairs.map(([[first], [sent]]) => [first, sent])),
     },
     {
-      what: "the same ÷ GNU parallel that moves no file",
+      what: "the same ÷ GNU parallel without file transfer",
       ...ratioOf(pairs.map(([[first], [, local]]) => [first, local])),
     },
     {

@@ -18,8 +18,8 @@ export const left: Readonly<Partial<Record<string, string>>> = {
   logs: "simulated workers print nothing",
   jobLogs: "the same",
   payload: "a file of any size, sent unchanged",
-  outcomes: "a stream as long as its job",
-  results: "a stream as long as its job",
+  outcomes: "a stream that lasts as long as its job",
+  results: "a stream that lasts as long as its job",
 };
 
 /** Encodes a filter such as `state:failed` as a query parameter. */

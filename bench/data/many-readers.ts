@@ -40,7 +40,7 @@ export async function swarm(size: number, rate: number): Promise<Row[]> {
       what: "bytes sent by the master ÷ size",
       ...single((byMaster - before.byMaster) / size),
       goal: { atMost: 0.001 },
-      note: "payloads only; the row of the hosts counts every packet",
+      note: "payloads only; the row for hosts counts every packet",
     },
   ];
 }
@@ -79,7 +79,7 @@ export async function onHosts(size: number, rate: number): Promise<Row[]> {
   for (const host of hosts.workers) limitWire(network, host, rate);
   const { seconds, intact, bySource, byMaster } = await spreadOn(hosts, size);
   if (intact !== 8) throw new Error("a reader has the wrong bytes");
-  const what = `${sizeText(size)} to 8 hosts by TLS, until the last has it ÷ one transfer`;
+  const what = `${sizeText(size)} to 8 hosts over TLS, until the last has it ÷ one transfer`;
   const note = `links of ${rate / 1e6} MB/s; the source sent ${figure(bySource)} × the size, the master ${figure(byMaster)}`;
   return [{ what, ...single((seconds * rate) / size), goal: { atMost: 1.25 }, note }];
 }

@@ -36,7 +36,7 @@ export async function startNginx(size: number, scheme: "http" | "https") {
       const began = performance.now();
       await promisify(execFile)("taskset", ["-c", "1", "sh", "-ec", script], { cwd });
       const seconds = (performance.now() - began) / 1_000;
-      if (statSync(join(cwd, "copy")).size !== size) throw new Error("a short copy");
+      if (statSync(join(cwd, "copy")).size !== size) throw new Error("truncated copy");
       rmSync(join(cwd, "copy"));
       return seconds;
     },

@@ -42,7 +42,7 @@ async function secure(size: number): Promise<Row> {
   await using network = await Network.make();
   const hosts = await startSpreadHosts(network, 1, (n) => ["taskset", "-c", String(n)]);
   const copy = async () => (await spreadOn(hosts, size)).seconds;
-  return { ...(await speed("the same by TLS", size, copy)), goal: { atLeast: 0.25 } };
+  return { ...(await speed("the same over TLS", size, copy)), goal: { atLeast: 0.25 } };
 }
 
 async function speed(what: string, size: number, seconds: () => Promise<number>): Promise<Row> {
@@ -65,7 +65,7 @@ export async function memory(size: number): Promise<Row> {
   await cluster.killWorker("w0");
   await secondsToRead(skein, file, [2]);
   return {
-    what: `more memory in a worker while ${sizeText(2 * size)} pass through`,
+    what: `additional worker memory while ${sizeText(2 * size)} pass through`,
     ...single((peak() - before) / mib, "MiB"),
     goal: { atMost: 100 },
     note: `it receives a file of ${sizeText(size)} and sends it on; peak resident memory`,

@@ -58,7 +58,7 @@ export async function typedArray(size: number, fullSize: number): Promise<Row> {
     samples.push((await before("floats", size / 4)) / (await today("floats", size / 4)));
   }
   return {
-    what: "a Float32Array back in the program, speed ÷ that of 0.1.0",
+    what: "a Float32Array returned to the client, speed ÷ that of 0.1.0",
     ...medianOf(samples),
     unit: "×",
     goal: { atLeast: 20 },

@@ -82,5 +82,5 @@ function enginesOf(text: string): Engine[] {
 function countOf(name: string, text: string): number {
   const count = Number(text);
   if (Number.isSafeInteger(count) && count > 0) return count;
-  throw new Error(`${name} must be a whole number of at least 1, not "${text}"`);
+  throw new Error(`${name} must be an integer of at least 1, not "${text}"`);
 }

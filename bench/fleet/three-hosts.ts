@@ -38,12 +38,12 @@ export async function payloadCopies(rounds: number): Promise<Row> {
     const copy = `printf 'GET /payload HTTP/1.0\\r\\n\\r\\n' |
       openssl s_client -quiet -connect ${leader.address}:7500 > ${standby.home}/copy; sync ${standby.home}/copy`;
     openssl.push(await megabytesASecond(() => standby.sh(copy)));
-    if (statSync(join(standby.home, "copy")).size < payloadBytes) throw new Error("a short copy");
+    if (statSync(join(standby.home, "copy")).size < payloadBytes) throw new Error("truncated copy");
     rmSync(join(standby.home, "copy"));
   }
   const samples = skein.map((rate, round) => rate / (openssl[round] ?? Number.NaN));
   const what = "payload between masters ÷ openssl s_client";
-  const note = `${figure(median(skein))} and ${figure(median(openssl))} MB a second`;
+  const note = `${figure(median(skein))} and ${figure(median(openssl))} MB per second`;
   return { what, value: median(samples), unit: "×", goal: { atLeast: 0.7 }, note, samples };
 }
 
@@ -75,10 +75,10 @@ export async function tokenEnded(rounds: number): Promise<Row> {
     const began = performance.now();
     await leader.client().endTokens(host.name);
     for (const client of clients) await until(() => client.whoami().then(() => false, isRefusal));
-    if ((await worker.ended()) !== 4) throw new Error(`the worker went on:\n${worker.stderr}`);
+    if ((await worker.ended()) !== 4) throw new Error(`the worker kept running:\n${worker.stderr}`);
     samples.push(performance.now() - began);
   }
-  const what = "token ended → all masters refuse it, and its worker has exited";
+  const what = "token revoked → all masters reject it, and its worker has exited";
   return { what, value: median(samples), unit: "ms", goal: { atMost: 500 }, samples };
 }
 

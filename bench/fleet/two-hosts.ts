@@ -33,7 +33,7 @@ export async function joining(rounds: number): Promise<Row> {
     await until(async () => (await client.status()).workers.active === round);
     samples.push(performance.now() - began);
   }
-  const what = "line pasted → worker active";
+  const what = "join command pasted → worker active";
   return { what, value: median(samples), unit: "ms", goal: { atMost: 2_000 }, samples };
 }
 
@@ -48,7 +48,7 @@ export async function tlsAgainstPlain(rounds: number): Promise<Row> {
   const plain = rate(openDesk(other, await startPlain(master, other)));
   for (const warmUp of [tls, plain, tls, plain]) await warmUp();
   const ratio = await ratioOfRates(rounds, tls, plain);
-  return { what: "no-op tasks a second, TLS ÷ plain", goal: { atLeast: 0.85 }, ...ratio };
+  return { what: "no-op tasks per second, TLS ÷ plain", goal: { atLeast: 0.85 }, ...ratio };
 }
 
 /** A master serves plain HTTP only on loopback, so the kernel forwards a port of the link to it. */

@@ -48,8 +48,8 @@ export async function measureCpu(name: string, shape: Shape, options: CpuOptions
     const micros = ((ticks - (before.get(part) ?? 0)) * 10_000) / run.jobs;
     return micros > 0 ? `  ${part.padEnd(28)}${micros.toFixed(0).padStart(7)} µs` : [];
   });
-  const rate = `${figure(run.jobs / run.seconds)} a second`;
-  const head = `${name}: ${rate} (${run.jobs} in ${figure(run.seconds)} s). CPU time for each:`;
+  const rate = `${figure(run.jobs / run.seconds)} per second`;
+  const head = `${name}: ${rate} (${run.jobs} in ${figure(run.seconds)} s). CPU time per job:`;
   return [head, ...lines, ...(profile ? [`  profiles: ${profile}.*.cpuprofile`] : [])].join("\n");
 }
 

@@ -44,11 +44,11 @@ const defaults = {
 export async function runJobs(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options });
   const { quick, cpu, profile } = values;
-  if (profile !== undefined && !cpu) throw new Error("--profile needs --cpu.");
+  if (profile !== undefined && !cpu) throw new Error("--profile requires --cpu.");
   const numberOf = (name: keyof typeof defaults.whole) => {
     const value = Number(values[name] ?? defaults[quick ? "quick" : cpu ? "cpu" : "whole"][name]);
     if (value > 0 && Number.isFinite(value)) return value;
-    throw new Error(`--${name} takes a number above 0, not "${values[name]}".`);
+    throw new Error(`--${name} expects a number above 0, not "${values[name]}".`);
   };
   const plan: Plan = {
     rounds: numberOf("rounds"),

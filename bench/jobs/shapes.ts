@@ -17,17 +17,17 @@ const flows = `flows of ${childrenEach} children`;
 const apart = { callers: 1, programs: 16 } as const;
 
 export const shapes = {
-  stream: { ...stream, what: "64 callers submit one job each and go on", ...goal(1, 1.5) },
+  stream: { ...stream, what: "64 callers, fire-and-forget", ...goal(1, 1.5) },
   "slow-disk": {
     ...stream,
-    what: "64 callers go on, and every fsync is 2 ms slower",
+    what: "64 callers, fire-and-forget, with 2 ms added to each fsync",
     syncMs: 2,
     ...goal(1.5, 3),
   },
-  answer: { ...stream, what: "64 callers wait for each result", work: "answer", ...goal(1.5, 3) },
+  answer: { ...stream, what: "64 callers, awaiting each result", work: "answer", ...goal(1.5, 3) },
   waiting: {
     ...stream,
-    what: `jobs that wait ${waitMs} ms, 200 at once`,
+    what: `jobs that wait ${waitMs} ms, concurrency 200`,
     work: "waiting",
     atOnce: 200,
     ...goal(1, 1.5),
@@ -39,37 +39,42 @@ export const shapes = {
     jobs: 50_000,
     ...goal(1, 1.5),
   },
-  after: { ...stream, what: `${flows} by \`after\``, work: "after", ...goal(1.5, 3) },
+  after: { ...stream, what: `${flows} using \`after\``, work: "after", ...goal(1.5, 3) },
   printing: {
     ...stream,
-    what: "64 callers go on, and each job prints a line",
+    what: "64 callers, fire-and-forget, with one log line per job",
     work: "printing",
     ...goal(1, 1.5),
   },
-  "stream-1024": { ...stream, what: "1,024 callers go on", callers: 1_024, ...goal(1.5, 2.5) },
+  "stream-1024": {
+    ...stream,
+    what: "1,024 callers, fire-and-forget",
+    callers: 1_024,
+    ...goal(1.5, 2.5),
+  },
   "waiting-2000": {
     ...stream,
-    what: `jobs that wait ${waitMs} ms, 2,000 at once`,
+    what: `jobs that wait ${waitMs} ms, concurrency 2,000`,
     work: "waiting",
     atOnce: 2_000,
     ...goal(1, 1.5),
   },
   "parents-map": {
     ...stream,
-    what: `${flows} by \`ctx.skein.map\``,
+    what: `${flows} using \`ctx.skein.map\``,
     work: "mapping",
     ...goal(1, 1.5),
   },
   "parents-run": {
     ...stream,
-    what: `${flows} by \`ctx.skein.run\``,
+    what: `${flows} using \`ctx.skein.run\``,
     work: "running",
     ...goal(1, 1.5),
   },
-  "programs-stream": { ...apart, what: "16 programs with one caller each go on", work: "plain" },
+  "programs-stream": { ...apart, what: "16 producers, fire-and-forget", work: "plain" },
   "programs-answer": {
     ...apart,
-    what: "16 programs with one caller each wait for each result",
+    what: "16 producers, awaiting each result",
     work: "answer",
   },
 } as const satisfies Record<string, Shape>;

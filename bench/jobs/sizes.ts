@@ -26,7 +26,7 @@ export async function crowd({ rounds, withPeers, named }: Plan): Promise<Row> {
     own.push(...(await crowdedMib("Skein", named)));
     if (withPeers) peer.push(...(await crowdedMib("BullMQ")));
   }
-  const what = `memory of the process in which ${figure(crowdSize)} jobs wait at once`;
+  const what = `process memory with ${figure(crowdSize)} concurrently waiting jobs`;
   if (peer.length === 0) return { what, unit: "MiB", ...medianOf(own) };
   const sides = [median(own), median(peer)] as const;
   const cells = sides.map((mib) => `${figure(mib)} MiB`);
@@ -76,7 +76,7 @@ export async function manyDelayed({ rounds, scale, withPeers, named }: Plan): Pr
       await servers.cluster.killMaster();
       starts.push((await servers.cluster.startMaster()) / 1_000);
       const missing = await servers.missing(jobs);
-      if (missing !== 0) throw new Error(`${missing} delayed jobs are missing after a start`);
+      if (missing !== 0) throw new Error(`${missing} delayed jobs are missing after a restart`);
     }
   }
   await using open = new Closer();
@@ -86,7 +86,7 @@ export async function manyDelayed({ rounds, scale, withPeers, named }: Plan): Pr
   const delayed = `${figure(jobs)} delayed jobs`;
   return [
     {
-      what: `memory of the master, or of Redis, at rest with ${delayed}`,
+      what: `idle memory of the master or Redis with ${delayed}`,
       value,
       unit: "MiB",
       goal: { atMost: 1_280 },
@@ -95,7 +95,7 @@ export async function manyDelayed({ rounds, scale, withPeers, named }: Plan): Pr
       samples: [value],
     },
     {
-      what: `a master's start with ${delayed}`,
+      what: `master startup with ${delayed}`,
       unit: "s",
       goal: { atMost: 15 },
       ...medianOf(starts),
@@ -105,13 +105,13 @@ export async function manyDelayed({ rounds, scale, withPeers, named }: Plan): Pr
 
 export async function fullArchive(plan: Plan): Promise<Row> {
   const jobs = 10_000_000 * plan.scale ** 2;
-  const what = `64 callers go on, with ${figure(jobs)} jobs in the archive ÷ with none`;
+  const what = `64 callers, fire-and-forget, with ${figure(jobs)} jobs in the archive ÷ with none`;
   return { what, goal: { atLeast: 0.9 }, ...(await shareOfEmpty(plan, jobs, plan.named)) };
 }
 
 export async function variedArchive(plan: Plan, jobs: number): Promise<Row> {
   const many = `${variety.names} names, ${figure(variety.tenants)} tenants`;
-  const what = `64 callers enqueue, with ${many} and ${figure(jobs)} archived jobs ÷ the plain rate`;
+  const what = `64 callers enqueuing, with ${many} and ${figure(jobs)} archived jobs ÷ the plain rate`;
   const share = await shareOfEmpty({ ...plan, named: "plain" }, jobs, "varied");
   return { what, goal: { atLeast: 0.8 }, ...share };
 }
@@ -138,7 +138,7 @@ async function shareOfEmpty(plan: Plan, jobs: number, named: Plan["named"]) {
   return {
     ...ratioOf(own, empty),
     seconds,
-    note: `${figure(median(own))} and ${figure(median(empty))} a second; ${words}`,
+    note: `${figure(median(own))} and ${figure(median(empty))} per second; ${words}`,
   };
 }
 
@@ -158,7 +158,7 @@ async function filledFolder(jobs: number, isNamed: boolean): Promise<string> {
   const side = await Side.open(open, { system: "Skein", servers, load });
   while (side.sent < jobs) {
     await side.run(Math.min(250_000, jobs - side.sent));
-    console.error(`${figure(side.sent)} of ${figure(jobs)} jobs, ${figure(side.rate)} a second`);
+    console.error(`${figure(side.sent)} of ${figure(jobs)} jobs, ${figure(side.rate)} per second`);
   }
   const { cluster } = servers;
   await endProcess(cluster.worker("w1"), "SIGTERM");

@@ -28,7 +28,7 @@ const jobsEach: Partial<Record<app.Work, number>> = {
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
   const { work, atOnce, named, database, env = {} } = setup;
   const schema = newSchema();
-  // With one cpu there is one shared slot, so that as many jobs wait at once as in a peer's worker.
+  // With one cpu there is one shared slot, so that as many concurrently waiting jobs as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
   const workerArgs = named ? ["--app", builtApp(new URL("./app.ts", import.meta.url))] : [];
   // An enqueue makes one job of each child.

@@ -33,8 +33,8 @@ export async function momentAnswers(rounds: number, batches: number): Promise<Ro
   }
   const goals = [
     [`first \`skein status --at\`, ${figure(batches)} batches after a snapshot`, 1_500],
-    [`a minute later, at ${figure(further / 60)} batches a second`, 300],
-    ["the same moment again", 100],
+    [`a minute later, at ${figure(further / 60)} batches per second`, 300],
+    ["the same query repeated", 100],
   ] as const;
   return goals.map(([what, atMost], n) => {
     return { what, unit: "ms", goal: { atMost }, ...medianOf(times[n] ?? []) };
@@ -77,6 +77,6 @@ export async function spanAnswers(rounds: number, tasks: number): Promise<Row[]>
   const rates = replays.map((ms) => (tasks * 1_000) / ms);
   return [
     { what: `a report on ${span}`, unit: "ms", goal: { atMost: 5_000 }, ...medianOf(reports) },
-    { what: "a replay of them without a change", unit: "tasks/s", ...medianOf(rates) },
+    { what: "replay of those tasks, unchanged", unit: "tasks/s", ...medianOf(rates) },
   ];
 }

@@ -11,7 +11,7 @@ export async function ask<Answer>(
   const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
   const sent = body && { method: "POST", body: JSON.stringify(body) };
   const answer = await fetch(`${url}${path}`, { headers, ...sent });
-  if (!answer.ok) throw new Error(`${path} was refused: ${await answer.text()}`);
+  if (!answer.ok) throw new Error(`${path} was rejected: ${await answer.text()}`);
   return (await answer.json()) as Answer;
 }
 
@@ -57,7 +57,7 @@ export class Readers {
 
   /** Throws if the past was never read, because the pairs would then compare nothing. */
   get note(): string {
-    if (this.answered === 0) throw new Error("no question about the past was answered");
-    return `${this.answered.toLocaleString("en-US")} answers meanwhile`;
+    if (this.answered === 0) throw new Error("no history query succeeded");
+    return `${this.answered.toLocaleString("en-US")} concurrent queries`;
   }
 }

@@ -30,13 +30,13 @@ export async function besideReading(rounds: number, share: number): Promise<Row[
   const { value, note } = withAndWithout(sides("p99"));
   return [
     {
-      what: "no-op tasks while the past is read ÷ without",
+      what: "no-op tasks during history queries ÷ without",
       goal: { atLeast: 0.95 },
       ...rates,
       note: `${rates.note}; ${readers.note}`,
     },
     {
-      what: "p99 of a submit while the past is read ÷ without",
+      what: "p99 of a submit during history queries ÷ without",
       value: median(ratios),
       unit: "×",
       goal: { atMost: 1.1 },
@@ -44,7 +44,7 @@ export async function besideReading(rounds: number, share: number): Promise<Row[
       samples: ratios,
     },
     {
-      what: "delay of the leader's event loop while the past is read, p99.9",
+      what: "delay of the leader's event loop during history queries, p99.9",
       goal: { atMost: 20 },
       ...withAndWithout(sides("delay")),
     },
@@ -70,7 +70,7 @@ export async function failoverBesideReading(rounds: number): Promise<Row> {
   const kill = async () => (await killLeader(world)).startMs;
   const figures = withAndWithout(await inPairs(rounds, () => readers.during(kill), kill));
   return {
-    what: `${afterKill.start} while the past is read`,
+    what: `${afterKill.start} during history queries`,
     goal: { atMost: targetsMs.killed },
     ...figures,
     note: `${figures.note}; ${readers.note}`,

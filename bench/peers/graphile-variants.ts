@@ -30,7 +30,7 @@ export const VARIANTS: readonly Variant[] = [
     measuresTrips: true,
   },
   {
-    label: "default, 24 at once",
+    label: "default, concurrency 24",
     preset: AT_ONCE,
     note: COMMITS,
     tasksMax: 5_000,

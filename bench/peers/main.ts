@@ -26,7 +26,7 @@ console.log(values.json ? JSON.stringify(rows, null, 2) : formatPeers(rows));
 function parseCount(name: string, text: string, least: number): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value >= least) return value;
-  throw new Error(`--${name} must be a whole number of at least ${least}, not "${text}"`);
+  throw new Error(`--${name} must be an integer of at least ${least}, not "${text}"`);
 }
 
 function parseName(text: string): PeerName {

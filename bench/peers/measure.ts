@@ -69,7 +69,7 @@ export async function measureRoundTrips(
       const startedMs = performance.now();
       const result = await call(index);
       latenciesMs.push(performance.now() - startedMs);
-      if (result !== index) throw new Error(`task ${index} gave ${JSON.stringify(result)}`);
+      if (result !== index) throw new Error(`task ${index} returned ${JSON.stringify(result)}`);
       index += 1;
     }
     return latenciesMs;

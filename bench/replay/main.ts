@@ -35,7 +35,7 @@ async function compare(load: Load, scale: number): Promise<Row[]> {
       value,
       unit: "% off",
       goal: { atMost },
-      note: view.refused ?? `from ${first} s: predicted ${said} s, really ${was} s`,
+      note: view.refused ?? `from ${first} s: predicted ${said} s, actual ${was} s`,
       samples: [value],
     };
   };

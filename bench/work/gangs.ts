@@ -51,7 +51,7 @@ export async function gangRestarts(rounds: number): Promise<Row> {
     await cluster.killWorker(workers().at(-1) ?? "");
     samples.push(Math.max(...(await job.results())) - killedAt);
   }
-  const what = "a gang of 8: a worker is killed → all run again";
+  const what = "a gang of 8: a worker is killed → all restarted";
   return { what, unit: "ms", goal: { atMost: 2_500 }, ...medianOf(samples) };
 }
 
@@ -85,6 +85,6 @@ export async function weatherSpeedUp(rounds: number, size: number, steps: number
     return (steps * 1_000) / Math.max(...bands.map(({ ms }) => ms));
   };
   await rateOf(2)();
-  const what = `weather of ${size} × ${size} cells, equal bit by bit: steps on 2 ranks ÷ on one`;
+  const what = `weather of ${size} × ${size} cells, bit-for-bit identical: steps on 2 ranks ÷ on one`;
   return { what, goal: { atLeast: 1.7 }, ...(await ratioOfRates(rounds, rateOf(2), rateOf(1))) };
 }

@@ -48,7 +48,7 @@ export async function manySchedules(
       ...medianOf(running),
     },
     {
-      what: `the master's processor while none of ${among} is due`,
+      what: `master CPU while none of ${among} is due`,
       unit: "%",
       goal: { atMost: 1 },
       ...medianOf(shares),

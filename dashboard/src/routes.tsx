@@ -36,9 +36,9 @@ const filterOf = (search: Record<string, unknown>): { filter?: string } =>
 function NotHere() {
   return (
     <div className="page">
-      <h1>There is nothing here</h1>
+      <h1>Page not found</h1>
       <p>
-        No page has this address. <Link to="/">Overview</Link>
+        There is no page at this address. <Link to="/">Overview</Link>
       </p>
     </div>
   );
@@ -64,13 +64,14 @@ const screen = <Path extends string>(
 ) => createRoute({ getParentRoute: () => root, path, component, staticData: { noPast } });
 
 const noPast = {
-  apps: "The list of apps is made only for the present. The Workers screen shows who worked at this moment.",
-  data: "Only the running masters and workers know where the copies of a file are.",
+  apps: "The list of apps has no history. The Workers screen shows which workers were running at this time.",
+  data: "Only the running masters and workers know where a file's copies are stored.",
   masters:
-    "Only a running master knows how it and its peers are doing. The Overview names the leader of this moment.",
-  events: "The timeline goes on until now. The time of each event in it links to that moment.",
+    "Only a running master knows its own and its peers' status. The Overview shows the leader at this time.",
+  events:
+    "The timeline always extends to the present. Each event's time links to the cluster's state at that time.",
   incidents:
-    "Incidents and reports tell what is known now. Each report links to the moment at which it begins.",
+    "Incidents and reports reflect what is known now. Each report links to the time at which it begins.",
 };
 
 const jobs = createRoute({

@@ -12,5 +12,5 @@ const job = await skein.map(
   names.map((name) => ({ images, name })),
 );
 for (const [i, best] of (await job.results()).entries()) {
-  console.log(`${names[i]} is most like ${best.name}`);
+  console.log(`${names[i]} is most similar to ${best.name}`);
 }

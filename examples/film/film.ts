@@ -132,7 +132,7 @@ function summarise(map: JobView, reduce: JobView, run: Run): void {
 function gapRows(master: string, gap: Gap): string[][] {
   const { leader, term, ms, electedMs, ranThrough, restarted } = gap;
   return [
-    ["leader killed", `${master}; ${leader} leads in term ${term}`],
+    ["leader killed", `${master}; ${leader} is the leader in term ${term}`],
     ["gap", `${ms} ms from the last outcome before the kill to the first start after it`],
     ["", `(${leader} was elected after ${electedMs} ms)`],
     ["running at the kill", `${plural(ranThrough, "attempt")}; ${restarted} restarted`],

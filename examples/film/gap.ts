@@ -27,7 +27,7 @@ const askedAtOnce = 16;
 /** `victim`: the worker that was killed, whose attempts were lost with it. */
 export async function gapOf(skein: Skein, map: JobHandle<unknown>, victim: string): Promise<Gap> {
   const { leader } = await skein.client.status({ strong: true });
-  if (!leader) throw new Error("nobody leads");
+  if (!leader) throw new Error("there is no leader");
   const { id, term } = leader;
   const elected = Date.parse(leader.since);
   const attempts = await attemptsOf(skein, map);

@@ -28,8 +28,10 @@ export async function filmOnHosts({ film, output }: DemoOptions): Promise<number
   await partlyRendered(servers, render, 0.4);
   const victim = await servers.leader();
   network.cut(victim);
-  console.log(`Cut off ${victim.name}, with the leader, a worker and a member of etcd.`);
-  console.log(`The master on ${(await servers.leader(servers.without(victim))).name} leads now.`);
+  console.log(`Cut off ${victim.name}, with the leader, a worker and an etcd member.`);
+  console.log(
+    `The master on ${(await servers.leader(servers.without(victim))).name} is now the leader.`,
+  );
   return (await render.ended(hourMs)) ?? 1;
 }
 

@@ -23,7 +23,7 @@ Renders a turntable film of a scanned bunny on a local cluster, and kills a work
   --frames N    frames in the film, 2 to ${REFERENCE_FRAMES_MAX}
   --size N      width and height in pixels, ${REFERENCE_SIZE} to 1024
   --workers N   worker processes, 2 to 16 (one of them is killed)
-  --masters N   master processes, 1 to 7: one leads, the others stand by
+  --masters N   master processes, 1 to 7: one leader, and the rest standbys
   --kill-leader also kill the leader, some time after the worker
   --hosts 3     render on three hosts in network namespaces, and cut one off (needs root)
   --url ADDRESS render on a cluster of your own, and kill nothing
@@ -48,7 +48,7 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
   });
   if (values.help) return "help";
   if (values.hosts !== undefined && values.hosts !== "3") {
-    throw new RangeError(`--hosts must be 3, the number of etcd's members, not "${values.hosts}"`);
+    throw new RangeError(`--hosts must be 3, the number of etcd members, not "${values.hosts}"`);
   }
   const clusterFlags = args.filter((arg) => /^--(hosts|url|workers|masters|kill-|keep)/.test(arg));
   if ((values.hosts ?? values.url) !== undefined && clusterFlags.length > 1) {
@@ -80,5 +80,5 @@ export function parseOptions(args: readonly string[]): DemoOptions | "help" {
 function whole(name: string, text: string, least: number, most: number): number {
   const value = Number(text);
   if (Number.isInteger(value) && value >= least && value <= most) return value;
-  throw new RangeError(`${name} must be a whole number from ${least} to ${most}, not "${text}"`);
+  throw new RangeError(`${name} must be an integer from ${least} to ${most}, not "${text}"`);
 }

@@ -6,7 +6,7 @@ const sales = defineTask({
   name: "sales",
   retry: { attempts: 2, backoff: "100ms" },
   run: ({ shop, day }: { shop: string; day: string }) => {
-    if (shop === "Lima" && day.endsWith("-03-02")) throw new Error("Lima does not answer");
+    if (shop === "Lima" && day.endsWith("-03-02")) throw new Error("Lima is not responding");
     return shop.length * Number(day.slice(-2));
   },
 });

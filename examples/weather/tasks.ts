@@ -78,7 +78,7 @@ async function swapBorders(gang: Gang, size: number, fields: Float64Array[]): Pr
 }
 
 async function waitForKill(step: number, signal: AbortSignal): Promise<never> {
-  console.log(`Step ${step} is saved. Kill one of this gang's workers now.`);
+  console.log(`Checkpoint ${step} is saved. Kill one of this gang's workers now.`);
   if (!signal.aborted) await once(signal, "abort");
   throw signal.reason;
 }

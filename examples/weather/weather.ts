@@ -15,7 +15,9 @@ const { values } = parseArgs({
 });
 const [ranks, size, steps] = [Number(values.ranks), Number(values.size), Number(values.steps)];
 if (![ranks, size, steps].every(Number.isInteger) || ranks < 2 || size < ranks || steps < 2) {
-  console.error("Give whole numbers: 2 or more ranks and steps, and a size of at least the ranks.");
+  console.error(
+    "Expected integers: at least 2 ranks and steps, and a size no smaller than the number of ranks.",
+  );
   process.exit(2);
 }
 const plan: Plan = { size, steps, saveEvery: Math.ceil(steps / 4), pause: values.pause };
@@ -23,7 +25,7 @@ const plan: Plan = { size, steps, saveEvery: Math.ceil(steps / 4), pause: values
 await using skein = await connect();
 const job = await skein.map(forecast, Array<Plan>(ranks).fill(plan), { gang: true });
 console.log(`Job ${job.id} runs ${steps} steps of ${size} × ${size} cells on ${ranks} ranks.`);
-if (plan.pause) console.log(`\`skein logs ${job.id} -f\` says when to kill a worker.`);
+if (plan.pause) console.log(`\`skein logs ${job.id} -f\` shows when to kill a worker.`);
 const bands = await job.results();
 const alone = await skein.run(forecast, { ...plan, pause: false });
 
@@ -32,7 +34,7 @@ console.log(
 );
 console.log(weatherMap(Float64Array.from(bands.flatMap(({ h }) => [...h]))));
 const { fromStep, ms } = bands[0] ?? alone;
-const how = fromStep > 0 ? `went on from step ${fromStep} and took` : "took";
+const how = fromStep > 0 ? `resumed from checkpoint ${fromStep} and took` : "took";
 console.log(`The gang ${how} ${Math.round(ms)} ms. One rank took ${Math.round(alone.ms)} ms.`);
 
 const bytesOf = (field: Float64Array) =>
@@ -42,7 +44,7 @@ const isEqual = (["h", "u", "v"] as const).every(
     alone[name].every(Number.isFinite) &&
     Buffer.concat(bands.map((band) => bytesOf(band[name]))).equals(bytesOf(alone[name])),
 );
-console.log(isEqual ? "Both are equal, bit by bit." : "They differ.");
+console.log(isEqual ? "The results are bit-for-bit identical." : "The results differ.");
 if (!isEqual) process.exitCode = 1;
 
 /** Draws the heights with north at the top. */

@@ -484,8 +484,8 @@ describe("where the cluster is", () => {
     const { code, stderr } = await run("status", { env: { SKEIN_DATA: dir.path } });
     expect(code).toBe(7);
     expect(stderr.replaceAll(dir.path, "DIR")).toMatchInlineSnapshot(`
-      "error: No cluster is known here: SKEIN_URL is not set, and there is no DIR/masters/*/address.
-        fix  Start one with \`skein up\`, or name another with --url or SKEIN_URL.
+      "error: No cluster found: SKEIN_URL is not set, and there is no DIR/masters/*/address.
+        fix  Start one with \`skein up\`, or specify another with --url or SKEIN_URL.
       "
     `);
   });
@@ -499,7 +499,7 @@ describe("where the cluster is", () => {
     expect(stderr.replace(/for [\d.]+ s/, "for 1 s").replace(new URL(url).host, "HOST"))
       .toMatchInlineSnapshot(`
         "error: No master answers at HOST: connection refused (tried for 1 s).
-          fix  Start one with \`skein up\`, or name another with --url or SKEIN_URL.
+          fix  Start one with \`skein up\`, or specify another with --url or SKEIN_URL.
         "
       `);
   });

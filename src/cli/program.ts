@@ -35,29 +35,29 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "gateway",
-      summary: "run a gateway, which passes calls to services",
+      summary: "run a gateway, which routes calls to services",
       load: async () => (await import("./commands/services/gateway.ts")).defineGateway,
     },
   ],
-  "Add machines and people:": [
+  "Add machines and users:": [
     {
       name: "invite",
-      summary: "print a line that adds a machine or a person",
+      summary: "create an invitation for a machine or a user",
       load: async () => (await import("./commands/fleet/invite.ts")).defineInvite,
     },
     {
       name: "join",
-      summary: "join a cluster with such a line",
+      summary: "join a cluster with an invitation",
       load: async () => (await import("./commands/fleet/join.ts")).defineJoin,
     },
     {
       name: "leave",
-      summary: "take this machine out of its cluster",
+      summary: "remove this machine from its cluster",
       load: async () => (await import("./commands/fleet/leave.ts")).defineLeave,
     },
     {
       name: "autoscale",
-      summary: "add and remove machines as work comes and goes",
+      summary: "add and remove machines to match the load",
       load: async () => (await import("./commands/fleet/autoscale.ts")).defineAutoscale,
     },
     {
@@ -67,7 +67,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "secrets",
-      summary: "print new secrets for a cluster in containers",
+      summary: "generate secrets for a containerized cluster",
       load: async () => (await import("./commands/fleet/secrets.ts")).defineSecrets,
     },
     {
@@ -77,7 +77,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "systemd",
-      summary: "print a unit file that runs a master or worker at every boot",
+      summary: "print a unit file that runs a master or worker at boot",
       load: async () => (await import("./commands/fleet/systemd.ts")).defineSystemd,
     },
   ],
@@ -94,12 +94,12 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "enqueue",
-      summary: "enqueue a job of an app by its task's name",
+      summary: "enqueue a job by task name",
       load: async () => (await import("./commands/enqueue.ts")).defineEnqueue,
     },
     {
       name: "schedule",
-      summary: "run a command or a task at set times",
+      summary: "run a command or a task on a schedule",
       load: async () => (await import("./commands/schedules/schedule.ts")).defineSchedule,
     },
     {
@@ -111,7 +111,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
   "Serve requests:": [
     {
       name: "serve",
-      summary: "run a web server or functions, or deploy their next version",
+      summary: "run a web server or functions, or deploy a new version",
       load: async () => (await import("./commands/services/serve.ts")).defineServe,
     },
     {
@@ -148,7 +148,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "data",
-      summary: "put, get, list, remove files and kept values",
+      summary: "put, get, list, remove files and named values",
       load: async () => (await import("./commands/data.ts")).defineData,
     },
     {
@@ -158,7 +158,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "app",
-      summary: "list the apps of workers, with their versions and tasks",
+      summary: "list loaded apps with their versions and tasks",
       load: async () => (await import("./commands/app.ts")).defineAppCommand,
     },
     {
@@ -188,12 +188,12 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "incident",
-      summary: "list what went wrong, or report on it",
+      summary: "list incidents, or report on one",
       load: async () => (await import("./commands/past/incident.ts")).defineIncident,
     },
     {
       name: "what-if",
-      summary: "replay a past load with other workers or queues",
+      summary: "simulate a past workload with different workers or queues",
       load: async () => (await import("./commands/past/what-if.ts")).defineWhatIf,
     },
     {
@@ -203,14 +203,14 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "drill",
-      summary: "test that the cluster survives a failure, without touching any work",
+      summary: "test that the cluster survives a failure, without affecting other work",
       load: async () => (await import("./commands/past/drill.ts")).defineDrill,
     },
   ],
   "Back up and restore:": [
     {
       name: "backup",
-      summary: "back up the whole cluster to a file",
+      summary: "back up the entire cluster to a file",
       load: async () => (await import("./commands/backup.ts")).defineBackup,
     },
     {
@@ -381,7 +381,7 @@ const suggestions: Readonly<Record<string, string>> = {
   cancel: "job cancel",
   cron: "schedule",
   deploy: "serve",
-  down: "Ctrl-C, where `skein up` runs",
+  down: "Ctrl-C in the terminal running `skein up`",
   drain: "worker drain",
   exec: "run",
   get: "job get",
@@ -435,7 +435,7 @@ function brokenToken({ code }: CommanderError, argv: readonly string[]): Error |
   if (code !== "commander.unknownOption" || !isShort) return undefined;
   return usageError(
     "The token was not copied correctly: it is too short.",
-    "Paste it as one word.",
+    "Paste it without spaces or line breaks.",
   );
 }
 
@@ -456,6 +456,6 @@ function fromCommander({ code, message }: CommanderError, called: string): Error
   const typed = `${called} ${word}`.slice("skein ".length);
   if (Object.hasOwn(suggestions, typed))
     return usageError(`Unknown ${kind} '${word}'.`, `Did you mean ${suggestions[typed]}?`);
-  const hint = suggestion === "" ? `\`${called} --help\` shows how it is used.` : suggestion;
+  const hint = suggestion === "" ? `\`${called} --help\` shows the usage.` : suggestion;
   return usageError(`${what[0]?.toUpperCase()}${what.slice(1).replace(/\.$/, "")}.`, hint);
 }

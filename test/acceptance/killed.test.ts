@@ -142,9 +142,9 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     );
 
     await Promise.all(cluster.masters.map((master) => master.kill()));
-    await page.getByText("No master answers.").waitFor();
+    await page.getByText("No master is reachable.").waitFor();
     await cluster.startMasters();
-    await page.getByText("No master answers.").waitFor({ state: "detached", timeout: 60_000 });
+    await page.getByText("No master is reachable.").waitFor({ state: "detached", timeout: 60_000 });
     await page.locator(".fresh", { hasText: "live" }).waitFor();
   });
 });

@@ -33,7 +33,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
       const page = await dashboard.page(look);
       for (const [path, ...shown] of [
         ["/apps", "v7", "shop-1", "5 attempts"],
-        [`/jobs/${jobs.order}`, "suspended", "Waits for the event", "Tenant", '"shelf":"B4"'],
+        [`/jobs/${jobs.order}`, "suspended", "Waiting for event", "Tenant", '"shelf":"B4"'],
         [`/jobs/${jobs.charge}`, "The card was declined", "402"],
       ]) {
         await page.goto(dashboard.cluster.url + path);

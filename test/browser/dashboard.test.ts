@@ -102,7 +102,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["services", "/services", "no service yet"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
-    ["queues", "/queues", "Backlog of jobs"],
+    ["queues", "/queues", "Job backlog"],
     ["data", "/data", "On workers"],
     ["masters", "/masters", "Journal"],
     ["events", "/events", "Events"],
@@ -277,12 +277,12 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const { items } = await dashboard.client.workerAttempts("w1");
     const other = items.length > 0 ? "w1" : "w2";
     await page.goto(at(`/workers/${other}`));
-    const table = page.getByRole("table", { name: "Last attempts" });
+    const table = page.getByRole("table", { name: "Recent attempts" });
     await table.getByRole("row").nth(1).waitFor();
     await page.getByRole("button", { name: "Cordon" }).click();
-    await page.getByRole("button", { name: "Take work again" }).waitFor();
+    await page.getByRole("button", { name: "Uncordon" }).waitFor();
     expect((await dashboard.client.worker(other)).state).toBe("cordoned");
-    await page.getByRole("button", { name: "Take work again" }).click();
+    await page.getByRole("button", { name: "Uncordon" }).click();
     await page.getByRole("button", { name: "Cordon" }).waitFor();
     expect((await dashboard.client.worker(other)).state).toBe("active");
   });
@@ -551,7 +551,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
   });
 });
 
-const errorsOn = (page: Page) => page.getByRole("region", { name: "Errors of these jobs" });
+const errorsOn = (page: Page) => page.getByRole("region", { name: "Errors in these jobs" });
 
 /** Moves the focus to an element with the Tab key. */
 async function tabTo(page: Page, wanted: Locator): Promise<void> {

@@ -27,7 +27,7 @@ test.skipIf(chromiumFound === undefined)(
 
     // If one worker stayed, the master would soon replace the other's copy.
     await Promise.all(["w1", "w2"].map((id) => dashboard.cluster.killWorker(id)));
-    await page.getByText("Blobs that lack a copy").click({ timeout: 90_000 });
+    await page.getByText("Under-replicated blobs").click({ timeout: 90_000 });
     await page.getByText(/^away: w\d, w\d$/).waitFor();
     expect(await violations(page)).toEqual([]);
   },

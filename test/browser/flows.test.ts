@@ -84,9 +84,9 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     flow.mend();
     await page.getByLabel("Choose task 7").check();
     await click(page, "Retry");
-    await page.getByRole("region", { name: "Chosen tasks" }).waitFor({ state: "detached" });
+    await page.getByRole("region", { name: "Selected tasks" }).waitFor({ state: "detached" });
     await page.getByLabel("Choose task 3").check();
-    await page.getByRole("region", { name: "Chosen tasks" }).getByText("Cancel").click();
+    await page.getByRole("region", { name: "Selected tasks" }).getByText("Cancel").click();
     await page.getByRole("dialog").getByRole("button", { name: "Cancel 1 task" }).click();
     await click(page, "Retry 1 task");
     await dashboard.ended(flow.parent);

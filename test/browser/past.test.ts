@@ -157,7 +157,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await follow(page, "Queues");
     await page.getByRole("heading", { name: "Queues" }).waitFor();
     expect(shownWall()).toBe(wall);
-    await page.getByLabel("Length of a step").selectOption("1 s");
+    await page.getByLabel("Time increment").selectOption("1 s");
     await page.getByRole("button", { name: "Step forward" }).click();
     await expect.poll(shownWall, patiently).toBe(wall + 1_000);
     await page.keyboard.press("[");
@@ -166,7 +166,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await page.getByRole("button", { name: "Pause film" }).waitFor();
     await expect.poll(open, patiently).toContain("/v1/events");
     await page.goBack();
-    await page.getByText("This is the past").waitFor();
+    await page.getByText("Viewing the past").waitFor();
     expect(shownWall()).toBe(wall);
   });
 
@@ -196,7 +196,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     await alert.getByText("Ask for a later moment").waitFor();
     await go(page, then(`/jobs/${night.later}`));
     await alert.getByText("after that moment").waitFor();
-    await follow(page, "Show it as it is now");
+    await follow(page, "Show the current state");
     await page.getByRole("heading", { name: "upload" }).waitFor();
 
     // An old master ignores the moment.
@@ -270,7 +270,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     const page = await dashboard.page({ timezone: "UTC" });
     await follow(page, "Incidents");
     await page.getByLabel("Since").fill(night.at.slice(0, 19).replace(/:00$/, ""));
-    await page.getByRole("button", { name: "Report on this span" }).click();
+    await page.getByRole("button", { name: "Create report" }).click();
     // The span begins before the loss, so the link names the later time to which it leads.
     await page.getByRole("link", { name: /^worker w2 at \d\d:\d\d:\d\d$/ }).waitFor();
     const [lost] = (await dashboard.client.incidents()).items;

@@ -98,7 +98,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     const page = await dashboard.page();
     await go(page, "/services/web");
     await versionOn(page, 2).getByText(markup).waitFor();
-    await page.getByRole("group", { name: "Whose output" }).getByText("v2").click();
+    await page.getByRole("group", { name: "Output source" }).getByText("v2").click();
     await page.getByRole("log").getByText(markup).first().waitFor();
     expect(await versionOn(page, 1).innerText()).toContain("env SECRET");
     expect(await page.content()).not.toContain("hunter2");

@@ -62,5 +62,5 @@ test("the weather model goes on from its save after a worker is killed, and equa
   await cluster.killWorker(attempts.at(-1)?.worker ?? "");
   const { stdout } = await program;
   expect(stdout).toContain("The gang went on from step 20");
-  expect(stdout).toContain("Both are equal, bit by bit.");
+  expect(stdout).toContain("The results are bit-for-bit identical.");
 });

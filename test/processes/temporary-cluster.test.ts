@@ -55,7 +55,7 @@ test.concurrent.for([
       expect.stringMatching(
         /^skein: A (job has a delay|schedule was set)\. .* a temporary cluster/,
       ),
-      expect.stringContaining(`skein: The temporary cluster has ended, and ${lost} lost.`),
+      expect.stringContaining(`skein: The temporary cluster has stopped, and ${lost} lost.`),
     ]);
     expect(ran.end).toBe(end);
     // The line must come before the program's exit, after which a container would kill the cluster.

@@ -20,14 +20,14 @@ export async function logIn(code: string): Promise<void> {
 export async function logInWithToken(pasted: string): Promise<void> {
   // People paste the whole line that a command has printed.
   const token = /(?:^|[\s=])(skn_[\w-]+)/.exec(pasted)?.[1] ?? pasted.trim();
-  if (!/^[!-~]+$/.test(token)) throw new Error("This is not a token. A token begins with skn_.");
+  if (!/^[!-~]+$/.test(token)) throw new Error("Invalid token. A token begins with skn_.");
   const headers = { authorization: `Bearer ${token}` };
   const { name, role, invitation } = await ask<WhoamiView>("/v1/whoami", { headers });
   const instead = "Ask an admin for a token of your own.";
   if (invitation)
     throw new Error(`This is an invitation, which only “skein join” can use. ${instead}`);
   if (role === "worker")
-    throw new Error(`This is the token of the worker ${name}, which may not read jobs. ${instead}`);
+    throw new Error(`This token belongs to worker ${name} and cannot read jobs. ${instead}`);
   const { code } = await ask<{ code: string }>("/v1/login-codes", { method: "POST", headers });
   await logIn(code);
 }
@@ -41,12 +41,12 @@ export async function takesTokens(): Promise<boolean> {
 
 async function ask<Answer>(path: string, request: RequestInit): Promise<Answer> {
   const answer = await fetch(path, request).catch((cause: unknown) => {
-    throw new Error(`${location.host} does not answer. Try again in a moment.`, { cause });
+    throw new Error(`${location.host} is not responding. Try again in a moment.`, { cause });
   });
   // A proxy's error page is not JSON.
   const said = (await answer.json().catch(() => null)) as (Answer & { detail?: string }) | null;
   if (answer.ok && said) return said;
-  throw new Error(said?.detail ?? `The master answered ${answer.status}.`);
+  throw new Error(said?.detail ?? `The master responded with status ${answer.status}.`);
 }
 
 /** Loads the page again after a login, at the screen that the user wanted. */

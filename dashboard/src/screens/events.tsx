@@ -54,9 +54,7 @@ export function Events() {
       ) : null}
       {!events.data && !events.error ? <Loading what="events" /> : null}
       {events.data && rows.length === 0 ? (
-        <Empty
-          why={filter === "" ? "Nothing has happened yet." : "Nothing of this kind has happened."}
-        />
+        <Empty why={filter === "" ? "No events yet." : "No matching events."} />
       ) : null}
       {rows.length > 0 ? (
         <Table
@@ -130,7 +128,7 @@ function MomentLink({ event }: { readonly event: EventView }) {
       to={to}
       search={{ at: Number.parseInt(event.id, 10) }}
       className="to-moment"
-      aria-label={`${time}: show that moment`}
+      aria-label={`${time}: show the cluster at this time`}
     >
       {time}
     </Link>

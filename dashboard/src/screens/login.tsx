@@ -43,8 +43,8 @@ export function LoginNeeded({ why }: { readonly why?: string | undefined }) {
         <Command text="skein ui" />
       </p>
       <p className="dim">
-        It opens this page with a code that is good once, for a minute. No password, and the token
-        stays out of the browser.
+        It opens this page with a single-use code that is valid for one minute. No password is
+        needed, and the browser never sees the token.
       </p>
       {hasTokens ? <TokenForm /> : null}
     </main>
@@ -93,7 +93,8 @@ function TokenForm() {
         </p>
       )}
       <p className="dim">
-        An admin makes one with <code>skein token create NAME</code>. This page does not store it.
+        An admin can create one with <code>skein token create NAME</code>. This page does not store
+        it.
       </p>
     </form>
   );

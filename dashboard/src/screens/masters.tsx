@@ -72,11 +72,11 @@ function StoreCard({ database, store }: Pick<StatusView, "database" | "store">) 
             <Fact name="Database">
               <code>{database.address}</code>
             </Fact>
-            <Fact name="Room used">
+            <Fact name="Space used">
               {sizeText(database.bytes)} of {sizeText(database.bytesMax)}
             </Fact>
             <Fact name="Logs">
-              {database.logBytesMax === 0 ? "no room" : sizeText(database.logBytes)}
+              {database.logBytesMax === 0 ? "no space" : sizeText(database.logBytes)}
             </Fact>
             <Fact name="Checkpoint">{checkpoint ? <Ago at={checkpoint.at} /> : "none yet"}</Fact>
           </>
@@ -116,7 +116,7 @@ function MasterCard(props: {
           <code>{master.address}</code>
         </Fact>
         {master.since === null ? null : (
-          <Fact name="Has led for">
+          <Fact name="Leader for">
             <For since={master.since} />
           </Fact>
         )}
@@ -168,7 +168,7 @@ function StepDown(props: {
         open={asks}
         onClose={() => setAsks(false)}
       >
-        <p>Submits wait for a moment; running tasks are not affected.</p>
+        <p>Submissions pause briefly; running tasks are not affected.</p>
         {trouble === undefined ? null : (
           <p className="tone-bad" role="alert">
             {trouble}

@@ -24,8 +24,8 @@ export function Overview() {
   const status = useStatus();
   const [span, setSpan] = useState<Span>("15m");
   useCli([
-    { does: "The cluster in one screen", command: "skein status" },
-    { does: "The same, live", command: "skein watch" },
+    { does: "Cluster summary", command: "skein status" },
+    { does: "Live view", command: "skein watch" },
     { does: "Running jobs", command: "skein job list --state running" },
     { does: "Workers", command: "skein worker list" },
   ]);
@@ -98,7 +98,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
   const queued = view.tasks.waiting;
   const failing = view.rates.failed / Math.max(view.rates.failed + view.rates.succeeded, 1e-9);
   const common = { from, stepMs };
-  const wait = queued === 0 ? undefined : `oldest waits ${duration(view.oldestWaitMs)}`;
+  const wait = queued === 0 ? undefined : `oldest waiting ${duration(view.oldestWaitMs)}`;
   return (
     <div className="sparks">
       <Spark
@@ -194,7 +194,7 @@ const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
 const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
 
 function AttentionList({ items }: { readonly items: OverviewView["attention"] }) {
-  if (items.length === 0) return <Empty why="Nothing keeps work from running." />;
+  if (items.length === 0) return <Empty why="Nothing is blocking work." />;
   return (
     <ul className="attention">
       {items.map((item) => (

@@ -13,7 +13,7 @@ import { HeatMap, tilesOf } from "./workers/heat-map.tsx";
 export function PastOverview() {
   const status = useStatus().data;
   useCli([
-    { does: "The cluster in one screen", command: "skein status" },
+    { does: "Cluster summary", command: "skein status" },
     { does: "Running jobs", command: "skein job list --state running" },
     { does: "Workers", command: "skein worker list" },
   ]);
@@ -22,7 +22,7 @@ export function PastOverview() {
   return (
     <div className="page">
       <h1 className="sentence">{verdict}</h1>
-      <Card title="At that moment" note="rates and charts have no past" wide>
+      <Card title="At that time" note="rates and charts have no history" wide>
         <dl className="facts big">
           <Fact name="Leader">{leader ? <Name text={leader.id} /> : "none"}</Fact>
           <Fact name="Active workers">{count(workers.active)}</Fact>

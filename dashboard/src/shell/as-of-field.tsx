@@ -38,7 +38,7 @@ export function AsOfField({ keysOn }: { readonly keysOn: boolean }) {
       {moment ? (
         <>
           <select
-            aria-label="Length of a step"
+            aria-label="Time increment"
             value={stepMs}
             onChange={(event) => setStepMs(Number(event.target.value))}
           >

@@ -10,7 +10,7 @@ const keyHelp: readonly (readonly [keys: string, does: string])[] = [
   ["g m  ·  g e  ·  g i", "go to Masters · Events · Incidents"],
   ["[  ·  ]  ·  n", "step back in time · forward · back to now"],
   ["j  ·  k", "next · previous row"],
-  ["Enter  ·  x", "open · choose the row"],
+  ["Enter  ·  x", "open · select the row"],
   ["c", "this screen as commands"],
   ["p", "pause, resume"],
   ["t", "theme: system, light, dark"],

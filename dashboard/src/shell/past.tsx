@@ -24,7 +24,7 @@ export function PastBand({ moment }: { readonly moment: Moment }) {
   return (
     <div className="banner past">
       <p>
-        <b>This is the past{wall === undefined ? "." : ": "}</b>
+        <b>Viewing the past{wall === undefined ? "." : ": "}</b>
         {wall === undefined ? null : (
           <b title={exactTime(wall)}>{dayAndTime(wall, { zone: true })}.</b>
         )}{" "}
@@ -69,11 +69,11 @@ export function Screen() {
 function NoPast({ why }: { readonly why: string }) {
   return (
     <div className="page">
-      <h1>This screen has no past</h1>
+      <h1>This screen has no history</h1>
       <p>{why}</p>
       <p>
         <Link to="." search={toNow} className="button">
-          Show it as it is now
+          Show the current state
         </Link>
       </p>
     </div>
@@ -81,6 +81,6 @@ function NoPast({ why }: { readonly why: string }) {
 }
 
 const notAMoment = (at: string): SkeinError =>
-  new SkeinError("bad_request", `“${at.slice(0, 64)}” in the address is not a time.`, {
-    hint: "Choose a time in the field “as of”.",
+  new SkeinError("bad_request", `“${at.slice(0, 64)}” in the URL is not a valid time.`, {
+    hint: "Choose a time in the “as of” field.",
   });

@@ -79,7 +79,7 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       <input
         type="search"
         role="combobox"
-        aria-label="Id of a job or task, a name, or the value of a label"
+        aria-label="Job or task id, name, or label value"
         aria-expanded="true"
         aria-controls="hits"
         aria-activedescendant={hits[at] ? `hit-${at}` : undefined}
@@ -127,8 +127,8 @@ function useHits(text: string): Hit[] {
   const jump: Hit[] = id
     ? [
         task === undefined
-          ? { to: `/jobs/${id[1]}`, kind: "job of this id", text }
-          : { to: `/jobs/${id[1]}/${task}`, kind: "task of this id", text },
+          ? { to: `/jobs/${id[1]}`, kind: "job with this id", text }
+          : { to: `/jobs/${id[1]}/${task}`, kind: "task with this id", text },
       ]
     : [];
   const all: Hit[] = [
@@ -140,7 +140,7 @@ function useHits(text: string): Hit[] {
     })),
     ...(jobs.data?.items ?? []).map((job) => ({
       to: `/jobs/${job.id}`,
-      kind: job.queue === servicesQueue ? "version of a service" : `job, ${job.state}`,
+      kind: job.queue === servicesQueue ? "service version" : `job, ${job.state}`,
       text: `${jobTitle(job)} ${shortId(job.id)}`,
     })),
     ...workers.map((one) => ({
@@ -157,7 +157,7 @@ function useHits(text: string): Hit[] {
   const wanted = text.toLowerCase();
   const named = all.filter((hit) => hit.text.toLowerCase().includes(wanted));
   // Enter may come before the answer, and then leads to the list.
-  if (!labelled) return [...jump, ...named, listOf(text, "jobs with a label of this value")];
+  if (!labelled) return [...jump, ...named, listOf(text, "jobs with this label value")];
   // A short number, such as that of an order, only looks like an id.
   const first = text.length < 8 ? [...labelled, ...jump] : [...jump, ...labelled];
   // A screen, worker or queue keeps its place when the answer comes.
@@ -189,12 +189,12 @@ function useLabelled(text: string): Hit[] | undefined {
     const title = `${jobTitle(job)} ${shortId(id)}`;
     return {
       to: `/jobs/${id}`,
-      kind: `job by its label, ${state}`,
+      kind: `job with this label, ${state}`,
       text: `${labelText(found)} · ${title}`,
     };
   });
   return data.total > 1
-    ? [listOf(text, `${plural(data.total, "job")} with a label of this value`), ...hits]
+    ? [listOf(text, `${plural(data.total, "job")} with this label value`), ...hits]
     : hits;
 }
 

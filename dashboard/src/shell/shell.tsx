@@ -188,7 +188,7 @@ function Nav() {
   );
 }
 
-const levelWords = { ok: "Healthy", warn: "Warning", bad: "In trouble" } as const;
+const levelWords = { ok: "Healthy", warn: "Warning", bad: "Unhealthy" } as const;
 
 function Verdict() {
   const { data } = useOverview();
@@ -227,9 +227,9 @@ function Freshness({ paused }: { readonly paused: boolean }) {
   );
   const now = useNow();
   const ageMs = Math.max(0, now - at);
-  const answered = `Answered by ${master}, as of batch ${index} of the journal`;
+  const answered = `Served by ${master}, as of batch ${index} of the journal`;
   const title = tick
-    ? `${answered}. Batch ${tick.index}, term ${tick.term}, reported by ${tick.master}, which ${tick.leads ? "leads" : "stands by"}; its state is at most ${duration(tick.ageMs)} old`
+    ? `${answered}. Batch ${tick.index}, term ${tick.term}, reported by ${tick.master}, which ${tick.leads ? "is the leader" : "is a standby"}; its state is at most ${duration(tick.ageMs)} old`
     : answered;
   if (at === 0) return null;
   const isStale = cutSince !== undefined || ageMs > 6_000;
@@ -252,7 +252,7 @@ function Banner({ paused }: { readonly paused: boolean }) {
     <>
       {isCut ? (
         <p className="banner">
-          <b>No master answers.</b> What you see is {duration(Math.max(0, now - at))} old. The
+          <b>No master is reachable.</b> What you see is {duration(Math.max(0, now - at))} old. The
           cluster may still be running. This page keeps retrying.
         </p>
       ) : null}

@@ -45,7 +45,7 @@ export function CliDialog(props: { readonly open: boolean; readonly onClose: () 
   const { lines } = useContext(CliContext);
   return (
     <Dialog title="This screen as commands" {...props}>
-      {lines.length === 0 ? <p className="dim">No command shows this screen.</p> : null}
+      {lines.length === 0 ? <p className="dim">This screen has no equivalent command.</p> : null}
       <dl className="commands">
         {lines.map(({ does, command }) => (
           <div key={command}>

@@ -110,7 +110,7 @@ export function LogView(props: {
           {messageOf(log.trouble)}
         </p>
       )}
-      <Lines lines={shown} empty={log.done ? "No output to show." : "Nothing printed so far."} />
+      <Lines lines={shown} empty={log.done ? "No output to show." : "No output yet."} />
     </section>
   );
 }

@@ -47,7 +47,7 @@ export function NamedList<Row extends Named>(props: {
       {list.error && !list.data ? <Trouble error={list.error} what={`The ${what}`} /> : null}
       {!list.error && !list.data ? <Loading what={what} /> : null}
       {list.data && rows.length === 0 ? (
-        <Empty why={prefix === "" ? empty.why : "No name begins like this."}>
+        <Empty why={prefix === "" ? empty.why : "No name has this prefix."}>
           <Command text={empty.command} />
         </Empty>
       ) : null}

@@ -198,7 +198,7 @@ function WaysOn({ error }: { readonly error: unknown }) {
         </button>
       ) : null}
       <Link to="." search={toNow} className="button">
-        Show it as it is now
+        Show the current state
       </Link>
     </p>
   );

@@ -138,7 +138,7 @@ function Head<Row>({
     >
       {chooses ? (
         <span role="columnheader">
-          <span className="hidden">Chosen</span>
+          <span className="hidden">Selected</span>
         </span>
       ) : null}
       {layout.columns.map(({ id, head, end }) => (
@@ -213,7 +213,7 @@ function TableRow<Row>(props: {
         <span role="cell">
           <input
             type="checkbox"
-            aria-label={`Choose ${table.nameOf?.(row) ?? key}`}
+            aria-label={`Select ${table.nameOf?.(row) ?? key}`}
             checked={isChosen}
             disabled={!mayChoose}
             onChange={() => table.onChoose?.(row)}

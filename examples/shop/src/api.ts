@@ -85,5 +85,5 @@ api.onError((error, c) => {
 });
 
 serve({ fetch: api.fetch, hostname: "127.0.0.1", port: Number(process.env.PORT) }, ({ port }) =>
-  console.log(`The shop listens on http://127.0.0.1:${port}`),
+  console.log(`The shop is listening on http://127.0.0.1:${port}`),
 );

@@ -50,7 +50,7 @@ export function runScript(
     guard?.destroy();
   };
   const stop = () => kill("it was stopped");
-  const timer = setTimeout(() => kill("it ran for too long, and was killed"), timeoutMs);
+  const timer = setTimeout(() => kill("it timed out and was killed"), timeoutMs);
   signal.addEventListener("abort", stop);
   if (signal.aborted) stop();
   return new Promise((resolve) => {

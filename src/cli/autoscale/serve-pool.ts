@@ -89,13 +89,13 @@ export class PoolServer {
       await this.#endTenure();
       const other =
         answer.on === null
-          ? "The leader is new, and another command may serve"
-          : `A command on ${answer.on} serves`;
-      this.#tell([], [`${other} pool ${pool}. This one waits.`]);
+          ? "The leader has changed, and another autoscaler may be managing"
+          : `An autoscaler on ${answer.on} is managing`;
+      this.#tell([], [`${other} pool ${pool}. This one is on standby.`]);
     } catch (error) {
       if (signal.aborted) return;
       if (!(error instanceof SkeinError) || finalErrors.includes(error.code)) throw error;
-      this.#tell([], [`No leader answers, so pool ${pool} stays as it is.`]);
+      this.#tell([], [`No leader is reachable, so pool ${pool} is left unchanged.`]);
     }
   }
 
@@ -113,7 +113,7 @@ export class PoolServer {
     const leftMs = sentAt + orders.leaseMs - now;
     if (leftMs <= 0 || this.#hasLapsed) return;
     if (!this.#tenure)
-      log.info(`This command serves pool ${pool}, with ${terms.min} to ${terms.max} machines.`);
+      log.info(`Managing pool ${pool}, with ${terms.min} to ${terms.max} machines.`);
     const tenure = (this.#tenure ??= {
       keeper: new Keeper(terms.max, times),
       ending: new AbortController(),
@@ -123,7 +123,12 @@ export class PoolServer {
     tenure.until = now + leftMs;
     clearTimeout(tenure.timer);
     tenure.timer = setTimeout(() => tenure.ending.abort(), leftMs);
-    const news = { up: "is up", closed: "takes no new work", away: "is away", ended: "has left" };
+    const news = {
+      up: "is up",
+      closed: "is not accepting new work",
+      away: "is unreachable",
+      ended: "has left",
+    };
     const states = orders.workers.map(
       ({ machine, state }) => `${machineName(pool, machine)} ${news[state]}.`,
     );
@@ -145,10 +150,10 @@ export class PoolServer {
     if (signal.aborted) return;
     if (!end.succeeded) {
       const rule =
-        script.why === "check" ? " It must succeed for a machine that does not exist, too." : "";
+        script.why === "check" ? " It must succeed even if the machine does not exist." : "";
       const output = end.output === "" ? {} : { output: end.output };
       log.warn(`--${script.kind} failed for ${name}: ${end.how}.${rule}`, output);
-    } else if (script.kind === "add") log.info(`${name} was asked for.`);
+    } else if (script.kind === "add") log.info(`${name} was requested.`);
     else if (script.why === "check") log.debug(`${name} has no machine.`);
     else log.info(`${name} was removed.`);
   }

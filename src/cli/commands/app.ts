@@ -38,7 +38,7 @@ function versionTable(apps: readonly AppView[], cli: Cli): string {
       {
         title: "WORKERS",
         cell: ({ workers, left }) =>
-          left === null ? listed(workers, 3) : `the last left ${ago(left, now)}`,
+          left === null ? listed(workers, 3) : `last worker left ${ago(left, now)}`,
         shrinks: true,
       },
     ],

@@ -19,14 +19,10 @@ import { clusterOptions, described, jsonOption, showOptions } from "../invocatio
 import { homePath } from "../text/render.ts";
 
 export function defineBackup(backup: Command, cli: Cli): void {
-  described(backup, "Back up the whole cluster to a file while it keeps running.", [
+  described(backup, "Back up the entire cluster to a file while it is running.", [
     "skein backup skein-2026-11-21.backup",
   ]);
-  backup.option(
-    "--ended-max <size>",
-    "limit for the large data of ended jobs; the newest is kept",
-    "10GiB",
-  );
+  backup.option("--ended-max <size>", "size limit for finished jobs' blobs, newest first", "10GiB");
   clusterOptions(jsonOption(backup.argument("<file>", "the file to write"))).action(
     async (path: string, options: ClusterOptions & { readonly endedMax: string }) => {
       const endedBytesMax = parseSize(options.endedMax, "--ended-max");
@@ -64,19 +60,21 @@ function sayMade(cli: Cli, path: string, made: BackedUp): void {
   cli.sayNext(text, ["restore", `skein restore ${path} --data DIR`]);
   if (made.leftOut) {
     const blobs = plural(made.leftOut, "blob");
-    cli.say(`${warn} It leaves out ${blobs} of ended jobs. To include more, raise --ended-max.`);
+    cli.say(`${warn} It omits ${blobs} of finished jobs. To include more, raise --ended-max.`);
   }
   if (!made.missing) return;
   const missing = plural(made.missing, "payload");
-  cli.say(`${warn} ${missing} of ended jobs could not be found on any master or worker.`);
+  cli.say(`${warn} ${missing} of finished jobs could not be found on any master or worker.`);
 }
 
 /** This is said with --json too, because it is the reason in the log of a nightly job. */
 function sayIncomplete(cli: Cli, file: string, gaps: readonly Gap[]): void {
   const place = homePath(file, cli.io.env["HOME"]);
   cli.say(`${cli.err.symbols.fail} The backup ${place} is incomplete. Keep your older backups.`);
-  cli.say(`  It lacks ${gapsText(gaps)}.`);
-  cli.say("  No master or worker could send that. `skein status` says which workers to start.");
+  cli.say(`  It is missing ${gapsText(gaps)}.`);
+  cli.say(
+    "  No master or worker could provide that data. `skein status` shows which workers to start.",
+  );
   cli.exitCode = exitCodes.partly;
 }
 
@@ -99,7 +97,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
   showOptions(restore).action(async (path: string, { data, id, json, journal }: RestoreOptions) => {
     if (data === undefined) {
       throw new SkeinError("usage", "The target directory is missing.", {
-        hint: "Name it with --data DIR.",
+        hint: "Specify it with --data DIR.",
       });
     }
     const url = await databaseFor(journal, cli);
@@ -116,12 +114,12 @@ export function defineRestore(restore: Command, cli: Cli): void {
     const symbol = made.gaps ? symbols.warn : symbols.ok;
     cli.say(`${symbol} ${homePath(dataDir, cli.io.env["HOME"])}: ${what}.`);
     if (made.gaps) {
-      cli.say(`  The backup is incomplete. It lacks ${gapsText(made.gaps)}.`);
-      cli.say("  An older backup may have that. Keep the disks of the old workers too.");
+      cli.say(`  The backup is incomplete. It is missing ${gapsText(made.gaps)}.`);
+      cli.say("  An older backup may contain that data. Keep the old workers' disks too.");
     }
-    cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be refused.`);
+    cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be rejected.`);
     const ended = (from.leftOut ?? 0) + (made.gaps ? 0 : (from.missing ?? 0));
-    if (ended > 0) cli.say(`  The backup lacks ${plural(ended, "blob")} of ended jobs.`);
+    if (ended > 0) cli.say(`  The backup is missing ${plural(ended, "blob")} of finished jobs.`);
     if (made.droppedTokens) {
       const tokens = plural(made.droppedTokens, "token");
       cli.say(
@@ -131,14 +129,14 @@ export function defineRestore(restore: Command, cli: Cli): void {
     if (made.owners) {
       const [first] = made.owners;
       cli.say(
-        `  Work of ${made.owners.join(", ")} waits for a new token when it calls the cluster.`,
+        `  Work owned by ${made.owners.join(", ")} needs a new token before it can call the cluster.`,
       );
-      cli.say(`  Make one for each name, as with \`skein token create ${first}\`.`);
+      cli.say(`  Create one for each name, for example with \`skein token create ${first}\`.`);
     }
     if (made.pausedSchedules) {
       const schedules = plural(made.pausedSchedules, "schedule");
-      cli.say(`  The restore paused ${schedules}, which the old cluster may still run.`);
-      cli.say("  Once it is gone for good, run `skein schedule resume --restored`.");
+      cli.say(`  The restore paused ${schedules}, which the old cluster may still be running.`);
+      cli.say("  Once it is permanently shut down, run `skein schedule resume --restored`.");
     }
     if (made.pausedHooks) {
       cli.say(`  The restore paused ${plural(made.pausedHooks, "hook")}.`);
@@ -155,8 +153,8 @@ async function databaseFor(given: string | undefined, cli: Cli): Promise<string 
   const url = given ?? secretVariable(cli.io.env, "SKEIN_JOURNAL");
   if (url === undefined || (given === undefined && /^(etcds?|sqlite):/.test(url))) return undefined;
   if (!isPostgresUrl(url)) {
-    throw new SkeinError("usage", "The journal of a restore must begin with postgres://.", {
-      hint: "For etcd, restore without a journal's URL, and then run `skein journal move`.",
+    throw new SkeinError("usage", "The journal URL for a restore must begin with postgres://.", {
+      hint: "For etcd, restore without a journal URL, and then run `skein journal move`.",
     });
   }
   const { checkSchemaUnused } = await import("../../master/storage/moving/destination.ts");
@@ -169,7 +167,7 @@ async function databaseFor(given: string | undefined, cli: Cli): Promise<string 
 async function moveRestored(dataDir: string, url: string, cli: Cli): Promise<void> {
   await moveOutOfSqlite(dataDir, url, cli).catch((cause: unknown) => {
     if (!(cause instanceof SkeinError)) throw cause;
-    const hint = `The backup is restored, but not yet in PostgreSQL. Correct this, then run \`skein journal move URL --data ${dataDir}\`.`;
+    const hint = `The backup is restored, but not yet in PostgreSQL. Fix the problem, then run \`skein journal move URL --data ${dataDir}\`.`;
     throw new SkeinError(cause.code, cause.message, { hint, cause });
   });
 }

@@ -16,7 +16,7 @@ export function defineCompletion(completion: Command, cli: Cli): void {
   described(
     completion,
     "Print a shell script that completes commands, options and ids on TAB.\n" +
-      "It completes skein, not npx skein. If you have only npx, put this before it:\n" +
+      "It completes skein, not npx skein. If you use npx, define this function first:\n" +
       '  skein() { npx --no -- skein "$@"; }    in bash and zsh',
     [
       'eval "$(skein completion bash)"        in ~/.bashrc',

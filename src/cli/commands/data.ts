@@ -24,7 +24,7 @@ import { count, duration, plural, shortId, sizeText } from "../../protocol/text.
 import { hasEnded } from "../text/job-text.ts";
 
 export function defineData(data: Command, cli: Cli): void {
-  described(showOptions(data), "Keep files in the cluster under a name, and get them back.", [
+  described(showOptions(data), "Store named files in the cluster, and download them.", [
     "skein data put genome.fa",
     "skein data get genome.fa",
     "skein data list",
@@ -45,7 +45,7 @@ interface PutOptions extends ClusterOptions {
 function definePut(put: Command, cli: Cli): void {
   described(
     put,
-    "Store a file or folder, and keep it under a name.\nIt replaces what had that name before.",
+    "Store a file or directory under a name.\nAny existing value with that name is replaced.",
     [
       "skein data put genome.fa",
       "skein data put photos --name holiday --for 90d",
@@ -53,9 +53,9 @@ function definePut(put: Command, cli: Cli): void {
     ],
   );
   put
-    .argument("<path>", "a file or folder; - for stdin")
-    .option("--name <name>", "the name to keep it under (default: its own)")
-    .option("--for <time>", "how long to keep it (default: until it is removed)", (text) =>
+    .argument("<path>", "a file or directory; - for stdin")
+    .option("--name <name>", "name to store it under (default: its file name)")
+    .option("--for <time>", "retention period (default: until it is removed)", (text) =>
       keepingMs(text, "--for"),
     );
   clusterOptions(jsonOption(excludeOption(put))).action(
@@ -69,7 +69,7 @@ function definePut(put: Command, cli: Cli): void {
       // A failed program at the head of a pipe must not replace a good value with nothing.
       if (file.size === 0 && (path === "-" || (await stat(path)).isFIFO())) {
         const hint =
-          "Check the program that writes to the pipe. To keep an empty file, put /dev/null.";
+          "Check the program that writes to the pipe. To store an empty file, use /dev/null.";
         const pipe = path === "-" ? "Stdin" : `The pipe ${path}`;
         throw usageError(`${pipe} was empty, so ${name} was not changed.`, hint);
       }
@@ -80,28 +80,28 @@ function definePut(put: Command, cli: Cli): void {
       });
       if (options.json) return cli.json({ ...kept, hash: file.hash });
       const lasts = forMs === undefined ? "until it is removed" : `for ${duration(forMs)}`;
-      cli.say(`${cli.err.symbols.ok} ${name} (${sizeText(file.size)}) is kept ${lasts}.`);
+      cli.say(`${cli.err.symbols.ok} ${name} (${sizeText(file.size)}) is stored ${lasts}.`);
     },
   );
 }
 
 function nameFor(path: string, options: PutOptions, cli: Cli): string {
-  if (path === "") throw usageError("The path is empty.", "Name a file or a folder.");
+  if (path === "") throw usageError("The path is empty.", "Specify a file or directory.");
   if (path === "-" && options.name === undefined)
-    throw usageError("Data from stdin has no name.", "Give it one with --name.");
+    throw usageError("Data from stdin has no name.", "Specify one with --name.");
   if (path === "-" && cli.io.stdin.isTTY)
-    throw usageError('"-" reads stdin, and stdin is a terminal.', "Pipe the data into it.");
+    throw usageError('"-" reads stdin, but stdin is a terminal.', "Pipe the data into it.");
   const name = options.name ?? basename(resolve(path));
   const problem = dataNameProblem(name);
   if (problem !== undefined) throw usageError(problem, "Choose another name with --name.");
   return name;
 }
 
-const aboutGet = `Save a kept value, or the result of a task, with its files.
+const aboutGet = `Download a named value or a task's result, including its files.
 
-A file or folder is saved as PATH. If a value contains files, they are saved in the folder PATH, and the value is printed as JSON with their paths. Any other value is saved as JSON, or printed if there is no PATH.
+A file or directory is saved as PATH. If a value contains files, they are saved in the directory PATH, and the value is printed as JSON with their paths. Any other value is saved as JSON, or printed if there is no PATH.
 
-For a job with several tasks, or with -f, the files of all succeeded tasks are saved in the folder PATH. Files that are there already are not fetched again. 'PATH/{#}' gives each task a folder.`;
+For a job with several tasks, or with -f, the files of all succeeded tasks are saved in the directory PATH. Existing files are not downloaded again. 'PATH/{#}' creates one directory per task.`;
 
 function defineGet(get: Command, cli: Cli): void {
   described(get, aboutGet, [
@@ -113,7 +113,7 @@ function defineGet(get: Command, cli: Cli): void {
   get
     .argument("<name|job/task>", "a name from `skein data list`, a job, or a task")
     .argument("[path]", "where to save it; - for stdout (default: NAME, JOB, or JOB-TASK)")
-    .option("-f, --follow", "save a job's files as its tasks end, until it has ended");
+    .option("-f, --follow", "save files as tasks finish, until the job has finished");
   clusterOptions(jsonOption(get)).action(
     (what: string, path: string | undefined, options: GetOptions) =>
       getData([what, path], options, cli),
@@ -125,11 +125,11 @@ interface ListOptions extends ClusterOptions {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "List the names, or show the copies and jobs of one name.", [
+  described(list, "List named values, or show one value's copies and the jobs that use it.", [
     "skein data list",
     "skein data list genome.fa",
   ]);
-  list.argument("[name]").option("--limit <n>", "show at most this many", wholeNumber(1), 1_000);
+  list.argument("[name]").option("--limit <n>", "maximum number to show", wholeNumber(1), 1_000);
   clusterOptions(jsonOption(list)).action(
     async (name: string | undefined, options: ListOptions) => {
       const client = await cli.client(options);
@@ -143,7 +143,7 @@ function defineList(list: Command, cli: Cli): void {
       );
       if (options.json) return printPage(cli, page, "names", limit);
       if (page.total === 0)
-        return cli.sayNext("Nothing is kept.", ["keep a file", "skein data put PATH"]);
+        return cli.sayNext("No named values yet.", ["store a file", "skein data put PATH"]);
       cli.print(namesTable(page.items, cli));
       sayPart(cli, page, "names", limit);
     },
@@ -156,10 +156,10 @@ interface RemoveOptions extends ClusterOptions {
 
 function defineRemove(remove: Command, cli: Cli): void {
   const about =
-    "Remove a name, or free the stored inputs and results of a job that has ended.\n" +
-    "A file stays as long as another name or job uses it. The job itself is not deleted.";
+    "Remove a name, or free the stored inputs and results of a finished job.\n" +
+    "A file is retained while another name or job uses it. The job itself is not deleted.";
   described(remove, about, ["skein data rm genome.fa", "skein data rm 4f2a 77aa"]);
-  remove.argument("<name|job...>", "names from `skein data list`, or ids of jobs");
+  remove.argument("<name|job...>", "names from `skein data list`, or job ids");
   clusterOptions(jsonOption(dryRunOption(remove))).action(
     async (words: readonly string[], options: RemoveOptions) => {
       const client = await cli.client(options);
@@ -179,7 +179,7 @@ function defineRemove(remove: Command, cli: Cli): void {
 const days = (ms: number) => plural(ms / 86_400_000, "day");
 const whatStays =
   `This does not delete a job. Its command, labels, errors, and inputs and results of up to ${limits.inlineBytesMax / 1_024} KiB ` +
-  `can be read for ${days(limits.archiveMs)} after its end, and its logs for ${days(limits.logsMs)}. Backups keep them too.`;
+  `can be read for ${days(limits.archiveMs)} after it finishes, and its logs for ${days(limits.logsMs)}. Backups also retain them.`;
 
 async function removeName(client: Client, name: string, dryRun: boolean, signal: AbortSignal) {
   if (dryRun) {
@@ -196,7 +196,7 @@ async function freeJob(client: Client, word: string, dryRun: boolean, signal: Ab
     const job = await client.job(id, { signal });
     const text = hasEnded(job)
       ? `Would free the stored inputs and results of job ${shortId(job.id)}.`
-      : `Would free nothing: job ${shortId(job.id)} has not ended.`;
+      : `Would free nothing: job ${shortId(job.id)} has not finished.`;
     return { item: { job: job.id }, text };
   }
   const item = await client.freeResults(id, { signal });
@@ -209,6 +209,7 @@ function freedText({ job, payloads, bytes: size, shared }: FreedView): string {
     return `Nothing was freed: job ${id} has no large inputs or results, and no files.`;
   const freed = `The stored inputs and results of job ${id}${size > 0 ? ` (${sizeText(size)})` : ""} were freed`;
   if (shared === 0) return `${freed}.`;
-  if (payloads === 0) return `No room was freed: names or other jobs use all data of job ${id}.`;
-  return `${freed}, except ${count(shared)} that a name or another job uses.`;
+  if (payloads === 0)
+    return `No space was freed: all data of job ${id} is used by named values or other jobs.`;
+  return `${freed}, except ${count(shared)} still used by a named value or another job.`;
 }

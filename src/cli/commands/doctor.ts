@@ -22,7 +22,7 @@ export function defineDoctor(doctor: Command, cli: Cli): void {
   clusterOptions(
     jsonOption(doctor)
       .option("--all", "also show the details of passed checks")
-      .option("--backup <path>", "also check a backup file, or a folder of backups"),
+      .option("--backup <path>", "also check a backup file, or a directory of backups"),
   ).action(async (options: DoctorOptions & { readonly all?: boolean }) => {
     const { examine } = await import("../doctor/examine.ts");
     if (!options.json) cli.progress(`checking ${cli.err.symbols.ellipsis}`);

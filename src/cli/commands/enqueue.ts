@@ -30,11 +30,11 @@ interface EnqueueFlags extends ClusterOptions, JobOptions {
 /** A person would rather wait for an election than repeat the command. */
 const callTimeout = "30s";
 
-const about = `Enqueue a job of an app by its task's name, and print the job's id.
+const about = `Enqueue a job by task name, and print the job id.
 
 A worker must have loaded the task with --app. The input is plain JSON.
-One that is not JSON is sent as a string, and "-" reads it from stdin.
-With --id the command is safe to repeat: it returns the job that has this id.`;
+Anything else is sent as a string, and "-" reads the input from stdin.
+With --id, the command is idempotent: it returns the existing job with that id.`;
 
 export function defineEnqueue(enqueue: Command, cli: Cli): void {
   described(enqueue, about, [
@@ -45,9 +45,9 @@ export function defineEnqueue(enqueue: Command, cli: Cli): void {
   ]);
   enqueue
     .argument("<task>", "the name of a task that an app exports")
-    .argument("[input]", "its input")
-    .option("--id <id>", "your id for the job, which means: only once")
-    .option("--at <time>", 'start no sooner than this: "2027-03-01 09:00"')
+    .argument("[input]", "the task's input")
+    .option("--id <id>", "your own id for the job; duplicates are not enqueued")
+    .option("--at <time>", 'earliest start time: "2027-03-01 09:00"')
     .option("-w, --wait", "wait for the job, and print its result as JSON")
     .option("--wait-timeout <time>", "like --wait, but give up after this time", (text) =>
       parseDuration(text, "--wait-timeout"),
@@ -89,12 +89,12 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
 function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   checkCache({ cache: flags.cache, code: { kind: "app" } });
   const { key, ...settings } = toSubmitOptions(flags);
-  if (key !== undefined) throw usageError("A named job has no --key.", "Use --id instead.");
+  if (key !== undefined) throw usageError("Named jobs do not support --key.", "Use --id instead.");
   if (flags.at !== undefined && flags.delay !== undefined) {
-    throw usageError("--at and --delay both say when the job starts.", "Leave out one of them.");
+    throw usageError("--at cannot be combined with --delay.", "Specify only one of them.");
   }
   if (flags.overlap === "skip" && (flags.wait || flags.waitTimeout !== undefined)) {
-    throw usageError("--overlap skip may leave no job to wait for.", "Leave out one of them.");
+    throw usageError("--overlap skip may leave no job to wait for.", "Specify only one of them.");
   }
   const { id, at } = flags;
   // "now" travels as the word, so that the leader's clock decides.
@@ -103,6 +103,6 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
 }
 
 function existsText(task: string, { jobId, skipped, state }: Enqueued): string {
-  const has = skipped ? "has the same unique name" : `of ${task} has this id already`;
-  return `Job ${shortId(jobId)} ${has}, so no new one was made. Its state is ${state}.`;
+  const has = skipped ? "has the same unique name" : `(${task}) already has this id`;
+  return `Job ${shortId(jobId)} ${has}, so no new job was created. Its state is ${state}.`;
 }

@@ -33,7 +33,7 @@ export function defineEvents(events: Command, cli: Cli): void {
     .option("--job <id>", "only events about this job", jobArgument)
     .option("--worker <id>", "only events about this worker");
   clusterOptions(
-    filterOption(narrowed, "terms: kind:worker.lost queue:film by:ana at>2h").option(
+    filterOption(narrowed, "filter terms: kind:worker.lost queue:film by:ana at>2h").option(
       "--limit <n>",
       "maximum number of past events",
       wholeNumber(1),

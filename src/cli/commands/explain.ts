@@ -71,7 +71,7 @@ function reasonPage({ name, text, state, retry, charged }: EndReason, style: Sty
   const page = fieldList(
     [
       ["state", state],
-      ["retry", retry ? again : "never: another attempt would end the same way"],
+      ["retry", retry ? again : "never: another attempt would have the same outcome"],
     ],
     style,
   );

@@ -28,7 +28,7 @@ export function defineHelp(help: Command, cli: Cli): void {
         const child = subcommand(command, word);
         if (!child) {
           throw usageError(
-            `There is no help on "${words.join(" ")}".`,
+            `No help topic named "${words.join(" ")}".`,
             `Topics: ${Object.keys(topics).join(", ")}, and every command of \`skein --help\`.`,
           );
         }
@@ -47,7 +47,7 @@ function environmentPage(style: Style): string {
   const pairs = [
     [
       "SKEIN_URL",
-      "a joined cluster's name, or comma-separated master addresses (default: a master that runs here, then the joined cluster)",
+      "a joined cluster's name, or comma-separated master addresses (default: a local master, then the joined cluster)",
     ],
     [
       "SKEIN_TOKEN",
@@ -57,19 +57,25 @@ function environmentPage(style: Style): string {
     ["SKEIN_DATA", "data directory (default: $XDG_STATE_HOME/skein or ~/.local/state/skein)"],
     ["SKEIN_JOURNAL", "the URL for --journal, hidden from other users"],
     ["SKEIN_KEY", "the cluster's key, from `skein secrets`"],
-    ["SKEIN_WORKER_TOKEN", "the token that workers share"],
-    ["SKEIN_GATEWAY_TOKEN", "the token that gateways share"],
+    ["SKEIN_WORKER_TOKEN", "shared token for workers"],
+    ["SKEIN_GATEWAY_TOKEN", "shared token for gateways"],
     ["SKEIN_DATABASE_MAX", "the size for --database-max"],
     ["SKEIN_LISTEN", 'the address for --listen, or "all"'],
     ["SKEIN_ADVERTISE", "the address for --advertise"],
     ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],
-    ["XDG_CONFIG_HOME", "joined clusters are kept in its folder skein (default: ~/.config)"],
-    ["SKEIN_ALLOW_PLAIN_HTTP", "1 lets a token without a pin go to another machine by plain HTTP"],
-    ["SKEIN_PROXY_PORT", "--proxy-port of `skein master` and `skein up`"],
-    ["SKEIN_GRACE", "--grace of a worker: how long its tasks may go on after SIGTERM"],
-    ["BROWSER", "the program that `skein ui` opens the dashboard with"],
+    [
+      "XDG_CONFIG_HOME",
+      "joined clusters are stored in its skein subdirectory (default: ~/.config)",
+    ],
+    [
+      "SKEIN_ALLOW_PLAIN_HTTP",
+      "set to 1 to allow sending a token without a pin to another machine over plain HTTP",
+    ],
+    ["SKEIN_PROXY_PORT", "the port for --proxy-port of `skein master` and `skein up`"],
+    ["SKEIN_GRACE", "a worker's --grace: how long its tasks may keep running after SIGTERM"],
+    ["BROWSER", "the browser that `skein ui` opens"],
     ["NO_COLOR", "disable colors; also SKEIN_NO_COLOR, TERM=dumb, --no-color"],
     ["FORCE_COLOR", "use colors even in a file or pipe"],
   ] as const;
-  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags override the environment.\nA file can hold a token, a key or the journal's URL, as with SKEIN_KEY_FILE.\n`;
+  return `${style.bold("Environment")}\n${fieldList(pairs, style)}\nFlags override the environment.\nTo read a token, key or journal URL from a file, add _FILE: SKEIN_KEY_FILE.\n`;
 }

@@ -28,7 +28,8 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 
-const filterHelp = "terms: state:failed !queue:night label.team=x label.*=x error:GROUP created>2h";
+const filterHelp =
+  "filter terms: state:failed !queue:night label.team=x label.*=x error:GROUP created>2h";
 
 function narrowing(command: Command): Command {
   const ofQueue = command.option("--queue <name>", "jobs in this queue");
@@ -53,7 +54,7 @@ export function defineList(list: Command, cli: Cli): void {
     .option("--state <state>", jobStates.join(", "), someOf(...jobStates));
   readOptions(
     narrowing(list)
-      .option("--children", "also list the jobs that tasks have submitted")
+      .option("--children", "also list child jobs")
       .option("--oldest", "list the oldest first")
       .option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (value: string | undefined, options: ListOptions) => {
@@ -104,7 +105,7 @@ function lister(client: Reader, options: ListOptions, seeksValue: boolean, cli: 
 }
 
 function cannotSeekValue(cause: unknown): SkeinError {
-  const message = "A master is older than 0.7.0, so it finds a label only by its name.";
+  const message = "A master is older than 0.7.0, so labels can only be searched by name.";
   return new SkeinError("not_yet", message, { hint: "Write --label NAME=VALUE.", cause });
 }
 
@@ -124,8 +125,8 @@ async function withoutChildren(
 
 export function defineErrors(errors: Command, cli: Cli): void {
   const about =
-    "Group the failed jobs by their errors.\n" +
-    "Errors that differ only by numbers, ids and quoted names are one group.";
+    "Group failed jobs by error.\n" +
+    "Errors that differ only in numbers, ids and quoted names are grouped together.";
   described(errors, about, [
     "skein job errors",
     "skein job errors --queue mail --filter 'ended>2h'",

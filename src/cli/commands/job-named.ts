@@ -33,8 +33,8 @@ interface ChangeOptions extends ClusterOptions {
 
 export function defineChange(change: Command, cli: Cli): void {
   const about =
-    "Change the time or priority of a named job that is not running.\n" +
-    "It keeps its ids. A suspended job takes only a priority.";
+    "Change the start time or priority of a named job that is not running.\n" +
+    "It keeps its ids. For a suspended job, only the priority can be changed.";
   described(change, about, [
     "skein job change 4f2a --at now",
     'skein job change 4f2a --at "2027-03-01 09:00"',
@@ -42,13 +42,13 @@ export function defineChange(change: Command, cli: Cli): void {
   ]);
   change
     .argument("<job>", "job id, or a prefix of it", jobArgument)
-    .option("--at <time>", 'start no sooner than this: "2027-03-01 09:00", or now')
-    .option("--delay <time>", "start no sooner than this long from now")
+    .option("--at <time>", 'earliest start time: "2027-03-01 09:00", or now')
+    .option("--delay <time>", "start after this delay, counted from now")
     .option("--priority <n>", "-1000 to 1000, higher first", wholeNumber(-1_000, 1_000));
   clusterOptions(jsonOption(change)).action(async (id: string, options: ChangeOptions) => {
     const body = { at: await timeOf(options, cli.io.now()), priority: options.priority };
     if (body.at === undefined && body.priority === undefined) {
-      throw usageError("There is nothing to change.", "Give --at, --delay or --priority.");
+      throw usageError("There is nothing to change.", "Specify --at, --delay or --priority.");
     }
     const client = await cli.client(options);
     const job = await client.changeJob(id, body, { signal: cli.io.signal });
@@ -61,7 +61,7 @@ export function defineChange(change: Command, cli: Cli): void {
 /** "now" travels as the word, so that the leader's clock decides. */
 async function timeOf({ at, delay }: ChangeOptions, now: number): Promise<string | undefined> {
   if (at !== undefined && delay !== undefined) {
-    throw usageError("--at and --delay both say when the job starts.", "Leave out one of them.");
+    throw usageError("--at cannot be combined with --delay.", "Specify only one of them.");
   }
   if (delay !== undefined) {
     const { parseDuration } = await import("../../protocol/data/duration.ts");
@@ -82,7 +82,7 @@ function changedText(
   const now = cli.now();
   const isLater = at !== undefined && Date.parse(at) > now;
   const due = isLater ? `is due at ${at} (${fromNow(at, now)})` : "is due now";
-  const rank = `has the priority ${job.priority}`;
+  const rank = `has priority ${job.priority}`;
   if (at === undefined) return rank;
   return priority === undefined ? due : `${due}, and ${rank}`;
 }
@@ -93,7 +93,7 @@ const valueCharsMax = 60;
 export function defineSend(send: Command, cli: Cli): void {
   const about =
     "Send an event to a job, which reads it with ctx.waitFor.\n" +
-    "The exit code is 1 if it comes too late.";
+    "The exit code is 1 if the event arrives too late.";
   described(send, about, [
     "skein job send 4f2a approved",
     `skein job send 4f2a paid '{"cents": 1999}'`,
@@ -123,9 +123,9 @@ export function defineSend(send: Command, cli: Cli): void {
       const { ok, warn } = cli.err.symbols;
       const [job, event] = [shortId(id), JSON.stringify(name)];
       const said = {
-        accepted: `${ok} Job ${job} has the event ${event}.`,
-        duplicate: `${warn} Job ${job} got the event ${event} before, and keeps its first value.`,
-        late: `${warn} The event ${event} comes too late: the wait has timed out, or job ${job} has ended.`,
+        accepted: `${ok} Job ${job} received the event ${event}.`,
+        duplicate: `${warn} Job ${job} already received the event ${event}, and keeps the first value.`,
+        late: `${warn} The event ${event} arrived too late: the wait has timed out, or job ${job} has finished.`,
       };
       cli.sayNext(said[outcome], ["see", `skein job get ${job}`]);
     },
@@ -152,7 +152,7 @@ export async function stepsOfJob(
 
 /** What a suspended task waits for. */
 export function waitsText(waits: readonly WaitView[], now: number): string {
-  const words = { event: "the event", sleep: "the sleep", child: "the child of" };
+  const words = { event: "the event", sleep: "the sleep", child: "the child job" };
   const texts = waits.map(({ name, kind, until }) => {
     const end = until === null ? "" : ` until ${until} (${fromNow(until, now)})`;
     return `${words[kind]} ${JSON.stringify(name)}${end}`;
@@ -179,7 +179,9 @@ export function stepsTable(steps: readonly StepView[], cli: Cli): string {
     steps.slice(-shownMax),
     cli.out,
   );
-  return earlier > 0 ? `${rows}The first ${earlier} steps are left out. --json has all.\n` : rows;
+  return earlier > 0
+    ? `${rows}The first ${earlier} steps are omitted. Use --json to see all of them.\n`
+    : rows;
 }
 
 function stateOf(step: StepView): string {
@@ -204,8 +206,8 @@ function cut(text: string): string {
 
 export function defineDelete(remove: Command, cli: Cli): void {
   const about =
-    "Cancel a job, and delete it with its children and retries. No undo runs, and earlier ones are deleted too.\n" +
-    "Its inputs, results, steps and errors are gone for good. Backups keep them, and so does the history for 9 days.";
+    "Cancel a job, and delete it with its children and retries. No undo is run, and existing undo jobs are deleted too.\n" +
+    "Its inputs, results, steps and errors are permanently deleted. They remain in backups, and in the history for 9 days.";
   described(remove, about, [
     "skein job delete 4f2a",
     "skein job delete --filter label.customer=7 --dry-run",
@@ -248,6 +250,6 @@ async function run(words: readonly string[], options: ClusterOptions & BulkOptio
 function deletedText({ id, jobs, pending }: DeletedView): string {
   const others =
     jobs > 1 ? `, with ${plural(jobs - 1, "child or retry", "children and retries")}` : "";
-  const later = pending > 0 ? " The data goes as soon as the attempts have stopped." : "";
-  return `Job ${shortId(id)} is deleted${others}.${later}`;
+  const later = pending > 0 ? " Its data is removed as soon as its attempts have stopped." : "";
+  return `Job ${shortId(id)} was deleted${others}.${later}`;
 }

@@ -67,7 +67,7 @@ async function useOfJob(job: JobView, client: Client, cli: Cli): Promise<JobUseV
     if (!(error instanceof SkeinError)) throw error;
     // An older master measures nothing. The job is worth showing even if the archive is in trouble.
     if (!lacksRoute(error) && error.code !== "not_found")
-      cli.say(`Its use of CPU and memory cannot be read: ${error.message}`);
+      cli.say(`Its CPU and memory usage cannot be read: ${error.message}`);
     return undefined;
   }
 }
@@ -105,7 +105,7 @@ function jobPage(
   const now = cli.now();
   const lost = job.attemptsLost > 0 ? `, ${count(job.attemptsLost)} lost with their worker` : "";
   const after = job.after
-    .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, however it ends` : mode})`)
+    .map(({ job: id, mode, on }) => `${shortId(id)} (${on ? `${mode}, on any outcome` : mode})`)
     .join(", ");
   const { asks, childOf, undoOf, children, memoryRaisedMiB: raised } = job;
   return fieldList(
@@ -122,7 +122,7 @@ function jobPage(
       ["task", `${job.task} (${job.kind})`],
       ["command", job.argv && commandLine(job.argv), "verbatim"],
       ["env", job.env?.join(", ")],
-      ["folder", job.cwd, "verbatim"],
+      ["directory", job.cwd, "verbatim"],
       ["queue", job.priority === 0 ? job.queue : `${job.queue}, priority ${job.priority}`],
       ["tasks", `${count(job.tasks)}: ${jobCountsText(job, style)}`],
       ["waits for", job.suspended && waitsText(job.suspended.waits, now)],

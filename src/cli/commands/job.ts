@@ -56,7 +56,7 @@ function defineGet(get: Command, cli: Cli): void {
       .argument("<job>", "job id, or a prefix of it", jobArgument)
       .option(
         "--wait [time]",
-        "wait for the job to end; exit with 6 after a time such as 90s or 10m",
+        "wait for the job to finish; exit with 6 after a timeout such as 90s or 10m",
       ),
   ).action(async (id: string, options: GetOptions) => {
     const { wait, at } = options;
@@ -115,7 +115,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
         bulkOptions(
           cancel
             .argument("[job...]", 'ids, or "-" for ids on stdin')
-            .option("--reason <text>", "shown with the job and in the events"),
+            .option("--reason <text>", "shown on the job and in events"),
         ),
       ),
     ),
@@ -149,7 +149,7 @@ function sayCancelled(before: JobView, dryRun: boolean, cli: Cli): void {
   const id = shortId(before.id);
   const { ok } = cli.err.symbols;
   if (hasEnded(before)) {
-    return cli.say(`Job ${id} has already ended: ${before.state}. Nothing to cancel.`);
+    return cli.say(`Job ${id} has already finished: ${before.state}. Nothing to cancel.`);
   }
   const left = plural(before.tasks - doneTasks(before), "task");
   if (dryRun) {
@@ -168,9 +168,9 @@ interface RetryOptions extends ClusterOptions, BulkOptions {
 function defineRetry(retry: Command, cli: Cli): void {
   const about =
     "Retry the tasks that did not succeed, as a new job.\n" +
-    "If the job has not ended, its held tasks get another attempt in the same job.\n" +
-    "The retry keeps finished steps, also those of invoked children, and replays errors that were caught.\n" +
-    "A named job is retried only once. Its retry takes over its caller's id.";
+    "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
+    "The retry reuses completed steps, including those of invoked children, and replays errors that were caught.\n" +
+    "A named job can be retried only once. The retry inherits its caller's id.";
   described(retry, about, [
     "skein job retry 4f2a",
     "skein job retry 4f2a --from ship --later keep",
@@ -184,15 +184,15 @@ function defineRetry(retry: Command, cli: Cli): void {
           retry
             .argument("[job...]", 'ids, or "-" for ids on stdin')
             .option("--failed", "retry only unsuccessful tasks (always the case)")
-            .option("--from <step>", "run this step or wait again, and discard what followed it")
+            .option("--from <step>", "rerun from this step or wait, discarding later steps")
             .addOption(
               new Option(
                 "--later <what>",
-                "with --from: for the later steps that succeeded",
+                "with --from: what to do with later steps that succeeded",
               ).choices(["keep", "repeat"]),
             )
-            .option("--from-start", "repeat its finished steps too, with new keys")
-            .option("--again", "for a named job: run it from its start even if it succeeded"),
+            .option("--from-start", "also rerun completed steps, with new keys")
+            .option("--again", "for a named job: rerun it from the start even if it succeeded"),
         ),
       ),
     ),
@@ -216,7 +216,7 @@ function defineRetry(retry: Command, cli: Cli): void {
       const tasks = plural(old.asks?.tasks ?? (again ? old.tasks : lostTasks(old)), "task");
       if (old.retriedBy !== undefined && !options.json) {
         const first = shortId(old.retriedBy);
-        const text = `Job ${shortId(old.id)} has a retry already: job ${first}.`;
+        const text = `Job ${shortId(old.id)} has already been retried as job ${first}.`;
         cli.sayNext(text, ["see", `skein job get ${first}`]);
         return old;
       }
@@ -234,11 +234,11 @@ function defineRetry(retry: Command, cli: Cli): void {
 
 function checkRetryOptions({ filter, again, from, later }: RetryOptions): void {
   if (later !== undefined && from === undefined)
-    throw usageError("--later has no meaning without --from.", "Name the step with --from.");
+    throw usageError("--later requires --from.", "Specify the step with --from.");
   if (filter === undefined || (!again && from === undefined)) return;
   const [flag, value] = again ? ["--again", ""] : ["--from", " STEP"];
   throw usageError(
-    `${flag} takes ids, and no --filter.`,
+    `${flag} requires job ids and cannot be combined with --filter.`,
     `Pipe them in: \`skein job retry - ${flag}${value}\`.`,
   );
 }
@@ -251,7 +251,7 @@ function sayRetried(
 ): void {
   if (job.state === "cancelled" && job.after.length > 0) return sayStillBlocked(old, job, cli);
   const { ok, warn } = cli.err.symbols;
-  const whose = job.id === old.id ? "that asked" : `of ${shortId(old.id)}`;
+  const whose = job.id === old.id ? "held for a manual retry" : `of ${shortId(old.id)}`;
   const where = from === undefined ? "" : `, from ${JSON.stringify(from)}`;
   const warnings = (job.warnings ?? []).map((one) => `\n${warn} ${one}`).join("");
   const text = `${ok} Job ${shortId(job.id)} retries ${tasks} ${whose}${where}.${warnings}`;
@@ -261,7 +261,7 @@ function sayRetried(
 /** A retry depends on the same jobs as the original, even if those have been retried since. */
 function sayStillBlocked(old: JobView, { id, reason }: JobView, cli: Cli): void {
   cli.sayNext(
-    `${cli.err.symbols.warn} Job ${shortId(id)}, the retry of ${shortId(old.id)}, is cancelled: ${reason}. ` +
+    `${cli.err.symbols.warn} Job ${shortId(id)}, the retry of ${shortId(old.id)}, was cancelled: ${reason}. ` +
       "Retry that job, and submit this one again with --after and the new id.",
     ["which", `skein job get ${shortId(id)}`],
   );

@@ -32,17 +32,17 @@ export function defineLogs(logs: Command, cli: Cli): void {
     "skein logs 4f2a/17 --attempt 1",
     "skein logs 4f2a --grep error --since 10m",
     "skein logs 4f2a/17 --stderr --tail 20",
-    "skein logs web -f               a service, through its deploys",
+    "skein logs web -f               follow a service across deploys",
     "skein logs web --version 4",
   ]);
   clusterOptions(
     logs
       .argument("<job[/task]>", "a task, or a job or a service to merge all its lines by time")
-      .option("-f, --follow", "keep printing until the task or job ends")
+      .option("-f, --follow", "keep printing until the task or job finishes")
       .option("--attempt <n>", "show this attempt (default: the latest)", wholeNumber(1))
       .option(
         "--version <n>",
-        "show this version of a service (default: those that run)",
+        "show this version of a service (default: all running versions)",
         versionNumber,
       )
       .option("--stdout", "only the task's stdout")
@@ -50,7 +50,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
       .option("--grep <text>", "only lines that contain this exact text (case-sensitive)")
       .option("--tail <n>", "only the last n lines", wholeNumber(0, 10_000))
       .option("--since <time>", "only lines newer than 90s, 10m, 2h, 1d, or a date and time")
-      .option("--limit <n>", "maximum number of lines for a whole job", wholeNumber(1), 100_000),
+      .option("--limit <n>", "maximum number of lines for an entire job", wholeNumber(1), 100_000),
   ).action(async (text: string, options: LogsOptions, command: Command) => {
     const since = options.since === undefined ? undefined : parseSince(options.since, cli.io.now());
     const client = await cli.client(options);
@@ -71,7 +71,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
     }
     const name = taskArgument(text);
     if (version !== undefined)
-      throw usageError("A job has no versions.", "Leave out --version, or name a service.");
+      throw usageError("A job has no versions.", "Omit --version, or specify a service.");
     if (name.task !== undefined) {
       return showOne(client, { job: name.job, task: name.task }, { ...options, since }, cli);
     }

@@ -43,11 +43,11 @@ Prints a task's results as lines of JSON, or a command's output, in input order.
 
 A command runs without a shell and can use these placeholders. If it uses none, the input becomes its last argument.
   {}      the input           {.}   without its extension   {#}   its number
-  {/}     its file name       {/.}  both                    {//}  its folder
-  {name}  a column of --rows, also by its number: {2}
-  {out}   with --out, --cache or --send: the folder for the task's files
+  {/}     its file name       {/.}  both                    {//}  its directory
+  {name}  a column of --rows, by name or by number: {2}
+  {out}   with --out, --cache or --send: the directory for the task's files
 
-With --out, --cache or --send, each file that --input names is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs stay paths.`;
+With --out, --cache or --send, each file matched by --input is sent to its task. A TypeScript task gets a StoredFile, and --out saves the files in its result. With --cwd, inputs are passed as paths.`;
 
 export function defineMap(map: Command, cli: Cli): void {
   described(map, about, [
@@ -73,25 +73,29 @@ export function defineMap(map: Command, cli: Cli): void {
     .option("--encoding <name>", "input encoding, if not UTF-8 or UTF-16")
     .option("--separator <mark>", "cell separator for --rows (default: detected)")
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
-    .option("--stop", "when a task fails, cancel those that have not ended")
-    .option("-d, --detach", "do not wait: print the job's id")
-    .option("--send", "send each file of --input to its task")
-    .option("--out <dir>", "send likewise, and save the tasks' files; 'DIR/{#}' keeps them apart");
+    .option("--stop", "when a task fails, cancel the unfinished ones")
+    .option("-d, --detach", "print the job id without waiting")
+    .option("--send", "send each --input file to its task")
+    .option(
+      "--out <dir>",
+      "like --send, and save the output files; 'DIR/{#}' separates them by task",
+    );
   const all = clusterOptions(
     jobOptions(jsonOption(commandFlags(map), "with --detach: print one JSON document")),
   );
   all.action(async (first: string | undefined, more: readonly string[], options: MapOptions) => {
     if (options.stop && (options.onFailure ?? "stop") !== "stop") {
       const message = `--stop cannot be combined with --on-failure ${options.onFailure}.`;
-      throw usageError(message, "Leave out one of them: --stop means --on-failure stop.");
+      throw usageError(message, "Specify only one of them: --stop means --on-failure stop.");
     }
     const words = first === undefined ? [] : [first, ...more];
     const { task, inputs, shows } = await mapped(words, options, cli);
     if (options.send && !inputs.files?.length) {
       const why =
-        options.cwd === undefined ? "--input names no file" : "inputs stay paths with --cwd";
-      const hint =
-        "Use --input 'photos/*.jpg' without --cwd. Lines and cells are passed on as text.";
+        options.cwd === undefined
+          ? "--input does not refer to any files"
+          : "--cwd passes inputs as paths";
+      const hint = "Use --input 'photos/*.jpg' without --cwd. Lines and cells are passed as text.";
       throw usageError(`--send has nothing to send, because ${why}.`, hint);
     }
     const cache = Boolean(options.cache ?? task.policy.cache);
@@ -131,7 +135,7 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
     const task = await loadTask(file);
     if (!task.command && (options.in ?? options.dir) !== undefined) {
       const hint =
-        "Inputs come from --input. A task reads a file of `skein data put` with ctx.kept.";
+        "Inputs come from --input. A task can read a file stored by `skein data put` with ctx.kept.";
       throw usageError("--in and --dir send files to a command, not to a TypeScript task.", hint);
     }
     // The cache would not notice that the file behind a path has changed.
@@ -151,8 +155,8 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
   );
   if (usesOut && options.cwd !== undefined) {
     throw usageError(
-      "{out} cannot be combined with --cwd, because it is a path from the task's own folder.",
-      "Leave out --cwd, or run the command with sh -c and write to $SKEIN_OUT.",
+      "{out} cannot be combined with --cwd, because it is relative to the task's own directory.",
+      "Omit --cwd, or run the command with sh -c and write to $SKEIN_OUT.",
     );
   }
   for (const notice of notices) cli.say(notice);
@@ -167,7 +171,7 @@ async function mapped(words: readonly string[], options: MapOptions, cli: Cli): 
 function tooMany(input: string | undefined, file = "", words: readonly string[] = []) {
   if (input !== undefined && words.some((word) => existsSync(word))) {
     return usageError(
-      `The shell gave ${plural(words.length + 1, "name")} where --input takes one pattern.`,
+      `--input expects one pattern, but the shell expanded it to ${plural(words.length + 1, "name")}.`,
       "Quote the pattern: --input 'photos/*.jpg'",
     );
   }
@@ -181,7 +185,7 @@ async function inputsOf(options: MapOptions, isCommand: boolean, cli: Cli): Prom
   const { input = [], rows = [], encoding, separator, header } = options;
   if (input.length + rows.length === 0) {
     throw usageError(
-      "Inputs are missing.",
+      "No inputs were specified.",
       "Use --input 1..1000, --input 'photos/*.jpg', --input - for lines of stdin, or --rows FILE.",
     );
   }

@@ -51,11 +51,11 @@ export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFl
 }
 
 export function defineMaster(master: Command, cli: Cli): void {
-  described(master, "Run a master, which keeps the cluster's state and serves the API.", [
+  described(master, "Run a master, which stores the cluster's state and serves the API.", [
     "skein master",
     "skein master --data /var/lib/skein --log-format json",
-    "skein master --id m2 --port 7422        a second one on this machine",
-    "skein master --listen                   other machines can join",
+    "skein master --id m2 --port 7422        a second master on this machine",
+    "skein master --listen                   let other machines join",
     "skein master list",
     "skein master step-down --wait",
   ]);
@@ -69,7 +69,7 @@ export function defineMaster(master: Command, cli: Cli): void {
         )
         .option(
           "--host <address>",
-          "loopback address to listen on; any other address means --listen",
+          "loopback address to listen on; any other address implies --listen",
           "127.0.0.1",
         )
         .option(
@@ -82,11 +82,11 @@ export function defineMaster(master: Command, cli: Cli): void {
         // For the further masters of `skein up --listen`.
         .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
         // For `skein up --remove-data`. A signal may reach its masters before it could ask them.
-        .addOption(new Option("--tell-unfinished", "at the end, count what is left").hideHelp())
+        .addOption(new Option("--tell-unfinished", "on exit, count the remaining work").hideHelp())
         .option("--id <name>", "master id (default: m1, or from the host name with --journal)")
         .option(
           "--join <urls>",
-          "addresses of other masters, to copy from; may be repeated",
+          "addresses of other masters to copy data from; may be repeated",
           collected,
         )
         .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
@@ -94,7 +94,7 @@ export function defineMaster(master: Command, cli: Cli): void {
           "--new-key",
           "after a leak: replace the cluster's key and token, and revoke all tokens",
         )
-        .option("--strict-queues", "refuse queues that do not exist"),
+        .option("--strict-queues", "reject jobs for queues that do not exist"),
     ),
   );
   storeOptions(master);
@@ -163,7 +163,7 @@ export async function runMaster(
   // `skein up` owns its masters, and gives this warning itself.
   if (warned && !options.exitWithStdin) log.warn(shutOutText(shutOut, "master"));
   if (options.newKey)
-    log.warn("the cluster has a new key, and all earlier tokens have ended", afterNewKey);
+    log.warn("the cluster has a new key, and all earlier tokens are revoked", afterNewKey);
   const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
   if (options.tellUnfinished) cli.jsonLine({ unfinished: master.unfinished() });
   if (reason !== undefined) {
@@ -175,7 +175,7 @@ export async function runMaster(
 }
 
 const afterNewKey = {
-  todo: "Invite everybody again. Leave out --new-key at the next start.",
+  todo: "Issue new invitations, and omit --new-key on the next start.",
 };
 
 function completed(given: MasterOptions, dataDir: string, env: Cli["io"]["env"]) {
@@ -235,7 +235,7 @@ function haltError(error: unknown, hasDatabase: boolean): unknown {
   // A wrong URL or password says nothing about the data on disk.
   if (hasDatabase && "kind" in error && error.kind === "preflight") {
     const hint =
-      "The URL comes from --journal, SKEIN_JOURNAL or the data directory's file `journal`.";
+      "The URL comes from --journal, SKEIN_JOURNAL or the `journal` file in the data directory.";
     return new SkeinError("usage", error.message, { hint, cause: error });
   }
   return new SkeinError("data_unusable", error.message, { cause: error });

@@ -189,8 +189,6 @@ describe("the status of a cluster", () => {
     await using other = await fakeCluster({ "GET /v1/status": () => behind });
     const { stdout } = await other.run("status");
     expect(stdout).toMatch(/^leader +no leader$/m);
-    expect(stdout).toMatch(
-      /^masters +this is m2, which stands by in term 3; no information about m1$/m,
-    );
+    expect(stdout).toMatch(/^masters +this is m2, a standby in term 3; no information about m1$/m);
   });
 });

@@ -90,7 +90,7 @@ export function defineStepDown(stepDown: Command, cli: Cli): void {
     if (options.json) return cli.json({ ...said, leader: next?.id ?? null });
     if (!next) return;
     const ms = duration(performance.now() - begin);
-    cli.say(`${cli.err.symbols.ok} ${next.id} leads in term ${next.term}, after ${ms}.`);
+    cli.say(`${cli.err.symbols.ok} ${next.id} became leader in term ${next.term}, after ${ms}.`);
   });
 }
 

@@ -28,7 +28,7 @@ import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
-  described(queue, "Inspect and manage the queues that jobs wait in.", [
+  described(queue, "Inspect and manage queues.", [
     "skein queue list",
     "skein queue get mail",
     "skein queue set film --weight 2 --running-max 8",
@@ -102,12 +102,7 @@ function defineGet(get: Command, cli: Cli): void {
   readOptions(
     jsonOption(get)
       .argument("<queue>")
-      .option(
-        "--span <time>",
-        "the time that the charts cover: 15m, 24h",
-        oneOf("15m", "24h"),
-        "15m",
-      ),
+      .option("--span <time>", "time range of the charts: 15m, 24h", oneOf("15m", "24h"), "15m"),
   ).action(async (name: string, options: GetOptions) => {
     const client = await cli.reader(options);
     const { signal } = cli.io;
@@ -158,9 +153,9 @@ function defineSet(set: Command, cli: Cli): void {
             "maximum waiting tasks; further submits get HTTP 429",
             wholeNumber(0),
           )
-          .option("--rate <n/time>", "maximum starts, evenly spread: 100/1m, or none")
-          .option("--keep <time>", "delete ended jobs after 1h to 30d, or default")
-          .option("--keep-failed <time>", "the same for failed jobs; default follows --keep"),
+          .option("--rate <n/time>", "rate limit for starts, evenly spaced: 100/1m, or none")
+          .option("--keep <time>", "retention of finished jobs: 1h to 30d, or default")
+          .option("--keep-failed <time>", "retention of failed jobs; default follows --keep"),
       ),
     ),
   ).action(async (name: string, options: SetOptions) => {
@@ -179,20 +174,20 @@ function defineSet(set: Command, cli: Cli): void {
     if (Object.keys(body).length === 0) {
       throw usageError(
         "Nothing to set.",
-        "Give --weight, --running-max, --queued-max, --rate, --keep or --keep-failed.",
+        "Specify --weight, --running-max, --queued-max, --rate, --keep or --keep-failed.",
       );
     }
     const said = [
       options.weight === undefined ? [] : `weight ${options.weight}`,
       runningMax === undefined ? [] : `at most ${runningMax || "any number"} running`,
       queuedMax === undefined ? [] : `at most ${queuedMax || "any number"} waiting`,
-      rate === undefined ? [] : rate === null ? "no rate" : `rate ${rateText(rate)}`,
+      rate === undefined ? [] : rate === null ? "no rate limit" : `rate ${rateText(rate)}`,
       keepMs === undefined
         ? []
         : `keeps jobs ${keepMs ? `for ${options.keep}` : "as long as the archive does"}`,
       keepFailedMs === undefined
         ? []
-        : `keeps failed jobs ${keepFailedMs ? `for ${options.keepFailed}` : "like the others"}`,
+        : `keeps failed jobs ${keepFailedMs ? `for ${options.keepFailed}` : "as long as other jobs"}`,
     ].flat();
     await change(name, body, said.join(", "), options, cli);
   });
@@ -203,8 +198,8 @@ function keepOf(text: string | undefined, flag: string): number | null | undefin
   if (text === "default") return null;
   const ms = parseDuration(text, flag);
   if (ms >= limits.keepMsMin && ms <= limits.archiveMs) return ms;
-  const advice = "Write a time from 1h to 30d. `skein job delete` removes jobs at once.";
-  throw usageError(`${flag}: a queue cannot keep its jobs for ${text}.`, advice);
+  const advice = "Specify a duration from 1h to 30d. `skein job delete` removes jobs immediately.";
+  throw usageError(`${flag}: ${text} is not a valid retention period.`, advice);
 }
 
 function rateOf(text: string): Rate | null {
@@ -216,7 +211,7 @@ export function weightOf(text: string, flag = "--weight"): number {
   if (text.trim() !== "" && Number.isFinite(weight) && weight >= 1) return Math.round(weight);
   throw usageError(
     `${flag}: "${text}" is not a valid weight.`,
-    "Write a number above 0: 1, 2, 0.5.",
+    "Use a number above 0, such as 1, 2 or 0.5.",
   );
 }
 

@@ -30,8 +30,8 @@ export function defineResults(results: Command, cli: Cli): void {
   clusterOptions(
     results
       .argument("<job>", "job id, or a prefix of it", jobArgument)
-      .option("-f, --follow", "wait for each result in turn, until the job has ended")
-      .option("--from <n>", "begin with this task", wholeNumber(0), 0)
+      .option("-f, --follow", "wait for each result in order, until the job has finished")
+      .option("--from <n>", "start at this task number", wholeNumber(0), 0)
       .option("--whole", "for a retry, merge in the results of the earlier jobs"),
   ).action(async (id: string, options: ResultsOptions) => {
     const client = await cli.client(options);
@@ -54,12 +54,12 @@ export function defineResults(results: Command, cli: Cli): void {
     const short = shortId(job.id);
     if (gone > 0) {
       cli.exitCode = exitCodes.failed;
-      const text = `${cli.err.symbols.fail} Job ${short} has ${plural(gone, "result")} whose bytes were freed or lost.`;
+      const text = `${cli.err.symbols.fail} Job ${short} has ${plural(gone, "result")} whose data was freed or lost.`;
       cli.sayNext(text, ["what happened", `skein events --job ${short}`]);
     }
     if (!hasEnded(job)) {
       const left = job.tasks - job.counts.succeeded - lostTasks(job);
-      const text = `Job ${short} is ${job.state}: ${plural(left, "result")} to come.`;
+      const text = `Job ${short} is ${job.state}: ${plural(left, "result")} pending.`;
       cli.sayNext(text, ["all of them", `skein results ${short} -f${whole ? " --whole" : ""}`]);
     } else if (lostTasks(job) > 0) {
       cli.exitCode = exitCodes.failed;

@@ -44,12 +44,12 @@ interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
 
 const about = `Run a command on the cluster, stream its output, and exit with its exit code.
 
-It runs in a new, empty folder on a worker. Send files with --in or --dir.
+It runs in a new, empty directory on a worker. Send files with --in or --dir.
 On a worker that shares your disk, absolute paths and --cwd work too.
 Piped stdin is sent to the command, and each attempt reads it from the start.
 
 With --gang, several copies start together and restart together. Each gets RANK,
-WORLD_SIZE, MASTER_ADDR and the other variables of torchrun (docs/gangs.md).`;
+WORLD_SIZE, MASTER_ADDR and the other torchrun variables (docs/gangs.md).`;
 
 export function defineRun(run: Command, cli: Cli): void {
   described(run, about, [
@@ -66,23 +66,26 @@ export function defineRun(run: Command, cli: Cli): void {
     .summary("Run a command on the cluster, stream its output, and exit with its exit code.")
     .passThroughOptions()
     .argument("<command...>", "the program and its arguments; no shell is involved")
-    .option("-d, --detach", "do not wait: print the job's id")
-    .option("--gang <n>", "run n copies at once, as one gang", wholeNumber(2, limits.gangMax))
+    .option("-d, --detach", "print the job id without waiting")
+    .option("--gang <n>", "run n copies concurrently, as a gang", wholeNumber(2, limits.gangMax))
     .option("--stdin", "always send stdin, however long it takes to arrive")
     .option("-n, --no-stdin", "do not read stdin, like ssh -n; useful in loops")
-    .option("--out <dir>", "save the files that the command leaves in $SKEIN_OUT");
+    .option("--out <dir>", "save the files that the command writes to $SKEIN_OUT");
   clusterOptions(
     jobOptions(jsonOption(commandFlags(run), "with --detach: print one JSON document")),
   ).action(async (argv: readonly string[], options: RunOptions) => {
     const { out, detach } = options;
     if (out !== undefined && detach) {
-      const hint = "Leave out --out, and save the files later: skein data get JOB FOLDER";
-      throw usageError("--out waits for the command, and --detach does not.", hint);
+      const hint = "Omit --out, and save the files later: skein data get JOB DIR";
+      throw usageError(
+        "--out cannot be combined with --detach, because it waits for the command.",
+        hint,
+      );
     }
     // In srun and mpirun, -n takes the number of copies.
     if (options.stdin === false && /^\d+$/.test(argv[0] ?? "")) {
       const hint = `To start ${argv[0]} copies together, use --gang ${argv[0]}.`;
-      throw usageError("-n means --no-stdin, and takes no number.", hint);
+      throw usageError("-n means --no-stdin, and does not accept a number.", hint);
     }
     await checkEnvironment(options, cli);
     const skein = new Skein(await cli.client(options), async () => {});
@@ -185,7 +188,7 @@ function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
   if (!cli.io.stderr.isTTY) return;
   const { length } = Object.keys(outputs);
   if (length === 0) return;
-  cli.sayNext(`It left ${plural(length, "file")}.`, ["save", `skein data get ${shortId(job)} .`]);
+  cli.sayNext(`It wrote ${plural(length, "file")}.`, ["save", `skein data get ${shortId(job)} .`]);
 }
 
 function printDetached(id: string, skipped: boolean, options: RunOptions, cli: Cli): void {

@@ -21,7 +21,10 @@ export function defineStatus(status: Command, cli: Cli): void {
     "skein status --wait --workers 3",
   ]);
   status
-    .option("--wait", "first wait until a master leads, and no master is away or behind")
+    .option(
+      "--wait",
+      "first wait until there is a leader and all masters are reachable and caught up",
+    )
     .option("--workers <n>", "with --wait: also wait for this many active workers", wholeNumber(0))
     .option("--timeout <time>", "with --wait: give up with exit code 6 (default: 10m)");
   readOptions(jsonOption(status)).action(async (options: WaitOptions) => {
@@ -80,10 +83,10 @@ function statusPage(view: Status, cli: Cli): string {
 function storeFields({ database, store }: Status, cli: Cli) {
   const { bucket, checkpoint } = store ?? {};
   const room = database && `${sizeText(database.bytes)} of ${sizeText(database.bytesMax)}`;
-  const logs = database?.logBytesMax === 0 ? ", no room for logs" : "";
+  const logs = database?.logBytesMax === 0 ? ", no space for logs" : "";
   const newest =
     checkpoint &&
-    `at ${count(checkpoint.index)}, made ${ago(checkpoint.at, cli.now())}, ${sizeText(checkpoint.bytes)}`;
+    `at ${count(checkpoint.index)}, taken ${ago(checkpoint.at, cli.now())}, ${sizeText(checkpoint.bytes)}`;
   return [
     ["database", database && `${database.address}, ${room}${logs}`],
     ["bucket", bucket && `${bucket.address}, ${sizeText(bucket.bytes)} of blobs`],
@@ -116,11 +119,9 @@ function mastersText({ master, masters }: Status, cli: Cli): string {
   if (!master || !masters) return "";
   const { standingBy, away, unknown } = masters;
   const parts = [
-    master.leads ? "" : `this is ${master.id}, which stands by in term ${master.term}`,
-    standingBy.length > 0
-      ? `${standingBy.join(", ")} ${standingBy.length > 1 ? "stand" : "stands"} by`
-      : "",
-    away.length > 0 ? cli.out.yellow(`${away.join(", ")} away`) : "",
+    master.leads ? "" : `this is ${master.id}, a standby in term ${master.term}`,
+    standingBy.length > 0 ? `${standingBy.join(", ")} on standby` : "",
+    away.length > 0 ? cli.out.yellow(`${away.join(", ")} unreachable`) : "",
     unknown.length > 0 ? `no information about ${unknown.join(", ")}` : "",
   ];
   return parts.filter((part) => part !== "").join("; ");

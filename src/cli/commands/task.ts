@@ -60,7 +60,7 @@ function defineList(list: Command, cli: Cli): void {
       jsonOption(list)
         .argument("<job>", "job id, or a prefix of it", jobArgument)
         .option("--state <state>", shownTaskStates.join(", "), someOf(...shownTaskStates))
-        .option("--worker <id>", "tasks that are assigned to this worker or ended on it"),
+        .option("--worker <id>", "tasks that are assigned to this worker or finished on it"),
     ).option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (id: string, options: ListOptions) => {
     const client = await cli.reader(options);
@@ -155,7 +155,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
     const view = idle ? before : await client.cancelTask(job, task, body, { signal });
     if (options.json) return cli.json({ dryRun, ...view });
     const name = `${shortId(before.job)}/${task}`;
-    if (hasEnded(before)) cli.say(`Task ${name} has already ended: ${before.state}.`);
+    if (hasEnded(before)) cli.say(`Task ${name} has already finished: ${before.state}.`);
     else if (dryRun) cli.say(`Would cancel task ${name}, which is ${shownState(before)}.`);
     else cli.say(`${cli.err.symbols.ok} Task ${name} cancelled.`);
   });
@@ -163,7 +163,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
 
 function defineRetry(retry: Command, cli: Cli): void {
   const about =
-    "Give a held task another attempt, in its own job.\n" +
+    "Retry a held task within its existing job.\n" +
     "A task is held if its last attempt has failed and its job has --on-failure hold.";
   described(retry, about, ["skein task retry 4f2a/17"]);
   clusterOptions(jsonOption(oneTaskArgument(retry))).action(
@@ -172,7 +172,7 @@ function defineRetry(retry: Command, cli: Cli): void {
       const view = await client.retryTask(job, task, { signal });
       if (options.json) return cli.json(view);
       const name = `${shortId(view.job)}/${task}`;
-      const said = `${cli.err.symbols.ok} Task ${name} gets another attempt.`;
+      const said = `${cli.err.symbols.ok} Task ${name} will be retried.`;
       cli.sayNext(said, ["watch", `skein watch ${shortId(view.job)}`]);
     },
   );
@@ -186,15 +186,15 @@ interface MarkOptions extends ClusterOptions {
 function defineMark(mark: Command, cli: Cli): void {
   const about =
     "Mark an unfinished task as succeeded or failed.\n" +
-    "Its attempt is cancelled, and what waits for the task goes on as after that outcome.";
+    "Its attempt is cancelled, and its dependents proceed as if it had that outcome.";
   described(mark, about, [
     `skein task mark 4f2a succeeded --result '{"paid": true}'`,
     "skein task mark 4f2a/17 failed --reason 'the account is closed'",
   ]);
   oneTaskArgument(mark)
     .argument("<outcome>", "succeeded or failed", oneOf("succeeded", "failed"))
-    .option("--result <json>", "the result of a success (default: null)")
-    .option("--reason <text>", "the error message of a failure");
+    .option("--result <json>", "the result, if marked as succeeded (default: null)")
+    .option("--reason <text>", "the error message, if marked as failed");
   clusterOptions(jsonOption(mark)).action(
     async (text: string, outcome: string, options: MarkOptions) => {
       const body = await markOf(outcome, options, cli);
@@ -208,15 +208,18 @@ function defineMark(mark: Command, cli: Cli): void {
 
 async function markOf(outcome: string, { result, reason }: MarkOptions, cli: Cli) {
   if ((outcome === "failed" ? result : reason) !== undefined) {
-    const message = "--result goes with succeeded, and --reason with failed.";
-    throw usageError(message, "Leave the option out, or choose the other outcome.");
+    const message = "--result applies only to succeeded, and --reason only to failed.";
+    throw usageError(message, "Omit the option, or choose the other outcome.");
   }
   if (outcome === "failed") return { state: "failed", reason } as const;
   const { parses, readJson } = await import("../inputs/json-values.ts");
   const { checkPlain } = await import("../../client/named/plain-json.ts");
   const json = result ?? "null";
   if (!parses(json)) {
-    throw usageError("--result is not JSON.", `A text needs its own quotes: --result '"done"'`);
+    throw usageError(
+      "--result is not valid JSON.",
+      `A string needs its own quotes: --result '"done"'`,
+    );
   }
   const say = (notice: string) => cli.say(notice);
   const value = readJson(json, () => "--result", { isCommand: false, say });

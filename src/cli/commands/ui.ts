@@ -14,10 +14,10 @@ interface UiOptions extends ClusterOptions {
 }
 
 export function defineUi(ui: Command, cli: Cli): void {
-  described(ui, "Open the dashboard in a browser. The login link works once, for one minute.", [
+  described(ui, "Open the dashboard in a browser. The single-use login link lasts one minute.", [
     "skein ui",
     "skein ui --no-open              only print the address",
-    "skein ui --url film             a cluster elsewhere: a tunnel, until Ctrl-C",
+    "skein ui --url film             tunnel to a remote cluster until Ctrl-C",
   ]);
   clusterOptions(jsonOption(ui))
     .option("--no-open", "do not open a browser")
@@ -42,7 +42,9 @@ async function runUi(options: UiOptions, cli: Cli): Promise<void> {
   if (options.json) cli.jsonLine({ url, expires, tunnelTo });
   else {
     await showLink(url, options, cli);
-    cli.say(`The page reaches ${tunnelTo} through this command, so keep it running.   End: Ctrl-C`);
+    cli.say(
+      `The page reaches ${tunnelTo} through this command, so keep it running.   Stop: Ctrl-C`,
+    );
   }
   await ended;
 }

@@ -84,15 +84,15 @@ interface UpOptions
 export function defineUp(up: Command, cli: Cli): void {
   described(up, "Run a cluster of masters and workers on this machine, in the foreground.", [
     "skein up",
-    "skein up --app ./jobs.ts        runs its tasks by name, and reloads when it changes",
-    "skein up --listen               other machines can join",
-    "skein up --masters 3            survives the loss of any two masters",
-    "skein up --journal postgres://user@host/db    outlasts this machine",
+    "skein up --app ./jobs.ts        load an app, and reload it on changes",
+    "skein up --listen               let other machines join",
+    "skein up --masters 3            survive the loss of any two masters",
+    "skein up --journal postgres://user@host/db    store the state in PostgreSQL",
     "skein up --workers 2 --data /tmp/try --port 0",
   ]);
   jsonOption(up, "when ready, print one line of JSON")
     .option("--data <dir>", "data directory (SKEIN_DATA)")
-    .option("--journal <url>", "keep the cluster in PostgreSQL or etcd (SKEIN_JOURNAL)")
+    .option("--journal <url>", "store the cluster's state in PostgreSQL or etcd (SKEIN_JOURNAL)")
     .option(
       "--port <port>",
       "port of the first master; 0 picks a free one",
@@ -107,7 +107,7 @@ export function defineUp(up: Command, cli: Cli): void {
     )
     .option(
       "--masters <n>",
-      "master processes: one leads, the others stand by",
+      "master processes: one leader, and the rest standbys",
       wholeNumber(1, 7),
       1,
     )
@@ -117,13 +117,16 @@ export function defineUp(up: Command, cli: Cli): void {
       wholeNumber(0, 64),
       1,
     )
-    .option("--grace <time>", "how long tasks may go on after Ctrl-C (SKEIN_GRACE, default: 10s)")
+    .option(
+      "--grace <time>",
+      "how long tasks may keep running after Ctrl-C (SKEIN_GRACE, default: 10s)",
+    )
     .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
-    .option("--no-restart", "do not restart processes that die; print how to instead")
+    .option("--no-restart", "do not restart processes that die; print the restart command instead")
     // For a parent process that may die before it can clean up.
-    .addOption(new Option("--remove-data", "remove the data directory at the end").hideHelp())
+    .addOption(new Option("--remove-data", "remove the data directory on exit").hideHelp())
     .addOption(
-      new Option("--loss-fd <fd>", "where to say what --remove-data drops (default: stderr)")
+      new Option("--loss-fd <fd>", "where to report what --remove-data discards (default: stderr)")
         .argParser(wholeNumber(3))
         .hideHelp(),
     );
@@ -275,7 +278,7 @@ class Up {
       const { id } = service;
       this.#note(`${symbols.ok} worker ${id}   ${offer(ready[i]?.amounts ?? {}, ready[i]?.app)}`);
       this.#watch(service, [
-        "Its tasks start elsewhere. Start it again:",
+        "Its tasks will restart elsewhere. To restart it:",
         [`skein worker --data ${this.#dataDir} --id ${id}`, ...wordsForWorkers(this.#options)].join(
           " ",
         ),
@@ -299,10 +302,10 @@ class Up {
     const again = `skein gateway --data ${this.#dataDir}`;
     if (ready) this.#note(`${symbols.ok} gateway ready  ${ready.address ?? ready.url}`);
     else {
-      const what = `${symbols.warn} Without a gateway, no call reaches a service.`;
+      const what = `${symbols.warn} Without a gateway, services cannot be called.`;
       this.#cli.sayNext(what, ["if its port is taken", "skein up --gateway-port 0"]);
     }
-    this.#watch(service, ["No call reaches a service. Start it again:", again]);
+    this.#watch(service, ["Services cannot be called. To restart it:", again]);
   }
 
   /** An invitation is a secret, so it is printed only to a terminal and never to a log. */
@@ -313,11 +316,11 @@ class Up {
     try {
       const lines = await this.#cluster.inviteWorkers();
       // The lines are not wrapped, so that they can be copied.
-      this.#cli.raw(`Add a machine within the hour:\n  ${lines.join("\n  ")}\n`);
+      this.#cli.raw(`Add a machine (valid for one hour):\n  ${lines.join("\n  ")}\n`);
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;
       this.#note(
-        `${this.#cli.err.symbols.warn} No invitation was made. ${error.message} ${error.hint}`,
+        `${this.#cli.err.symbols.warn} Could not create an invitation. ${error.message} ${error.hint}`,
       );
       this.#note(later);
     }
@@ -335,15 +338,15 @@ class Up {
       const name = several
         ? `master ${id} ready  ${address.padEnd(room)}`
         : `master ready  ${address}`;
-      const role = several ? `   ${id === leader ? "leads" : "stands by"}` : "";
+      const role = several ? `   ${id === leader ? "leader" : "standby"}` : "";
       const where = i === 0 ? `   ${place}` : "";
       const text = id === joined?.id ? joinedText(joined, leader, address) : `${name}${role}`;
       this.#note(`${symbols.ok} ${text}${where}`);
       const only = `--data ${this.#dataDir}${several ? ` --id ${id}` : ""}`;
       this.#watch(service, [
         several
-          ? "The other masters continue without it. Start it again:"
-          : "Workers continue their current tasks. Start it again:",
+          ? "The other masters continue without it. To restart it:"
+          : "Workers continue their current tasks. To restart it:",
         [
           `skein master ${only} --port ${new URL(url).port}`,
           ...listenWords(this.#options),
@@ -357,7 +360,7 @@ class Up {
     const cluster = this.#cluster;
     if (!this.#options.json) {
       const first = this.#options.app ? "skein enqueue TASK JSON" : "skein run -- echo hi";
-      return this.#note(`First job:  ${first}     See it:  skein ui     Stop:  Ctrl-C`);
+      return this.#note(`First job:  ${first}     Dashboard:  skein ui     Stop:  Ctrl-C`);
     }
     const masters = cluster.masters.map(({ id, url, address, child }) => ({
       id,
@@ -401,7 +404,7 @@ class Up {
   }
 
   #sayEnd({ name, pid }: Child, { how }: Exit): void {
-    this.#cli.say(`${this.#cli.err.symbols.fail} The ${name} (pid ${pid}) ended: ${how}.`);
+    this.#cli.say(`${this.#cli.err.symbols.fail} The ${name} (pid ${pid}) exited: ${how}.`);
   }
 
   /** Resolves to undefined when asked to stop, or to the last exit when restarts have been given up. */
@@ -413,7 +416,7 @@ class Up {
   async #lost(): Promise<Exit> {
     const { kind, exit } = await this.#supervisor.lost;
     const often = `${failuresMax} times in a row`;
-    this.#cli.say(`No ${kind} can be kept running: it ended ${often}. Stopping the cluster.`);
+    this.#cli.say(`Cannot keep a ${kind} running: it exited ${often}. Stopping the cluster.`);
     return exit;
   }
 
@@ -459,8 +462,8 @@ class Up {
 
 /** Takes the masters that have served. Returns undefined if no work is lost. */
 function lossText(masters: readonly Service[]): string | undefined {
-  const ended = "skein: The temporary cluster has ended";
-  const advice = "To keep work, set SKEIN_URL to a cluster that stays.";
+  const ended = "skein: The temporary cluster has stopped";
+  const advice = "To keep work, set SKEIN_URL to a persistent cluster.";
   const counts = masters.flatMap(({ child }) => child.unfinished ?? []);
   const [last] = counts.toSorted((a, b) => b.index - a.index);
   if (!last) {
@@ -482,6 +485,6 @@ function joinedText(joined: JoinedMaster, leader: string | undefined, address: s
   const copy =
     lacking === 0
       ? "It has a full copy."
-      : `It lacks ${plural(lacking, "payload")} that no master supplied, and keeps asking.`;
-  return `master ${id} ${id === leader ? "leads" : "stands by"}. ${copy}   ${address}`;
+      : `It is missing ${plural(lacking, "payload")} that no master could provide, and will keep retrying.`;
+  return `master ${id} ${id === leader ? "is the leader" : "is a standby"}. ${copy}   ${address}`;
 }

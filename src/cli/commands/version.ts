@@ -23,7 +23,7 @@ export async function showVersion(cli: Cli, options: ClusterOptions): Promise<vo
     if (options.json) return cli.json({ client, server: null, why: asked.why });
     const texts = [
       ["skein", `${client.version} (node ${client.node}, protocol ${client.protocol})`],
-      ["cluster", `not reached: ${asked.why}`],
+      ["cluster", `unreachable: ${asked.why}`],
     ] as const;
     return void cli.print(fieldList(texts, cli.out));
   }
@@ -33,7 +33,7 @@ export async function showVersion(cli: Cli, options: ClusterOptions): Promise<vo
   const texts = [
     ["skein", `${client.version} (node ${client.node}, protocol ${client.protocol})`],
     ["cluster", `${server.version} (node ${server.node}, protocol ${server.protocol})`],
-    ["", same ? undefined : cli.out.yellow("They differ: upgrade the older one.")],
+    ["", same ? undefined : cli.out.yellow("The versions differ: upgrade the older one.")],
   ] as const;
   cli.print(fieldList(texts, cli.out));
 }

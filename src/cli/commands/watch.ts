@@ -18,7 +18,7 @@ import { Screen, sizeOf, type ScreenSize } from "../watch/screen.ts";
 
 export function defineWatch(watch: Command, cli: Cli): void {
   const text =
-    "Show the cluster or a job live, updated every second until q, Ctrl-C or the job ends.\n" +
+    "Show the cluster or a job live, updated every second until you press q or Ctrl-C, or the job finishes.\n" +
     "In a pipe or file, prints one line per change.";
   described(watch, text, [
     "skein watch",
@@ -78,7 +78,7 @@ async function follow(
 ): Promise<void> {
   const { io } = cli;
   const stop = new AbortController();
-  const quit = () => stop.abort(new Error("the watch is over"));
+  const quit = () => stop.abort(new Error("the watch has stopped"));
   const stops = [io.onInterrupt(quit), io.onTerminate(quit)];
   const signal = AbortSignal.any([stop.signal, io.signal]);
   const live = io.stdout.isTTY && io.env["TERM"] !== "dumb" && !json;
@@ -129,7 +129,7 @@ async function poll(
       if (!(error instanceof SkeinError) || !passes.has(error.code) || signal.aborted) throw error;
       if (!last) throw new SkeinError(error.code, error.message, { cause: error, hint });
       const old = duration(performance.now() - since);
-      take(last, `No master answers: this view is ${old} old.`, false);
+      take(last, `No master is reachable: this view is ${old} old.`, false);
     }
     await delay(everyMs, signal);
   }

@@ -33,15 +33,15 @@ export function defineWhy(why: Command, cli: Cli): void {
   ]);
   readOptions(
     jsonOption(why)
-      .argument("<job[/task]>", "a task, a job to pick its most relevant task, or a service")
-      .option("--waited", "say what the task waited for before it started"),
+      .argument("<job[/task]>", "a task, a job (explains its most relevant task), or a service")
+      .option("--waited", "show what the task waited for before it started"),
   ).action(async (text: string, options: WhyOptions) => {
     const client = await cli.reader(options);
     const { signal } = cli.io;
     const service = parseServiceName(text);
     if (service) {
       if (options.waited)
-        throw usageError("--waited is about a task.", "Name one, such as 4f2a/17.");
+        throw usageError("--waited applies only to tasks.", "Specify one, such as 4f2a/17.");
       const { showServiceWhy } = await import("../services/service-why.ts");
       return showServiceWhy(client, service, options, cli).catch(async (error: unknown) => {
         if (!(error instanceof SkeinError) || error.code !== "unknown_service") throw error;
@@ -60,7 +60,9 @@ export function defineWhy(why: Command, cli: Cli): void {
       if (!telling) {
         if (options.json) return cli.json({ job: job.id, state: job.state, reasons: [] });
         const more =
-          job.state === "open" ? "its client is still sending inputs" : "it was given none";
+          job.state === "open"
+            ? "its client is still sending inputs"
+            : "it was submitted without inputs";
         return void cli.print(
           `Job ${shortId(job.id)} is ${job.state} and has no tasks: ${more}.\n`,
         );
@@ -75,7 +77,7 @@ export function defineWhy(why: Command, cli: Cli): void {
         head =
           `Job ${shortId(job.id)}, ${state(job.state, cli.out)}: ${all}.\n` +
           (like === 1
-            ? `The one that ${is} ${word}:\n`
+            ? `The task that ${is} ${word}:\n`
             : `The first of ${count(like)} that ${are} ${word}:\n`);
       }
     }
@@ -121,13 +123,13 @@ async function taskInstead(
   const tasks = apps?.items.flatMap((app) => app.tasks.map((task) => task.name)) ?? [];
   if (tasks.length === 0) return undefined;
   if (tasks.includes(name)) {
-    return new SkeinError(error.code, `${name} is a task of an app, not a job or a service.`, {
+    return new SkeinError(error.code, `${name} is an app's task, not a job or a service.`, {
       hint: `\`skein job list --filter task:${name}\` lists its jobs, and \`skein app list\` counts its workers.`,
     });
   }
   const message = `${error.message} Apps have these tasks: ${listed(tasks, tasksShown)}.`;
   return new SkeinError(error.code, message, {
-    hint: `If you gave a job this id, \`skein job list --filter callerId:${name}\` finds the id that commands take.`,
+    hint: `If this is a caller's id, \`skein job list --filter callerId:${name}\` finds the job id that commands expect.`,
   });
 }
 

@@ -21,22 +21,24 @@ interface Change {
 }
 
 export function defineCordon(command: Command, cli: Cli): void {
-  described(command, "Stop giving a worker new tasks. It stays up, and running tasks continue.", [
-    'skein worker cordon w4 --reason "driver upgrade"',
-  ]);
-  define(command.option("--reason <text>", "shown with the worker and in the events"), cli, {
+  described(
+    command,
+    "Stop assigning new tasks to a worker. It stays up, and running tasks continue.",
+    ['skein worker cordon w4 --reason "driver upgrade"'],
+  );
+  define(command.option("--reason <text>", "shown on the worker and in events"), cli, {
     would: "Would cordon it",
-    done: "takes no new tasks",
+    done: "is cordoned",
     change: (client, id, { reason }) =>
       client.cordonWorker(id, reason === undefined ? {} : { reason }, { signal: cli.io.signal }),
   });
 }
 
 export function defineUncordon(command: Command, cli: Cli): void {
-  described(command, "Let a worker take work again.", ["skein worker uncordon w4"]);
+  described(command, "Resume assigning tasks to a worker.", ["skein worker uncordon w4"]);
   define(command, cli, {
     would: "Would uncordon it",
-    done: "takes work again",
+    done: "is accepting tasks again",
     change: (client, id) => client.cordonWorker(id, { undo: true }, { signal: cli.io.signal }),
   });
 }
@@ -45,7 +47,7 @@ export function defineRemove(command: Command, cli: Cli): void {
   described(command, "Remove a worker that is lost or gone.", ["skein worker remove w4"]);
   command.option(
     "--force",
-    "also if it has the last copy of data; a pool then deletes its machine",
+    "even if it has the last copy of data; a pool then deletes its machine",
   );
   define(command, cli, {
     would: "Would remove it",

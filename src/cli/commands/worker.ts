@@ -57,9 +57,9 @@ export function defineWorker(worker: Command, cli: Cli): void {
   workerOptions(
     jsonOption(worker, "when ready, print one line of JSON")
       .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
-      .option("--port <port>", "port that serves data (default: 7421)", wholeNumber(0, 65_535))
+      .option("--port <port>", "port for serving data (default: 7421)", wholeNumber(0, 65_535))
       .option("--listen <address>", "serve other machines on this address only")
-      .option("--advertise <address>", "address that others connect to, as behind NAT"),
+      .option("--advertise <address>", "address that others connect to, for example behind NAT"),
   );
   showOptions(placeOptions(worker)).action(async (options: WorkerOptions) => {
     const url = options.master?.join(",") ?? options.url;
@@ -172,7 +172,7 @@ interface DrainOptions extends ClusterOptions {
 }
 
 function defineDrain(drain: Command, cli: Cli): void {
-  described(drain, "Let a worker finish its running tasks and take no new ones.", [
+  described(drain, "Let a worker finish its running tasks without accepting new ones.", [
     "skein worker drain w4 --wait",
     "skein worker drain w4 --undo",
   ]);
@@ -187,8 +187,8 @@ function defineDrain(drain: Command, cli: Cli): void {
             "1h",
           )
           .option("--no-exit", "keep the worker running once it is drained")
-          .option("--undo", "let it take work again")
-          .option("--reason <text>", "shown with the worker and in the events")
+          .option("--undo", "let it accept tasks again")
+          .option("--reason <text>", "shown on the worker and in events")
           .option("--wait", "wait until the worker is drained"),
       ),
     ),
@@ -230,16 +230,16 @@ function planned(
   if (!worker) {
     cli.exitCode = exitCodes.notFound;
     cli.say(`There is no worker ${id}.`);
-  } else if (undo) cli.say(`Would let worker ${id} take work again.`);
+  } else if (undo) cli.say(`Would let worker ${id} accept tasks again.`);
   else cli.say(`Would drain worker ${id}: ${plural(worker.running, "task")} running on it.`);
   return worker;
 }
 
 function sayDrained(worker: Listed, options: DrainOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
-  if (options.undo) return cli.say(`${ok} Worker ${worker.id} takes work again.`);
+  if (options.undo) return cli.say(`${ok} Worker ${worker.id} is accepting tasks again.`);
   const limit = duration(parseDuration(options.deadline));
-  const end = options.exit ? "Then it exits" : "Then it stays up";
+  const end = options.exit ? "It will then exit" : "It will then stay up";
   const running = `${plural(worker.running, "task")} running, at most ${limit}`;
   const text = `${ok} Draining ${worker.id}: ${running}.${copyingText(worker)} ${end}.`;
   cli.sayNext(text, ["undo", `skein worker drain ${worker.id} --undo`]);

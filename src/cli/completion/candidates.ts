@@ -113,7 +113,7 @@ function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidate
     const items = command.options
       .filter((one) => !one.hidden && one.long !== undefined && (!used.has(one) || one.variadic))
       .map(({ long, description }) => ({ value: long ?? "", text: description }));
-    return { items: [...items, { value: "--help", text: "help on this command" }] };
+    return { items: [...items, { value: "--help", text: "show help for this command" }] };
   }
   const children = args > 0 ? [] : command.commands.filter((one) => !isHidden(one));
   const items = children.map((one) => ({ value: one.name(), text: one.summary() }));

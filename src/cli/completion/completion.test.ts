@@ -42,7 +42,7 @@ describe("what is offered", () => {
   test("are commands, and then theirs", async () => {
     await using fake = await cluster();
     expect(await offered(fake, "jo")).toEqual([
-      "join\tjoin a cluster with such a line",
+      "join\tjoin a cluster with an invitation",
       "journal\tmove the journal to PostgreSQL or etcd",
       "job\tlist, get, cancel, retry, report jobs; group errors",
     ]);

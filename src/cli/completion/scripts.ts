@@ -24,7 +24,7 @@ complete -F _skein skein
 `;
 
 const zsh = `#compdef skein
-# zsh completion for skein: eval "$(skein completion zsh)", or as _skein in a folder of $fpath
+# zsh completion for skein: eval "$(skein completion zsh)", or as _skein in a directory of $fpath
 _skein() {
   local -a lines values
   local line

@@ -53,7 +53,7 @@ const firstContactMs = 1_000;
 /** Connection failures are reported once they last this long. */
 const quietMs = 1_000;
 const retryMs = 30_000;
-const startOne = "Start one with `skein up`, or name another with --url or SKEIN_URL.";
+const startOne = "Start one with `skein up`, or specify another with --url or SKEIN_URL.";
 const joinAgain = "If the cluster has moved: `skein join NEW-ADDRESS`.";
 
 /** `say` receives messages about persistent connection failures. */
@@ -153,7 +153,7 @@ async function findMasters(
   }
   throw await explainLocally(
     dir,
-    `No cluster is known here: SKEIN_URL is not set, and there is no ${join(mastersDir(dir), "*", "address")}.`,
+    `No cluster found: SKEIN_URL is not set, and there is no ${join(mastersDir(dir), "*", "address")}.`,
   );
 }
 
@@ -171,7 +171,7 @@ async function readTokenFile(file: string): Promise<string> {
   const text = await readFile(file, "utf8").catch((cause: unknown) => {
     throw new SkeinError("unauthorized", `The token file ${file} cannot be read.`, {
       cause,
-      hint: "Name a file that holds the cluster's token.",
+      hint: "Specify a file that contains the cluster's token.",
     });
   });
   return text.trim();
@@ -218,13 +218,13 @@ function reportingFailures(
           throw (await import("../../sdk/reach.ts")).notReached(cluster, [cause], env);
         }
         const where = cluster.masters.length > 1 ? cluster.masters.join(", ") : host;
-        const message = `No master answers at ${where}: ${why} (tried for ${duration(spentMs)}).`;
+        const message = `No master is reachable at ${where}: ${why} (tried for ${duration(spentMs)}).`;
         if (cluster.dataDir) throw await explainLocally(cluster.dataDir, message, cause);
         throw new SkeinError("unreachable", message, { cause, hint: cluster.hint });
       }
       if (!told && spentMs >= quietMs) {
         told = true;
-        say(`${host} does not answer (${why}); trying again for ${retryMs / 1_000} s.`);
+        say(`${host} is not responding (${why}); retrying for ${retryMs / 1_000} s.`);
       }
       throw cause;
     }

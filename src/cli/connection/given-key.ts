@@ -12,8 +12,8 @@ export function givenKey(env: Environment): string | undefined {
   const key = keyOf(text) ?? keyOf(Buffer.from(text, "base64url"));
   if (key !== undefined) return key;
   throw usageError(
-    "SKEIN_KEY does not hold a P-256 private key.",
-    "Copy it again from the output of `skein secrets`, or name a master's tls.key in SKEIN_KEY_FILE.",
+    "SKEIN_KEY does not contain a P-256 private key.",
+    "Copy it again from the output of `skein secrets`, or set SKEIN_KEY_FILE to a master's tls.key.",
   );
 }
 

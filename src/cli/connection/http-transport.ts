@@ -50,7 +50,9 @@ function answerTo(
 ): Promise<TransportResponse> {
   return new Promise((resolve, reject) => {
     call.setTimeout(silenceMs, () =>
-      call.destroy(Object.assign(new Error(`no byte for ${silenceMs} ms`), { wasOpen: true })),
+      call.destroy(
+        Object.assign(new Error(`no data received for ${silenceMs} ms`), { wasOpen: true }),
+      ),
     );
     call.on("error", reject);
     call.once("response", (response) => resolve(asAnswer(response)));

@@ -35,7 +35,7 @@ export async function findClusterInside(
     token: pass.token,
     dialer: dialerFor(pass.token, ""),
     isForPeople: !options.json,
-    hint: "This is the address that the task's worker has given it. See whether a master leads.",
+    hint: "This address was provided by the task's worker. Check that the cluster has a leader.",
   };
   if (tokenFile !== undefined) return findCluster(options, env);
   if (url === pass.url) return byPass;

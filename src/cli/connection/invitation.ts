@@ -71,9 +71,9 @@ export function invitingAt(cluster: WhoamiView): { readonly url: string; readonl
   if (cluster.pin !== null && url !== undefined) return { url, pin: cluster.pin };
   throw new SkeinError(
     "conflict",
-    "This cluster does not listen for other machines, so nobody can join it.",
+    "This cluster is not listening for other machines, so it cannot be joined.",
     {
-      hint: "Stop it, and start it again with `skein up --listen` or `skein master --listen`. Its jobs are kept.",
+      hint: "Restart it with `skein up --listen` or `skein master --listen`. Its jobs are kept.",
     },
   );
 }

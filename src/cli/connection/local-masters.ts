@@ -22,23 +22,23 @@ export interface Running {
 export function runningMaster(dataDir: string): Running | undefined {
   const [found] = holdersIn(dataDir);
   if (!found) return undefined;
-  const runs = `Master ${found.id} runs in ${dataDir} (${found.by})`;
+  const runs = `Master ${found.id} is running in ${dataDir} (${found.by})`;
   if (found.isEnding) return { message: `${runs}, but is stopping.`, hint: startAgain(dataDir) };
   if (leftAddresses(dataDir).some(({ id }) => id === found.id)) {
     const hint =
-      "If it runs in a container, run this command there, or name its address with --url.";
-    return { message: `${runs}, but its address does not lead to it from here.`, hint };
+      "If it runs in a container, run this command there, or specify its address with --url.";
+    return { message: `${runs}, but is not reachable at its address from here.`, hint };
   }
   const url = readJournalUrl(dataDir);
   if (url === undefined || isPostgresUrl(url)) {
     return {
       message: `${runs}, but is still starting.`,
-      hint: "Try again. Its log says what it waits for.",
+      hint: "Try again. Its log shows what it is waiting for.",
     };
   }
   return {
     message: `${runs}, but is still starting. It may be waiting for etcd at ${shownUrl(url)}.`,
-    hint: `\`skein doctor\` shows whether etcd answers. ${withoutMajority}`,
+    hint: `\`skein doctor\` shows whether etcd is reachable. ${withoutMajority}`,
   };
 }
 
@@ -47,13 +47,13 @@ export function goneHint(dataDir: string): string {
   const { length } = leftAddresses(dataDir);
   const gone =
     length > 1
-      ? `The ${length} masters that left their addresses in ${dataDir} are gone.`
-      : `The master that left its address in ${dataDir} is gone.`;
+      ? `The ${length} masters that last ran in ${dataDir} are no longer running.`
+      : `The master that last ran in ${dataDir} is no longer running.`;
   return `${gone} ${startAgain(dataDir)}`;
 }
 
 function startAgain(dataDir: string): string {
-  return `Start again with \`skein ${readJoinedMaster(dataDir) ? "join" : "up"}\`.`;
+  return `Restart with \`skein ${readJoinedMaster(dataDir) ? "join" : "up"}\`.`;
 }
 
 function holdersIn(dataDir: string) {

@@ -5,10 +5,10 @@ export function networkReason(error: unknown): string {
     ECONNREFUSED: "connection refused",
     ECONNRESET: "connection reset",
     ENOTFOUND: "no such host",
-    EAI_AGAIN: "the host name cannot be looked up now",
-    EHOSTUNREACH: "no route to that host",
-    ENETUNREACH: "no route to that network",
-    ETIMEDOUT: "no answer in time",
+    EAI_AGAIN: "temporary failure in name resolution",
+    EHOSTUNREACH: "no route to host",
+    ENETUNREACH: "network is unreachable",
+    ETIMEDOUT: "timed out",
   };
   for (let at = error; at instanceof Error; at = at.cause) {
     const code = "code" in at && typeof at.code === "string" ? words[at.code] : undefined;

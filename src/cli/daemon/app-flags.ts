@@ -19,11 +19,15 @@ export interface AppFlags {
 
 export function appOptions(command: Command): Command {
   return command
-    .option("--app <file>", "offer the tasks that this module exports, by name")
+    .option("--app <file>", "load this module as an app, and run its exported tasks by name")
     .option("--app-dir <dir>", "working directory of the app (default: the current one)")
     .option("--app-version <name>", "version of the app (default: a hash of its files)")
     .option("--import <module>", "import this before the app; may be repeated", collected)
-    .option("--env-file <file>", "variables for the app; may be repeated", collected);
+    .option(
+      "--env-file <file>",
+      "file of environment variables for the app; may be repeated",
+      collected,
+    );
 }
 
 /** @throws SkeinError `usage` */
@@ -33,7 +37,7 @@ export function appOf(flags: AppFlags): WorkerApp | undefined {
   if (file !== undefined) return { file, dir, version, ...more };
   const [flag] = [...companions(flags), ...(watch ? ["--watch"] : [])];
   if (flag === undefined) return undefined;
-  throw usageError(`${flag} works only with an app.`, "Add --app FILE.");
+  throw usageError(`${flag} requires an app.`, "Add --app FILE.");
 }
 
 /** Returns the same options as words for the workers of `skein up`, which watch the files. */

@@ -34,7 +34,7 @@ export function ownedOption(command: Command): Command {
   return command.addOption(
     new Option(
       "--exit-with-stdin",
-      "end when stdin closes; Ctrl-C is left to the owner",
+      "exit when stdin closes; the parent process handles Ctrl-C",
     ).hideHelp(),
   );
 }

@@ -21,7 +21,10 @@ export function devicesOf({ device }: DeviceFlag): Devices | undefined {
   for (const text of device) {
     const [, kind = "", names] = /^(.*?)=(.+)$/s.exec(text) ?? [];
     if (!names)
-      throw usageError(`--device ${JSON.stringify(text)} lacks a kind or names.`, devicesHint);
+      throw usageError(
+        `--device ${JSON.stringify(text)} is missing a kind or device names.`,
+        devicesHint,
+      );
     kinds.set(kind, [...(kinds.get(kind) ?? []), ...names.split(",")]);
   }
   const devices = Object.fromEntries(kinds);
@@ -34,9 +37,9 @@ export function devicesOf({ device }: DeviceFlag): Devices | undefined {
 export function deviceWords(flags: DeviceFlag & { readonly workers: number }): string[] {
   if (devicesOf(flags) && flags.workers !== 1) {
     const hint =
-      "Leave out --workers. Start each further one with its own devices: skein worker --id w2 --device gpu=1";
+      "Omit --workers. Start each additional worker with its own devices: skein worker --id w2 --device gpu=1";
     throw usageError(
-      "--device needs exactly one worker, because workers cannot share a device.",
+      "--device requires exactly one worker, because workers cannot share a device.",
       hint,
     );
   }

@@ -23,7 +23,7 @@ export function graceMsOf({ grace = "10s" }: GraceFlag, name = "--grace"): numbe
   const ms = parseDuration(grace, name);
   // For a drain, 0 means no deadline.
   if (ms <= dayMs) return Math.max(1, ms);
-  throw usageError(`${name} can be a day at most.`, "For longer tasks, use `skein worker drain`.");
+  throw usageError(`${name} cannot exceed one day.`, "For longer tasks, use `skein worker drain`.");
 }
 
 /** For whoever starts a worker with these words, and must not kill it sooner. */

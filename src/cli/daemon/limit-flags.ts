@@ -18,11 +18,11 @@ const rateLeast = 100_000;
 
 export function limitOptions(command: Command): Command {
   return command
-    .option("--data-max <size>", "disk space for a worker's data, such as 200GiB; 0 keeps none")
-    .option("--data-rate <size>", "data per second to and from a worker, such as 100MB")
+    .option("--data-max <size>", "disk space for a worker's data, such as 200GiB; 0 stores none")
+    .option("--data-rate <size>", "a worker's transfer limit in bytes per second, such as 100MB")
     .option(
       "--slots-max <n>",
-      "task processes on a worker at once (default: 16 per core, at least 32)",
+      "maximum concurrent task processes per worker (default: 16 per core, at least 32)",
       wholeNumber(1, limits.slotsMax),
     );
 }
@@ -42,14 +42,14 @@ export function dataLimitsOf({
   dataRate,
 }: LimitFlags): Pick<WorkerOptions, "dataBytesMax" | "dataBytesPerSecond"> {
   if (dataRate !== undefined && /(?:[KMG]b|bits?)(?:\/s|ps)?$/.test(dataRate)) {
-    const hint = "Give bytes per second, which are an eighth: 125MB for a gigabit.";
+    const hint = "Specify bytes per second: one gigabit is 125MB.";
     throw usageError(`--data-rate: ${dataRate} looks like bits.`, hint);
   }
   const rate = bytesOf(dataRate?.replace(/(?:\/s|\/sec|(?<=B)ps)$/, ""), "--data-rate");
   if (rate !== undefined && rate < rateLeast) {
     throw usageError(
       `--data-rate: ${dataRate} is too slow for a transfer.`,
-      "Give at least 100KB. For no limit, leave the option out.",
+      "Specify at least 100KB. For no limit, omit the option.",
     );
   }
   return { dataBytesMax: bytesOf(dataMax, "--data-max"), dataBytesPerSecond: rate };

@@ -11,12 +11,15 @@ export interface ListenFlags {
   readonly key?: string | undefined;
 }
 
-export function listenOptions(command: Command, how = "by TLS"): Command {
+export function listenOptions(command: Command, how = "over TLS"): Command {
   return command
     .option("--listen [address]", `also serve other machines, ${how} (default: on all addresses)`)
-    .option("--advertise <address>", "address that others connect to, as behind NAT or a tunnel")
-    .option("--cert <file>", "your own certificate for browsers, as PEM; read again on change")
-    .option("--key <file>", "the private key of --cert");
+    .option(
+      "--advertise <address>",
+      "address that others connect to, for example behind NAT or a tunnel",
+    )
+    .option("--cert <file>", "your own PEM certificate for browsers; reloaded when it changes")
+    .option("--key <file>", "the private key for --cert");
 }
 
 /** Returns the same options as words for the command line of `skein master`. */
@@ -38,7 +41,7 @@ export function checkSharedFlags({ listen, advertise }: ListenFlags, masters: nu
   if (masters === 1 || advertise === undefined) return;
   if (listen !== undefined && !hasPort(advertise)) return;
   throw new SkeinError("usage", `${masters} masters cannot all be reached at ${advertise}.`, {
-    hint: "Use --listen, and give --advertise only a host. Each master adds its own port.",
+    hint: "Use --listen, and pass only a host to --advertise. Each master adds its own port.",
   });
 }
 

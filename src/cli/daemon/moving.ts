@@ -9,12 +9,12 @@ import type { Cli } from "../invocation/cli.ts";
 import { makeLog } from "./daemon.ts";
 
 export const keepFolder =
-  "Start on this folder, and keep all disks until `skein status` says that they may vanish.";
+  "Start with this data directory, and keep all disks until `skein status` reports that they are no longer needed.";
 
 const progressAfter: Readonly<Record<MoveStep, string>> = {
   checked: "taking a snapshot",
   prepared: "closing the journal in SQLite",
-  closed: "beginning the new journal",
+  closed: "creating the new journal",
   begun: "saving the URL",
   noted: "",
 };
@@ -39,12 +39,12 @@ export function explained(cause: unknown, url: string, more = ""): unknown {
   if (!(cause instanceof Error)) return cause;
   if (cause.name === "EngineUnavailable") {
     return new SkeinError("unreachable", `The move cannot continue: ${cause.message}.`, {
-      hint: `Check that ${engineName(url)} runs and that its port is open. Then run this command again: it continues where it stopped.${more}`,
+      hint: `Check that ${engineName(url)} is running and that its port is open. Then run this command again: it resumes where it stopped.${more}`,
       cause,
     });
   }
   if ("kind" in cause && cause.kind === "preflight") {
-    const hint = `Correct this, then run the command again. See docs/${isPostgresUrl(url) ? "production" : "etcd"}.md.`;
+    const hint = `Fix the problem, then run the command again. See docs/${isPostgresUrl(url) ? "production" : "etcd"}.md.`;
     return new SkeinError("usage", cause.message.replace(/^no /, "No "), { hint, cause });
   }
   const isOfData = cause.name === "JournalHalt" || cause.name === "StoreError";

@@ -10,7 +10,7 @@ test("`skein up` hands its workers the options that it was given", () => {
 });
 
 test.each([
-  [{ prepareEnv: ["KEY=secret"] }, /^--prepare-env takes one name, without a value\.$/],
+  [{ prepareEnv: ["KEY=secret"] }, /^--prepare-env expects one name, without a value\.$/],
   [{ prepareEnv: ["SKEIN_TOKEN"] }, /cannot be only for builds/],
   [{ prepareEnv: ["A"], passEnv: ["A"] }, /cannot be only for builds/],
   [{ environmentsMax: "0" }, /no environment fits/],

@@ -16,10 +16,10 @@ export function prepareOptions(command: Command): Command {
     .option("--environments-max <size>", "disk space for environments (default: 20GiB)")
     .option(
       "--prepare-env <name>",
-      "pass this variable only to builds of environments; may be repeated",
+      "pass this variable only to environment builds; may be repeated",
       collected,
     )
-    .option("--no-prepare", "take no jobs with environments");
+    .option("--no-prepare", "do not accept jobs that need an environment");
 }
 
 /** Checks the options, and returns them as words for the command line of `skein worker`. */
@@ -37,16 +37,16 @@ export function prepareOf(flags: PrepareFlags): PrepareOptions {
   for (const name of prepareEnv) {
     // The message must not repeat the word, which may be the secret itself.
     if (!/^[^=\s,]+$/.test(name)) {
-      const hint = "Set the variable in the worker's environment, and write --prepare-env NAME.";
-      throw usageError("--prepare-env takes one name, without a value.", hint);
+      const hint = "Set the variable in the worker's environment, and pass --prepare-env NAME.";
+      throw usageError("--prepare-env expects one name, without a value.", hint);
     }
     if (/^(?:SKEIN_|(?:PATH|HOME)$)/.test(name) || passEnv.includes(name)) {
-      const hint = "Leave it out. Builds also get the variables that commands get.";
-      throw usageError(`--prepare-env: ${name} cannot be only for builds.`, hint);
+      const hint = "Omit it. Builds also get the variables that commands get.";
+      throw usageError(`--prepare-env: ${name} cannot be restricted to builds.`, hint);
     }
   }
   const environmentsBytesMax =
     size === undefined ? undefined : parseSize(size, "--environments-max");
   if (environmentsBytesMax !== 0) return { prepare, prepareEnv, environmentsBytesMax };
-  throw usageError("--environments-max: no environment fits into 0 bytes.", "Use --no-prepare.");
+  throw usageError("--environments-max must be greater than 0.", "Use --no-prepare.");
 }

@@ -12,7 +12,7 @@ export interface ProxyFlag {
 const parsePort = wholeNumber(1, 65_535);
 
 export function proxyOption(): Option {
-  const help = "plain HTTP for a proxy that ends TLS (SKEIN_PROXY_PORT)";
+  const help = "plain HTTP port for a proxy that terminates TLS (SKEIN_PROXY_PORT)";
   return new Option("--proxy-port <port>", help).argParser(parsePort);
 }
 
@@ -24,9 +24,9 @@ export function proxyPortOf({ proxyPort }: ProxyFlag, env: Io["env"]): number | 
     return parsePort(text);
   } catch {
     throw usageError(
-      "SKEIN_PROXY_PORT is not the number of a port.",
+      "SKEIN_PROXY_PORT is not a valid port number.",
       text.startsWith("tcp://")
-        ? "Kubernetes sets it for a Service named skein-proxy. Give the pod `enableServiceLinks: false`."
+        ? "Kubernetes sets it for a Service named skein-proxy. Set `enableServiceLinks: false` on the pod."
         : "Use a number from 1 to 65535, such as 7430.",
     );
   }

@@ -49,7 +49,7 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
 async function tokenName(client: Client, { io }: Cli): Promise<string> {
   const { name, role, shared } = await client.whoami({ signal: io.signal });
   if (role === "gateway") return shared ? idOfHost() : name;
-  throw new SkeinError("forbidden", `The token of ${name} has the role ${role}, not gateway.`, {
+  throw new SkeinError("forbidden", `The token for ${name} has the role ${role}, not gateway.`, {
     hint: "Run `skein token create NAME --role gateway` as an admin, and set the two variables that it prints.",
   });
 }

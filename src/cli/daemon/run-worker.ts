@@ -70,7 +70,7 @@ export function workerOptions(command: Command): Command {
         .option("--id <name>", "worker id (default: the host name)")
         .option("--cpus <n>", "CPUs to offer (default: all)")
         .option("--memory <size>", "memory to offer, such as 8GiB (default: 80%)")
-        .option("--label <k=v...>", "labels that tasks may ask for", pairs)
+        .option("--label <k=v...>", "labels that tasks can require or prefer", pairs)
         .option("--amount <name=n...>", "custom resources, such as license=2", pairs)
         .option(
           "--pass-env <name>",
@@ -79,7 +79,7 @@ export function workerOptions(command: Command): Command {
         )
         .option(
           "--grace <time>",
-          "how long tasks may go on after SIGTERM or a reload (SKEIN_GRACE, default: 10s)",
+          "how long tasks may keep running after SIGTERM or a reload (SKEIN_GRACE, default: 10s)",
         )
         .option("--pool <name>", "name for a group of similar workers", "default"),
     ),
@@ -150,7 +150,7 @@ export async function runWorker(
   cli.exitCode = code;
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
-  if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker ended: ${reason}`);
+  if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker stopped: ${reason}`);
 }
 
 function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
@@ -164,7 +164,7 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
     onReload: (app) =>
       logsAsText(options, cli)
         ? cli.say(`${cli.err.symbols.ok} reloaded the app ${app.name} ${app.version}`)
-        : log.info("the app was reloaded", { app }),
+        : log.info("app reloaded", { app }),
     port: options.port,
     listenHost: options.listen === true ? undefined : options.listen,
     advertise: options.advertise,

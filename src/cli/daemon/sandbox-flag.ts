@@ -37,11 +37,11 @@ export function sandboxOf(flags: SandboxFlags, env: Environment): SandboxOptions
   const { sandbox, hide = [], data = defaultDataDir(env), tokenFile } = flags;
   if (!sandbox) {
     if (hide.length === 0) return undefined;
-    throw usageError("--hide works only in a sandbox.", "Add --sandbox.");
+    throw usageError("--hide requires --sandbox.", "Add --sandbox.");
   }
   const missing = hide.find((path) => !existsSync(path));
   if (missing !== undefined) {
-    throw usageError(`--hide: there is no ${missing}.`, "Correct the path, or create it first.");
+    throw usageError(`--hide: ${missing} does not exist.`, "Correct the path, or create it first.");
   }
   // A master of the same user may keep its data in a default place, whatever this worker was told.
   const usual = defaultDataDir({ ...env, SKEIN_DATA: "" });

@@ -28,9 +28,9 @@ const spaces = {
   },
   databaseMax: {
     flag: "--database-max",
-    help: "room in PostgreSQL, whose disk needs twice as much (SKEIN_DATABASE_MAX; default: 10GiB)",
+    help: "space to use in PostgreSQL; its disk needs twice as much (SKEIN_DATABASE_MAX; default: 10GiB)",
     least: limits.databaseBytesMin,
-    why: "one stored blob may take more",
+    why: "a single stored blob can be larger",
   },
 };
 const names = ["history", "archive", "databaseMax"] as const;
@@ -69,7 +69,7 @@ function bytesOf(name: keyof SpaceFlags, size: string | undefined): number | und
   const bytes = parseSize(size, flag);
   if (bytes >= least) return bytes;
   throw usageError(
-    `${flag}: ${size} is too little, because ${why}.`,
-    `Give at least ${least / 2 ** 20}MiB.`,
+    `${flag}: ${size} is too small, because ${why}.`,
+    `Specify at least ${least / 2 ** 20}MiB.`,
   );
 }

@@ -53,7 +53,7 @@ export async function storeSettings({ store, storeGrace }: StoreFlags, env: Env)
   const text = store ?? secretVariable(env, "SKEIN_STORE");
   if (text === undefined) {
     if (storeGrace === undefined) return {};
-    throw usageError("--store-grace needs a bucket.", "Add --store, or set SKEIN_STORE.");
+    throw usageError("--store-grace requires a bucket.", "Add --store, or set SKEIN_STORE.");
   }
   const url = urlOf(text);
   const { awsChain, S3Store } = await import("../../lib/objects/s3.ts");
@@ -71,15 +71,15 @@ function keysIn(env: Env) {
     if (accessKeyId || secretAccessKey)
       throw usageError(`Only one of ${names[0]} and ${names[1]} is set.`, "Set both.");
   }
-  const hint = `Set ${keyVariables}. For a role on AWS, put credentials=aws into the URL.`;
-  throw usageError("The keys of the bucket are missing.", hint);
+  const hint = `Set ${keyVariables}. To use an AWS role, add credentials=aws to the URL.`;
+  throw usageError("The bucket's access keys are missing.", hint);
 }
 
 function graceOf(text: string): number {
   const ms = parseDuration(text, "--store-grace");
   if (ms >= graceMsMin) return ms;
   const message = `--store-grace: ${text} is too short, because a download may still need the data.`;
-  throw usageError(message, "Give at least 1h.");
+  throw usageError(message, "Specify at least 1h.");
 }
 
 const urlOf = (text: string) => coded(() => parseBucketUrl(text));

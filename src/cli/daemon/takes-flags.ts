@@ -16,9 +16,9 @@ export interface TakesFlags {
 export function takesOptions(command: Command): Command {
   const priority = wholeNumber(-1_000, 1_000);
   return command
-    .option("--queue <name>", "take only jobs of this queue; may be repeated", collected)
-    .option("--priority-min <n>", "take only jobs with this priority or more", priority)
-    .option("--priority-max <n>", "take only jobs with this priority or less", priority);
+    .option("--queue <name>", "accept only jobs from this queue; may be repeated", collected)
+    .option("--priority-min <n>", "accept only jobs with at least this priority", priority)
+    .option("--priority-max <n>", "accept only jobs with at most this priority", priority);
 }
 
 /** Returns undefined for a worker that takes any job. */
@@ -27,15 +27,15 @@ export function takesOf({ queue, priorityMin, priorityMax }: TakesFlags): Takes 
   const wrong = queues.find((name) => !namePattern.test(name));
   if (wrong !== undefined) {
     const hint = "Repeat the option for each queue: --queue mail --queue hooks";
-    throw usageError(`--queue: ${JSON.stringify(wrong)} cannot be the name of a queue.`, hint);
+    throw usageError(`--queue: ${JSON.stringify(wrong)} is not a valid queue name.`, hint);
   }
   if (queues.length > limits.workerQueuesMax) {
     const hint = "Divide them among several workers.";
-    throw usageError(`A worker can name at most ${limits.workerQueuesMax} queues.`, hint);
+    throw usageError(`A worker can specify at most ${limits.workerQueuesMax} queues.`, hint);
   }
   if ((priorityMin ?? -Infinity) > (priorityMax ?? Infinity)) {
-    const message = "--priority-min is above --priority-max, so the worker would take no job.";
-    throw usageError(message, "Swap the two, or leave one out.");
+    const message = "--priority-min is above --priority-max, so the worker would accept no jobs.";
+    throw usageError(message, "Swap the values, or omit one.");
   }
   const takes = {
     ...(queues.length > 0 && { queues }),

@@ -30,7 +30,7 @@ export function sharedToken(role: "worker" | "gateway", env: Environment): strin
   const token = secretVariable(env, name);
   if (token === undefined || parseToken(token)) return token;
   throw usageError(
-    `${name} does not hold a token for ${role}s.`,
+    `${name} does not contain a token for ${role}s.`,
     "Copy it again from the output of `skein secrets`, without quotes.",
   );
 }

@@ -31,11 +31,14 @@ export async function sendFiles(
 ): Promise<CommandFile[]> {
   // A mistyped path should be noticed before a long upload or a long run.
   if (dir !== undefined && !(await isFolder(dir)))
-    throw usageError(`--dir: ${dir} is not a folder.`, "Name a folder, or send a file with --in.");
+    throw usageError(
+      `--dir: ${dir} is not a directory.`,
+      "Specify a directory, or send a file with --in.",
+    );
   if (paths.length + (dir === undefined ? 0 : 1) > limits.commandFilesMax)
     throw usageError(
-      `A command takes at most ${limits.commandFilesMax} files.`,
-      "Send their folder instead.",
+      `A command accepts at most ${limits.commandFilesMax} files.`,
+      "Send their directory instead.",
     );
   const inputs = await Promise.all(paths.map(findInput));
   if (out !== undefined) {
@@ -76,7 +79,7 @@ async function sendLayout(
   if (sent.length < 2 && sent[0]?.mode === undefined) return [];
   if (sent.length === limits.commandFilesMax) {
     cli.say(
-      "So many files lose their modes and the order of their times. Their folder would keep both.",
+      "With this many files, modes and the order of modification times are not preserved. Send their directory to preserve both.",
     );
     return [];
   }
@@ -92,7 +95,10 @@ async function sendLayout(
 async function findInput(path: string) {
   const stats = await stat(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== "ENOENT") throw error;
-    throw usageError(`--in: there is no file or folder ${path}.`, "Give a path on this machine.");
+    throw usageError(
+      `--in: there is no file or directory ${path}.`,
+      "Specify a path on this machine.",
+    );
   });
   return { path, stats };
 }
@@ -106,7 +112,7 @@ export async function saveOutputs(
   const files = new FilesToSave(folder);
   files.addOutputs(result);
   if (files.isEmpty)
-    return cli.say("Nothing was saved, because the command left no files in $SKEIN_OUT.");
+    return cli.say("Nothing was saved, because the command wrote no files to $SKEIN_OUT.");
   using transfer = new Transfer(cli, client);
   try {
     const saved = await transfer.save(files);

@@ -40,13 +40,13 @@ export async function getData(
   cli: Cli,
 ): Promise<void> {
   if (path === "-" && options.json)
-    throw usageError('"-" and --json both write to stdout.', "Leave out one of them.");
+    throw usageError('"-" and --json both write to stdout.', "Specify only one of them.");
   const named = parseTaskName(what);
   const isJob = named !== undefined && named.task === undefined && path !== "-";
   if (options.follow && !isJob)
     throw usageError(
-      "--follow saves the files of a whole job in a folder.",
-      "Leave it out, or write: skein data get JOB FOLDER -f",
+      "--follow saves the files of an entire job in a directory.",
+      "Omit it, or run: skein data get JOB DIR -f",
     );
   const client = await cli.client(options);
   using transfer = new Transfer(cli, client);
@@ -104,7 +104,10 @@ async function getJob(
   if (json) cli.json({ job: id, state: job.state, files: files.saved });
   files.conclude(id, { isQuiet: json });
   if (!hasEnded(job))
-    return cli.sayNext(`Job ${shortId(id)} has not ended, so more may come.`, files.step(id));
+    return cli.sayNext(
+      `Job ${shortId(id)} has not finished, so more files may follow.`,
+      files.step(id),
+    );
   if (lostTasks(job) === 0) return;
   cli.exitCode = exitCodes.failed;
   const lost = `${plural(lostTasks(job), "task")} of job ${shortId(id)}`;
@@ -114,7 +117,7 @@ async function getJob(
 async function findKept(client: Client, name: string, signal: AbortSignal): Promise<Found> {
   const json = await keptJson(client, name, signal);
   if (json !== undefined) return { json, place: name };
-  throw new SkeinError("not_found", `Nothing is kept under the name "${name}".`, {
+  throw new SkeinError("not_found", `Nothing is stored under the name "${name}".`, {
     hint: "`skein data list` shows the names.",
   });
 }
@@ -125,7 +128,7 @@ async function findResult(client: Client, text: string, signal: AbortSignal): Pr
   const id = shortId(view.job);
   if (view.state !== "succeeded") {
     const hint = hasEnded(view)
-      ? `\`skein why ${id}/${task}\` says what happened.`
+      ? `\`skein why ${id}/${task}\` explains what happened.`
       : `Wait for it with \`skein job get ${id} --wait\`.`;
     throw new SkeinError(
       "conflict",

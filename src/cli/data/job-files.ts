@@ -99,11 +99,11 @@ export class JobFiles {
       cli.say("Nothing was saved: no task has succeeded with files in $SKEIN_OUT or its result.");
     if (!isQuiet && this.saved.length > 0) saySaved(this.saved, this.#folder, cli);
     if (!isQuiet && this.#kept > 0)
-      cli.say(`${plural(this.#kept, "file was", "files were")} there already.`);
+      cli.say(`${plural(this.#kept, "file was", "files were")} already present.`);
     if (this.#moved > 0) {
-      const text = `${fail} ${plural(this.#moved, "file")} had the name of another, and went to task-N/.`;
+      const text = `${fail} ${plural(this.#moved, "file")} went to task-N/ because of a name conflict.`;
       const [, command] = this.step(job, join(this.#folder, "{#}"));
-      cli.sayNext(text, ["a folder for each task", command]);
+      cli.sayNext(text, ["one directory per task", command]);
     }
     if (this.#unsaved > 0)
       cli.sayNext(`${fail} Files of ${plural(this.#unsaved, "task")} are missing.`, this.step(job));
@@ -117,7 +117,7 @@ export class JobFiles {
     const lineage = await lineageOf(this.#client, job, { signal: reading.signal }).catch(
       (error: unknown) => {
         if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
-        const hint = "Save each task of the retry by itself: skein data get JOB/TASK FOLDER";
+        const hint = "Save each task of the retry separately: skein data get JOB/TASK DIR";
         throw new SkeinError("not_found", error.message, { cause: error, hint });
       },
     );
@@ -133,7 +133,7 @@ export class JobFiles {
         files.share((wanted, content) => {
           const got = claims.claim(task, wanted, content);
           if (got.name !== wanted && ++this.#moved <= namedMax)
-            this.#cli.say(`${quoted(wanted)} of task ${name} goes to ${quoted(got.name)}.`);
+            this.#cli.say(`${quoted(wanted)} of task ${name} is saved as ${quoted(got.name)}.`);
           return got;
         });
       }

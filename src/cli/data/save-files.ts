@@ -16,7 +16,7 @@ import { oneLine } from "./transfer.ts";
 export async function makeFolder(path: string): Promise<void> {
   makeDir(path);
   if (!(await isFolder(path)))
-    throw usageError(`${path} is not a folder.`, "Name a folder for the files.");
+    throw usageError(`${path} is not a directory.`, "Specify a directory for the files.");
 }
 
 export async function isFolder(path: string): Promise<boolean> {

@@ -65,7 +65,7 @@ function comesWithJob({ path, name }: InputFile, flags: FileFlags): boolean {
   if (!top && (isExcluded || parts.includes(".git") || !existsSync(other))) return false;
   if (other === path && !isExcluded) return true;
   throw usageError(
-    `The input ${quoted(name)} and ${top ? "--in" : "--dir"} need the same place in the task's folder.`,
-    "Rename one of them, or leave it out.",
+    `The input ${quoted(name)} and ${top ? "--in" : "--dir"} have the same path in the task's directory.`,
+    "Rename or omit one of them.",
   );
 }

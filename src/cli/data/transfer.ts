@@ -61,7 +61,7 @@ export class Transfer implements Disposable {
     }).catch(suggestExclude);
     if (!isQuiet) this.#cli.progress("");
     for (const socket of listing?.sockets ?? [])
-      this.#cli.say(`${quoted(socket)} was left out, because it is a socket.`);
+      this.#cli.say(`${quoted(socket)} was skipped, because it is a socket.`);
     return file;
   }
 
@@ -110,7 +110,7 @@ function suggestExclude(error: unknown): never {
   const environment = pythonEnvironmentOf(error.cause);
   const how =
     environment === undefined
-      ? "You can also leave it out with --exclude NAME."
+      ? "You can also skip it with --exclude NAME."
       : `Add --exclude ${shellWord(environment)}.`;
   throw new SkeinError(error.code, error.message, { hint: `${error.hint} ${how}` });
 }

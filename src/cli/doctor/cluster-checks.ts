@@ -21,11 +21,11 @@ export function checkReach(reached: readonly Reached[]): Finding {
   const silent = reached.filter(({ ms }) => ms === undefined);
   const why = reasonsOf(silent);
   if (silent.length === reached.length) {
-    const what = "no master answers from here";
+    const what = "no master is reachable from here";
     return bad("masters", what, why, adviceOf(silent));
   }
   if (silent.length > 0) {
-    const what = `${plural(silent.length, "master")} of ${reached.length} not reached from here`;
+    const what = `${silent.length} of ${plural(reached.length, "master")} unreachable from here`;
     return warn(
       "masters",
       what,
@@ -36,7 +36,7 @@ export function checkReach(reached: readonly Reached[]): Finding {
   const slowest = Math.max(...reached.map(({ ms }) => ms ?? 0));
   return ok(
     "masters",
-    `${plural(reached.length, "master answers", "masters answer")} within ${duration(slowest)}`,
+    `${plural(reached.length, "master responds", "masters respond")} within ${duration(slowest)}`,
   );
 }
 
@@ -72,8 +72,8 @@ export interface Versions {
 export function checkVersions({ own, cluster, masters, workers }: Versions): Finding {
   if (own.protocol !== cluster.protocol) {
     const what = `this program speaks protocol ${own.protocol}, the cluster ${cluster.protocol}`;
-    const todo = `Install Skein ${cluster.version} here, as docs/fleet.md says, or upgrade the cluster.`;
-    return bad("versions", what, "They cannot understand each other.", todo);
+    const todo = `Install Skein ${cluster.version} here (see docs/fleet.md), or upgrade the cluster.`;
+    return bad("versions", what, "The protocols are incompatible.", todo);
   }
   const all = new Map<string, string[]>([[own.version, ["this program"]]]);
   const add = (version: string, who: string) =>
@@ -96,7 +96,7 @@ export function checkWorkerReach(
   const cut = wanted.filter(({ connected }) => !connected).map(({ id }) => id);
   if (cut.length > 0) {
     const why =
-      "It has no connection to the leader: a firewall, a wrong --master, a stopped process.";
+      "It has no connection to the leader. Possible causes are a firewall, a wrong --master or a stopped process.";
     return warn("worker connections", `${listed(cut)} not connected`, why, "Check its log.");
   }
   if (!refused) return ok("worker connections", `${count(wanted.length)} connected`);
@@ -106,7 +106,10 @@ export function checkWorkerReach(
     const todo = "Open the port to the masters, which use it to detect a dead worker.";
     return warn("worker connections", what, why, todo);
   }
-  return ok("worker connections", wanted.length === 0 ? "none to check" : "both ways open");
+  return ok(
+    "worker connections",
+    wanted.length === 0 ? "none to check" : "reachable in both directions",
+  );
 }
 
 /** `found` is the newest backup, or undefined without --backup. */
@@ -114,7 +117,7 @@ export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
   const make = "skein backup FILE";
   if (found === undefined) {
     const what = "age unknown: the cluster does not track backups";
-    return unknown("backup", what, "skein doctor --backup FILE-OR-FOLDER checks yours.");
+    return unknown("backup", what, "skein doctor --backup FILE-OR-DIR checks yours.");
   }
   const why = "A disk failure loses everything since the last backup.";
   if (found === "none") return bad("backup", "none found at that path", why, make);
@@ -123,14 +126,19 @@ export function checkBackup(found: FoundBackup | "none" | undefined): Finding {
     const older =
       soundAgeMs === undefined
         ? ""
-        : `\nThe newest that can be restored is ${duration(soundAgeMs)} old.`;
+        : `\nThe newest restorable backup is ${duration(soundAgeMs)} old.`;
     return bad("backup", "the newest cannot be restored", trouble + older, make);
   }
   if (gaps) {
     const older =
       soundAgeMs === undefined ? "" : `\nThe newest complete one is ${duration(soundAgeMs)} old.`;
     const todo = `Keep the older backups. Start the workers that have the data, then run \`${make}\`.`;
-    return bad("backup", "the newest is incomplete", `It lacks ${gapsText(gaps)}.${older}`, todo);
+    return bad(
+      "backup",
+      "the newest is incomplete",
+      `It is missing ${gapsText(gaps)}.${older}`,
+      todo,
+    );
   }
   const what = `the newest is ${duration(ageMs)} old`;
   const day = 86_400_000;

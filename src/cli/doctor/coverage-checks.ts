@@ -16,7 +16,7 @@ const stores = {
   },
   history: {
     wantedMs: limits.historyMs,
-    loss: "Older moments cannot be shown with `--at`, and older incidents have no counts.",
+    loss: "Earlier times cannot be shown with `--at`, and older incidents have no counts.",
   },
 } as const;
 
@@ -36,7 +36,7 @@ export function checkCoverage(
       `${name}'s reach`,
       `${duration(coveredMs)} instead of ${days}`,
       `The ${name} of ${status.master.id} has filled its ${sizeText(bytesMax)}, so its oldest part is deleted early. ${loss}`,
-      `If you need ${days} at this load, start each master with about \`--${name} ${neededGiB}GiB\`. Its disk must have that room.`,
+      `If you need ${days} at this load, start each master with about \`--${name} ${neededGiB}GiB\`. Its disk needs that much space.`,
     );
   });
 }

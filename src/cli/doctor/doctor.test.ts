@@ -95,7 +95,7 @@ const rows: readonly Row[] = [
     "a disk that cannot be written",
     local.checkDiskSpeed(undefined),
     "unknown",
-    "nothing could be written to measure it",
+    "not measured: could not write a test file",
   ],
   [
     "a token of its owner's",
@@ -123,20 +123,20 @@ const rows: readonly Row[] = [
     "a cgroup with less memory than a worker offers",
     local.checkMemory({ ...wide, cgroupMemoryBytes: 2 * gib }),
     "ok",
-    "2.0 GiB of the machine's 16 GiB are allowed here, a worker offers 1.6 GiB",
+    "2.0 GiB of the machine's 16 GiB are available here, a worker offers 1.6 GiB",
   ],
   ["cpus without a limit", local.checkCpu(wide), "ok", "8 cpus"],
   [
     "a cgroup with fewer cpus",
     local.checkCpu({ ...wide, cgroupCpus: 1.5 }),
     "ok",
-    "1.5 of the machine's 8 cpus are allowed here, a worker offers them",
+    "1.5 of the machine's 8 cpus are available here, and a worker offers all of them",
   ],
   [
     "a cgroup with less than a cpu",
     local.checkCpu({ ...wide, cgroupCpus: 0.5 }),
     "warn",
-    "0.5 of the machine's 8 cpus are allowed here, a worker offers 1",
+    "0.5 of the machine's 8 cpus are available here, a worker offers 1",
   ],
   ["a system with an init", local.checkInit("systemd"), "ok", "process 1 is systemd"],
   [
@@ -164,14 +164,19 @@ const rows: readonly Row[] = [
     "localhost is 10.0.0.1",
   ],
   ["a free port", local.checkPort(7420, "nobody"), "ok", "7420 is free"],
-  ["a master's port", local.checkPort(7420, "skein"), "ok", "a master listens at 7420"],
-  ["a taken port", local.checkPort(7420, "another"), "warn", "another program listens at 7420"],
-  ["loopback", local.checkLoopback(undefined), "ok", "this machine reaches itself"],
+  ["a master's port", local.checkPort(7420, "skein"), "ok", "a master is listening on 7420"],
+  [
+    "a taken port",
+    local.checkPort(7420, "another"),
+    "warn",
+    "another program is listening on 7420",
+  ],
+  ["loopback", local.checkLoopback(undefined), "ok", "127.0.0.1 is reachable"],
   [
     "a closed loopback",
-    local.checkLoopback("no answer in time"),
+    local.checkLoopback("timed out"),
     "bad",
-    "127.0.0.1 does not answer: no answer in time",
+    "127.0.0.1 is unreachable: timed out",
   ],
   ["no proxy", local.checkProxy({}, [home]), "ok", "none is set"],
   [
@@ -193,7 +198,7 @@ const rows: readonly Row[] = [
     "warn",
     "1 master of 2 not reached from here",
   ],
-  ["no master", cluster.checkReach([silent]), "bad", "no master answers from here"],
+  ["no master", cluster.checkReach([silent]), "bad", "no master is reachable from here"],
   ["a leader", reported.checkLeader(fakeStatus()), "ok", "m1 leads in term 1"],
   ["no leader", reported.checkLeader({ leader: null }), "bad", "no leader"],
   [
@@ -266,7 +271,12 @@ const rows: readonly Row[] = [
     "bad",
     "none is active",
   ],
-  ["workers both ways", cluster.checkWorkerReach([worker], []), "ok", "both ways open"],
+  [
+    "workers both ways",
+    cluster.checkWorkerReach([worker], []),
+    "ok",
+    "reachable in both directions",
+  ],
   [
     "a worker without a session",
     cluster.checkWorkerReach([fakeWorker({ connected: false })], []),
@@ -317,7 +327,7 @@ const rows: readonly Row[] = [
     "masters at ease",
     reported.checkAttention(fakeOverview()),
     "ok",
-    "the masters see nothing wrong",
+    "the masters report no problems",
   ],
   [
     "masters that warn",
@@ -381,7 +391,7 @@ describe("this machine", () => {
     const { code, stdout } = await run("doctor --json", { env });
     expect(code).toBe(1);
     const said = JSON.parse(stdout) as { readonly checks: readonly Finding[] };
-    expect(said).toMatchObject({ level: "bad", localOnly: "no master answers from here" });
+    expect(said).toMatchObject({ level: "bad", localOnly: "no master is reachable from here" });
     expect(said.checks.filter(({ level }) => level === "bad").map(({ check }) => check)).toEqual([
       "masters",
     ]);
@@ -419,11 +429,11 @@ describe("a cluster", () => {
       ok    masters' clocks     only one clock is known
       ok    versions            all are 0.8.0
       ok    workers             1 active
-      ok    worker connections  both ways open
+      ok    worker connections  reachable in both directions
       ok    archive             2 batches behind
       ?     backup              age unknown: the cluster does not track backups
                                 do   skein doctor --backup FILE-OR-FOLDER checks yours.
-      ok    cluster             the masters see nothing wrong
+      ok    cluster             the masters report no problems
       "
     `);
   });
@@ -437,7 +447,7 @@ describe("a cluster", () => {
     expect(stdout).toMatch(/^1 problem/);
     expect(/^bad[^]*?(?=^ok)/m.exec(stdout)?.[0]).toMatchInlineSnapshot(`
       "bad   leader  no leader
-                    why  Nothing is decided until a master is elected, which normally
+                    why  No work is scheduled until a leader is elected, which normally
                          takes seconds.
                     do   Check the masters' logs. \`skein master list\` shows which are
                          running.

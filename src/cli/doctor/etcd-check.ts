@@ -18,13 +18,13 @@ export async function examineEtcd(dataDir: string): Promise<Finding[]> {
     if (url === undefined || isPostgresUrl(url)) return [];
     const { silentEtcdMembers } = await import("../../master/storage/disk/journal-url.ts");
     const silent = await silentEtcdMembers(url);
-    if (silent.length === 0) return [ok("etcd", `all members answer at ${shownUrl(url)}`)];
+    if (silent.length === 0) return [ok("etcd", `all members respond at ${shownUrl(url)}`)];
     const why = `The journal at ${shownUrl(url)} needs a majority of its members.`;
     const todo =
-      "Start the member. If it has lost its disk or has a new address, see docs/etcd.md.";
-    return [warn("etcd", `no answer from ${silent.join(", ")}`, why, todo)];
+      "Start the member. If it has lost its disk, see docs/etcd.md. If it has a new address, see docs/reference/etcd-administration.md.";
+    return [warn("etcd", `no response from ${silent.join(", ")}`, why, todo)];
   } catch (error) {
-    const todo = `Check that etcd runs, and the URL in ${journalFile(dataDir)}. ${withoutMajority}`;
+    const todo = `Check that etcd is running, and check the URL in ${journalFile(dataDir)}. ${withoutMajority}`;
     return [bad("etcd", "the journal cannot be reached from here", asError(error).message, todo)];
   }
 }

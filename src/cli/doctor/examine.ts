@@ -159,7 +159,7 @@ async function examineCluster(
   const first = await Promise.all(masters.map((address) => reach(address, found, io)));
   const living = answering(first);
   if (living.length === 0) {
-    return { findings: [cluster.checkReach(first)], localOnly: "no master answers from here" };
+    return { findings: [cluster.checkReach(first)], localOnly: "no master is reachable from here" };
   }
   const transport = transportTo(found);
   const client = createClient({ masters: living, token, retryMs: askMs, transport });

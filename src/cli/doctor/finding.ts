@@ -41,4 +41,4 @@ export function judged(level: HealthLevel, found: Required<Omit<Finding, "level"
   return level === "ok" ? ok(check, what) : { check, level, what, why, todo };
 }
 
-export const ntp = "Let every machine set its clock by NTP.";
+export const ntp = "Synchronize every machine's clock with NTP.";

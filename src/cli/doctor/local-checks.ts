@@ -30,7 +30,7 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts
       "data directory",
       `${dir} is on ${fileSystem.name}`,
       "Locks are unreliable on a network file system: two masters could write one journal.",
-      "Name a directory on a local disk with --data or SKEIN_DATA; for several machines use PostgreSQL or etcd.",
+      "Specify a directory on a local disk with --data or SKEIN_DATA; for several machines use PostgreSQL or etcd.",
     );
   }
   if (!writable) {
@@ -48,7 +48,7 @@ export function checkDataDir({ dir, exists, writable, fileSystem }: DataDirFacts
       "data directory",
       `${dir} is in memory (${fileSystem.name})`,
       "Everything a master stores there is lost on reboot.",
-      "Name a directory on a disk with --data or SKEIN_DATA.",
+      "Specify a directory on a disk with --data or SKEIN_DATA.",
     );
   }
   return ok("data directory", exists ? dir : `${dir}, which does not exist yet`);
@@ -60,9 +60,9 @@ const freeWarn = 2 * 2 ** 30;
 
 export function checkDiskFree({ dir, freeBytes, totalBytes }: DataDirFacts): Finding {
   const what = `${sizeText(freeBytes)} of ${sizeText(totalBytes)} free at ${dir}`;
-  const todo = "Make room there, or move the data directory.";
+  const todo = "Free up space there, or move the data directory.";
   if (freeBytes < freeBad) {
-    return bad("disk space", what, "A master with a full disk assigns nothing.", todo);
+    return bad("disk space", what, "A master with a full disk cannot assign tasks.", todo);
   }
   if (freeBytes < freeWarn) {
     const why = "Journal, archive, results and logs all grow there.";
@@ -76,7 +76,8 @@ const syncBadMs = 250;
 
 /** `syncMs` is the median fsync time, or undefined if it could not be measured. */
 export function checkDiskSpeed(syncMs: number | undefined): Finding {
-  if (syncMs === undefined) return unknown("disk speed", "nothing could be written to measure it");
+  if (syncMs === undefined)
+    return unknown("disk speed", "not measured: could not write a test file");
   const what = `an fsync takes ${syncMs < 1 ? "under 1 ms" : duration(syncMs)}`;
   const why = "Every batch of decisions waits for an fsync, which adds to each task's latency.";
   const todo = "Use a local SSD for the data directory; check what else writes to that disk.";
@@ -115,7 +116,7 @@ export function checkSecrets(
   if (open.length === 0)
     return ok("secrets", `only the owner can read ${plural(files.length, "file")}`);
   const why =
-    "Whoever reads a token can act in its name. Whoever reads the key can pose as the cluster.";
+    "Anyone who can read a token can use it, and anyone who can read the key can impersonate the cluster.";
   return bad(
     "secrets",
     `others have access to ${open.join(", ")}`,
@@ -147,7 +148,7 @@ export function checkMemory(capacity: Capacity): Finding {
   const offers = `a worker offers ${sizeText(memoryBytes * offeredShare)}`;
   const limited = capacity.cgroupMemoryBytes !== undefined;
   const what = limited
-    ? `${sizeText(memoryBytes)} of the machine's ${sizeText(capacity.memoryBytes)} are allowed here`
+    ? `${sizeText(memoryBytes)} of the machine's ${sizeText(capacity.memoryBytes)} are available here`
     : sizeText(memoryBytes);
   return ok("memory", `${what}, ${offers}`);
 }
@@ -155,11 +156,11 @@ export function checkMemory(capacity: Capacity): Finding {
 export function checkCpu(capacity: Capacity): Finding {
   const { cpus, cgroupCpus: limit } = capacity;
   if (limit === undefined || limit >= cpus) return ok("cpu", plural(cpus, "cpu"));
-  const what = `${limit} of the machine's ${plural(cpus, "cpu")} are allowed here`;
-  if (limit >= 1) return ok("cpu", `${what}, a worker offers them`);
+  const what = `${limit} of the machine's ${plural(cpus, "cpu")} are available here`;
+  if (limit >= 1) return ok("cpu", `${what}, and a worker offers all of them`);
   return warn(
     "cpu",
-    `${what}, a worker offers 1`,
+    `${what}, but a worker offers 1`,
     "A task expects one full cpu by default, so it runs slower here.",
     "Raise the quota of this container or service.",
   );
@@ -167,7 +168,7 @@ export function checkCpu(capacity: Capacity): Finding {
 
 /** `name` is the name of process 1, which inherits orphaned processes and must reap them. */
 export function checkInit(name: string | undefined): Finding {
-  if (name === undefined) return unknown("init", "this system does not say what process 1 is");
+  if (name === undefined) return unknown("init", "cannot identify process 1 on this system");
   if (name !== "node") return ok("init", `process 1 is ${name}`);
   return warn(
     "init",
@@ -196,7 +197,7 @@ export function checkNames(lookups: readonly Lookup[]): Finding {
   const local = lookups.find(({ name }) => name === "localhost");
   const strange = local?.addresses.find((address) => !isLoopback(address));
   if (strange !== undefined) {
-    const why = "Masters listen on loopback and refuse other hosts.";
+    const why = "Masters listen on loopback and reject other hosts.";
     const todo = "Map localhost to 127.0.0.1 and ::1 in /etc/hosts.";
     return bad("names", `localhost is ${strange}`, why, todo);
   }
@@ -210,15 +211,15 @@ function isLoopback(host: string): boolean {
 /** Checks that no other program occupies the master's port. */
 export function checkPort(port: number, owner: "nobody" | "skein" | "another"): Finding {
   if (owner === "nobody") return ok("port", `${port} is free`);
-  if (owner === "skein") return ok("port", `a master listens at ${port}`);
+  if (owner === "skein") return ok("port", `a master is listening on ${port}`);
   const why = "`skein up` uses that port by default.";
-  return warn("port", `another program listens at ${port}`, why, "skein up --port 0");
+  return warn("port", `another program is listening on ${port}`, why, "skein up --port 0");
 }
 
 export function checkLoopback(trouble: string | undefined): Finding {
-  if (trouble === undefined) return ok("loopback", "this machine reaches itself");
+  if (trouble === undefined) return ok("loopback", "127.0.0.1 is reachable");
   const why = "Masters, workers and this program talk over 127.0.0.1.";
-  return bad("loopback", `127.0.0.1 does not answer: ${trouble}`, why, "Check the firewall.");
+  return bad("loopback", `127.0.0.1 is unreachable: ${trouble}`, why, "Check the firewall.");
 }
 
 const proxyNames = ["HTTP_PROXY", "http_proxy", "HTTPS_PROXY", "https_proxy", "ALL_PROXY"];

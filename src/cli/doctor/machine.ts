@@ -132,7 +132,7 @@ export function probePort(host: string, port: number): Promise<string | undefine
       socket.destroy();
       resolve(why);
     };
-    socket.setTimeout(dialMs, () => end("no answer in time"));
+    socket.setTimeout(dialMs, () => end("timed out"));
     socket.once("connect", () => end());
     socket.once("error", (error) => end(networkReason(error)));
   });

@@ -10,18 +10,18 @@ export type Cause = "name" | "refused" | "route" | "reset" | "silent" | "stalled
 
 const lowerMtu =
   "Lower the MTU of this machine's interface or VPN, as in `ip link set eth0 mtu 1280`, " +
-  "or let the router clamp TCP's MSS.";
+  "or enable TCP MSS clamping on the router.";
 
 export function adviceFor(cause: Cause, port: number): string {
   const moved = "If the cluster has moved: `skein join NEW-ADDRESS`.";
   return {
     name: "The name does not resolve here. Check its spelling and the name server, or use the IP address.",
-    refused: `The machine answers, but nothing listens at port ${port}. Was the master started with --listen?`,
-    route: `Is that machine on, and in a network or VPN that this one reaches? ${moved}`,
+    refused: `The machine is reachable, but nothing is listening on port ${port}. Was the master started with --listen?`,
+    route: `Is that machine running, and on a network or VPN that this one can reach? ${moved}`,
     reset:
-      "Something cuts the connection: a firewall, or a forwarded port with no master behind it.",
+      "The connection is being dropped, perhaps by a firewall or a forwarded port with no master behind it.",
     silent: `Does a firewall block TCP port ${port}, or is that machine off? ${moved}`,
-    stalled: `The port accepts a connection and then stays silent. The master is overloaded or paused, or large packets vanish. ${lowerMtu}`,
+    stalled: `The port accepts connections but does not respond. The master is overloaded or paused, or large packets are being dropped. ${lowerMtu}`,
   }[cause];
 }
 
@@ -34,7 +34,9 @@ export function checkAddresses(
   const stale = silent.filter(({ address }) => !advertised.includes(address));
   const closed = silent.filter(({ address }) => advertised.includes(address));
   const answers = reached
-    .flatMap(({ address, ms }) => (ms === undefined ? [] : `${address} answers in ${duration(ms)}`))
+    .flatMap(({ address, ms }) =>
+      ms === undefined ? [] : `${address} responds in ${duration(ms)}`,
+    )
     .join(", ");
   const masters =
     stale.length === 0
@@ -42,9 +44,9 @@ export function checkAddresses(
       : warn("masters", `only ${answers}`, reasonsOf(stale), adviceOf(stale));
   if (advertised.length === 0) return [masters];
   if (closed.length === 0)
-    return [masters, ok("addresses", "all that the masters advertise answer")];
+    return [masters, ok("addresses", "all advertised addresses are reachable")];
   const what = `${closed.map(({ address }) => address).join(", ")} is advertised, but cannot be reached from here`;
-  const why = `${reasonsOf(closed)}\nInvitations name such an address, and others dial it when that master leads.`;
+  const why = `${reasonsOf(closed)}\nInvitations contain this address, and others connect to it when that master is the leader.`;
   const todo = `If the address is wrong or has changed, restart that master with --advertise ADDRESS.\n${adviceOf(closed)}`;
   return [masters, warn("addresses", what, why, todo)];
 }
@@ -59,7 +61,7 @@ export interface Carried {
 
 export function checkPackets(all: readonly Carried[]): Finding {
   const check = "large packets";
-  if (all.length === 0) return unknown(check, "no master took the probe");
+  if (all.length === 0) return unknown(check, "no master accepted the probe");
   const failed = all.find(({ out, back }) => !out || !back);
   if (!failed) return ok(check, "64 KB arrive in both directions");
   const { address, small, out, back } = failed;
@@ -67,7 +69,7 @@ export function checkPackets(all: readonly Carried[]): Finding {
   return bad(
     check,
     `${small ? "1 KB arrives" : "a short request arrives"}, but 64 KB ${way} ${address} do not`,
-    "A link on the way, often a VPN, has a smaller MTU and drops large packets without a word. " +
+    "A link along the path, often a VPN, has a smaller MTU and silently drops large packets. " +
       "Workers connect, but inputs, results and logs hang.",
     lowerMtu,
   );
@@ -75,14 +77,14 @@ export function checkPackets(all: readonly Carried[]): Finding {
 
 export function checkBearer({ name, role, invitation, expires }: WhoamiView): Finding {
   if (!invitation) return ok("token", `${name}, ${role}${expires ? `, until ${expires}` : ""}`);
-  const why = "An invitation can only get a token of its own.";
+  const why = "An invitation can only be exchanged for a token.";
   return bad("token", "this is an invitation", why, "skein join ADDRESS INVITATION");
 }
 
 /** `worker` is undefined if the cluster does not list this machine's worker. */
 export function checkOwnWorker(name: string, worker: WorkerView | undefined): Finding {
   if (worker?.connected) return ok("this worker", `${name} is connected and ${worker.state}`);
-  const why = "This machine reaches the cluster, but its worker has no session.";
+  const why = "This machine can reach the cluster, but its worker has no session.";
   return warn(
     "this worker",
     `${name} is not connected`,

@@ -15,7 +15,7 @@ export async function examineReplicas(
   if (Object.keys(services).length === 0) return [];
   // A leader that cannot answer is the finding of another check.
   const list = leader && (await client.services({ signal, strong: true }).catch(() => undefined));
-  if (!list) return [unknown(check, "only a leader knows where replicas listen")];
+  if (!list) return [unknown(check, "only the leader knows the replicas' addresses")];
   const [first, ...rest] = list.items.flatMap((service) => exposureOf(service) ?? []);
   if (!first) return [ok(check, "no worker reports a replica beyond loopback")];
   const why = [first.why, ...rest.map(({ what }) => what)].join("\n");

@@ -7,8 +7,8 @@ import { count, duration, listed, plural } from "../../protocol/text.ts";
 import { bad, judged, ntp, ok, warn, type Finding } from "./finding.ts";
 
 export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
-  if (leader) return ok("leader", `${leader.id} leads in term ${leader.term}`);
-  const why = "Nothing is decided until a master is elected, which normally takes seconds.";
+  if (leader) return ok("leader", `${leader.id} is the leader in term ${leader.term}`);
+  const why = "No work is scheduled until a leader is elected, which normally takes seconds.";
   const todo = "Check the masters' logs. `skein master list` shows which are running.";
   return bad("leader", "no leader", why, todo);
 }
@@ -16,8 +16,8 @@ export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
 export function checkStandbys({ items, survives }: MastersView): Finding {
   const away = items.filter(({ state }) => state === "away").map(({ id }) => id);
   if (away.length === 0) return ok("standbys", survives);
-  const what = `${listed(away)} ${away.length === 1 ? "is" : "are"} away`;
-  return warn("standbys", what, survives, "Start it again, or stop counting on it.");
+  const what = `${listed(away)} ${away.length === 1 ? "is" : "are"} unreachable`;
+  return warn("standbys", what, survives, "Restart it, or do not rely on it for failover.");
 }
 
 export function checkMasterClocks({ items }: MastersView): Finding {
@@ -27,7 +27,7 @@ export function checkMasterClocks({ items }: MastersView): Finding {
   return judged(clockLevel(worst), {
     check: "masters' clocks",
     what: `up to ${duration(worst)} apart`,
-    why: "Times of jobs and the age of logs jump when another master leads.",
+    why: "Job timestamps and log ages jump when the leader changes.",
     todo: ntp,
   });
 }
@@ -47,10 +47,10 @@ export function checkWorkers(
   const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
   if (gone.length > 0) {
     const what = `${listed(gone)}; ${count(active)} active`;
-    const why = "They stopped unexpectedly or cannot be reached; their tasks start elsewhere.";
+    const why = "They stopped unexpectedly or cannot be reached; their tasks restart elsewhere.";
     return warn("workers", what, why, "Check those machines and restart the workers.");
   }
-  if (active === 0) return warn("workers", "none is active", "Nothing would run.", start);
+  if (active === 0) return warn("workers", "none is active", "No tasks can run.", start);
   return ok("workers", `${count(active)} active`);
 }
 
@@ -62,14 +62,14 @@ export function checkArchive({
   return judged(archiveLevel(behind), {
     check: "archive",
     what: `${plural(behind, "batch", "batches")} behind`,
-    why: "Finished jobs cannot leave memory, and the journal cannot be trimmed, until the archive catches up.",
+    why: "Finished jobs cannot be evicted from memory, and the journal cannot be trimmed, until the archive catches up.",
     todo: "Check the speed of the data directory's disk, and the leader's log.",
   });
 }
 
 /** Passes on the problems that the masters report themselves. */
 export function checkAttention({ attention }: Pick<OverviewView, "attention">): Finding {
-  if (attention.length === 0) return ok("cluster", "the masters see nothing wrong");
+  if (attention.length === 0) return ok("cluster", "the masters report no problems");
   const level = attention.some((one) => one.level === "bad") ? bad : warn;
   const [first, ...rest] = attention.map(({ text }) => text);
   const hints = attention.flatMap(({ hint }) => (hint === null ? [] : [hint]));

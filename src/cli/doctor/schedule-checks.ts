@@ -11,7 +11,7 @@ export function checkSchedules(masters: Masters, schedules: Schedules, now: numb
   // Masters before 0.7.0 do not name their data.
   const known = masters.filter(({ tzdata }) => tzdata !== undefined);
   const doubts = schedules.flatMap(({ name, warning }) => (warning ? [`${name}: ${warning}`] : []));
-  const what = `${plural(doubts.length, "schedule")} may run at other times than were meant`;
+  const what = `${plural(doubts.length, "schedule")} may run at unintended times`;
   const todo = "Check the next runs with `skein schedule get NAME`, and set the schedule again.";
   return [
     ...(known.length > 0 ? [checkTzdata(known, schedules, now)] : []),
@@ -34,6 +34,6 @@ function checkTzdata(masters: Masters, schedules: Schedules, now: number): Findi
   );
   if (zones.size === 0) return ok("time zones", `${what}, but no schedule has a time zone`);
   const used = [...zones].slice(0, 5).join(", ");
-  const why = `The leader's Node decides when schedules run. If the rules of a zone have changed, its runs are an hour off. Schedules use ${used}.`;
+  const why = `Schedules use the time zone data of the leader's Node. If a zone's rules have changed, its runs are an hour off. Zones in use: ${used}.`;
   return warn("time zones", what, why, "Run every master on the same, current release of Node.");
 }

@@ -22,7 +22,7 @@ export async function examineDatabase(dataDir: string, env: Io["env"]): Promise<
     const { visitDatabase } = await import("../../master/storage/disk/journal-url.ts");
     const { address, journalId } = await visitDatabase(url);
     const empty = journalId === undefined ? ", and has no cluster yet" : "";
-    return [ok("database", `answers at ${address}${empty}`)];
+    return [ok("database", `reachable at ${address}${empty}`)];
   } catch (error) {
     return [unusable("database", error)];
   }
@@ -36,7 +36,7 @@ export async function examineBucket(env: Io["env"]): Promise<Finding[]> {
     const bucket = settings.objects?.bucket;
     if (!bucket) return [];
     for await (const _ of bucket.list("doctor/", AbortSignal.timeout(askMs))) break;
-    return [ok("bucket", `answers at ${bucket.address}`)];
+    return [ok("bucket", `reachable at ${bucket.address}`)];
   } catch (error) {
     return [unusable("bucket", error)];
   }
@@ -48,7 +48,7 @@ function unusable(check: string, error: unknown): Finding {
     check,
     "cannot be used from here",
     message,
-    todo ?? hint ?? "Correct this, and try again.",
+    todo ?? hint ?? "Fix the problem, and try again.",
   );
 }
 
@@ -70,7 +70,7 @@ export function checkStore(
 
 const connections = {
   verified: "encrypted, with a verified certificate",
-  local: "stays on the leader's machine",
+  local: "local to the leader's machine",
   unverified: "encrypted, but the certificate is not verified",
   plain: "not encrypted",
 };
@@ -84,14 +84,14 @@ function checkDatabase({
     judged(security === "verified" || security === "local" ? "ok" : "warn", {
       check: "database link",
       what: connections[security],
-      why: "Whoever controls the network can pose as the database, and then read and change all jobs.",
+      why: "Anyone who controls the network can impersonate the database, and then read and change all jobs.",
       todo: "Put `sslmode=verify-full` in the URL, and the provider's root certificate in SKEIN_JOURNAL_CA.",
     }),
     judged(hasSecrets ? "warn" : "ok", {
       check: "database secrets",
       what: hasSecrets ? "the cluster's token or key is in the schema" : "none is in the schema",
-      why: "Whoever can read the schema or its backups is an admin of the cluster, perhaps your application's role.",
-      todo: "Start the masters with SKEIN_TOKEN and SKEIN_KEY set to the contents of a master's files `token` and `tls.key`.",
+      why: "Anyone who can read the schema or its backups has admin access to the cluster. That may include your application's role.",
+      todo: "Start the masters with SKEIN_TOKEN and SKEIN_KEY set to the contents of a master's `token` and `tls.key` files.",
     }),
     // Many providers replicate below PostgreSQL. Their users could never get rid of a warning.
     hasSynchronousStandby

@@ -39,7 +39,7 @@ export function startDrillWorker(plan: WorkerPlan, cli: Cli): Child {
 
 export async function runDrillWorker(cli: Cli): Promise<void> {
   const text = cli.io.env[planName];
-  if (!text) throw usageError("Only `skein drill` starts such a worker.", "Leave out --as-worker.");
+  if (!text) throw usageError("Only `skein drill` starts such a worker.", "Omit --as-worker.");
   delete process.env[planName];
   // `startDrillWorker` of this same program wrote the text.
   const { id, folder, masters, token, trusted } = JSON.parse(text) as WorkerPlan;

@@ -79,10 +79,10 @@ export class Stage implements AsyncDisposable {
       const access = { masters, token: this.#tokens[at] ?? token, trusted: dialer.trusted };
       this.#workers.set(id, startDrillWorker({ id, folder: this.#folder, ...access }, this.#cli));
     }
-    await this.#prepare("The drill's workers have not joined", () => this.#areConnected());
+    await this.#prepare("The drill's workers did not join", () => this.#areConnected());
     await this.addTasks(firstTasks);
     const run = async () => (await this.starts()).length >= firstTasks;
-    await this.#prepare("The drill's tasks have not started", run);
+    await this.#prepare("The drill's tasks did not start", run);
   }
 
   /** Tells the leader of this drill. It takes no signal, because an aborted request could overtake the cleanup. */
@@ -100,8 +100,8 @@ export class Stage implements AsyncDisposable {
     const { signal } = this;
     for (const [id, child] of this.#workers) {
       if (!child.lives) {
-        const message = `A worker of the drill did not start: ${(await child.exited).how}.`;
-        throw new SkeinError("unreachable", message, { hint: "Its last words stand above." });
+        const message = `A drill worker failed to start: ${(await child.exited).how}.`;
+        throw new SkeinError("unreachable", message, { hint: "See its output above." });
       }
       const view = await this.client
         .worker(id, { signal, strong: true })
@@ -117,7 +117,7 @@ export class Stage implements AsyncDisposable {
   async #prepare(what: string, isDone: () => Promise<boolean>): Promise<void> {
     if (await this.until(isDone, 0, askMs)) return;
     throw new SkeinError("wait_expired", `${what} within ${duration(pastLimits.drillWaitMs)}.`, {
-      hint: "`skein doctor` checks this machine and its way to the masters.",
+      hint: "`skein doctor` checks this machine and its connection to the masters.",
     });
   }
 
@@ -166,7 +166,7 @@ export class Stage implements AsyncDisposable {
     await this.client.endDrill(this.id, { retryMs: pastLimits.drillEndMs }).catch(() => {
       const after = duration(limits.openJobSilenceMs);
       this.#cli.say(
-        `No leader has heard that the drill is over. It ends by itself after ${after}.`,
+        `Could not notify the leader that the drill is over. It ends automatically after ${after}.`,
       );
     });
   }

@@ -44,15 +44,15 @@ export async function killWorker(stage: Stage, cli: Cli): Promise<Check[]> {
   const whose = `A worker was killed. Its ${plural(doomed.length, "task")}`;
   // An election restarts the deadlines of all workers (L7).
   const why = !isSameTerm
-    ? " The leader changed meanwhile, so no time is promised."
+    ? " The leader changed during the test, so no time limit applies."
     : lostAfterMs > 0
-      ? ` From another machine, the leader sees only ${duration(lostAfterMs)} of silence.`
+      ? ` The leader is on another machine, so it first waits for ${duration(lostAfterMs)} of silence.`
       : "";
   const promisedMs = isSameTerm ? lostAfterMs + pastLimits.drillRecoveryMs : null;
   return [
     timeCheck("recovery", ms, promisedMs, {
       happened: (after) => `${whose} ran on the other worker after ${after}.${why}`,
-      never: `${whose} did not start again.`,
+      never: `${whose} did not restart.`,
     }),
     {
       name: "processes",
@@ -74,7 +74,7 @@ function isRunning(pid: number): boolean {
 
 export async function handOver(stage: Stage, cli: Cli): Promise<Check[]> {
   const { client, id, signal } = stage;
-  cli.progress("the leader hands over");
+  cli.progress("handing over leadership");
   // The cluster may have got into trouble since the drill began.
   const { term, standby } = await stage.announce(true);
   const before = await client.job(id, { signal, strong: true });
@@ -100,7 +100,7 @@ export async function handOver(stage: Stage, cli: Cli): Promise<Check[]> {
       text:
         restarted === 0
           ? `The ${before.tasks} running tasks kept running.`
-          : `${plural(restarted, "running task")} had to start again.`,
+          : `${plural(restarted, "running task")} had to restart.`,
       ...untimed,
     },
   ];
@@ -108,7 +108,7 @@ export async function handOver(stage: Stage, cli: Cli): Promise<Check[]> {
 
 export async function finish(stage: Stage, cli: Cli): Promise<Check[]> {
   const { client, id, signal } = stage;
-  cli.progress("the tasks end");
+  cli.progress("waiting for the tasks to finish");
   await stage.releaseTasks();
   let job = await client.job(id, { signal, strong: true });
   const haveEnded = async () => {

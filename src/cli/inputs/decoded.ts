@@ -30,7 +30,7 @@ const binaries = [
     "Save the sheet as CSV, or unpack the archive.",
   ],
   ["\u00d0\u00cf\u0011", "a workbook", "Save the sheet as CSV."],
-  ["\u001f\u008b", "compressed with gzip", "Unpack it on the way: <(gzip -dc FILE)"],
+  ["\u001f\u008b", "compressed with gzip", "Decompress it on the fly: <(gzip -dc FILE)"],
 ] as const;
 
 /** Yields blocks of whole lines, with their line ends. */
@@ -45,7 +45,7 @@ export async function* decoded(source: TextSource, end: LineEnd): AsyncGenerator
 
 export function tooLarge(what: string, hint: string): SkeinError {
   const most = `${limits.inputBytesMax / 2 ** 20} MiB`;
-  return new SkeinError("too_large", `${what} is larger than ${most}, the limit of one input.`, {
+  return new SkeinError("too_large", `${what} is larger than ${most}, the limit for one input.`, {
     hint,
   });
 }
@@ -122,7 +122,7 @@ function decoderOf(encoding: string): TextDecoder {
 }
 
 const encodingHint =
-  "Save it as UTF-8, or name its encoding: --encoding windows-1252, windows-1251, shift_jis, gbk.";
+  "Save it as UTF-8, or specify its encoding: --encoding windows-1252, windows-1251, shift_jis, gbk.";
 
 function decodeAs(decoder: TextDecoder, bytes: Uint8Array | undefined, name: string): string {
   try {

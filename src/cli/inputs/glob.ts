@@ -26,7 +26,7 @@ export async function glob(pattern: string, cwd: string): Promise<readonly strin
   const garbled = [...found].find((path) => path.includes("\ufffd"));
   if (garbled !== undefined && !(await exists(garbled))) {
     const message = `--input: the name of ${garbled} is not UTF-8, so no task could open it.`;
-    throw usageError(message, "Rename the file, or leave it out of the pattern.");
+    throw usageError(message, "Rename the file, or exclude it from the pattern.");
   }
   return [...found].toSorted();
 }

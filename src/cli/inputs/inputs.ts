@@ -117,7 +117,7 @@ async function find(word: string, flag: string, options: ReadOptions): Promise<F
   if (word === "-" || word === "/dev/stdin") {
     if (!stdin.isTTY)
       return { kind: "pipe", source: { name: "stdin", bytes: stdin, encoding, say } };
-    throw usageError(`${flag} - reads stdin, and stdin is a terminal.`, "Pipe something into it.");
+    throw usageError(`${flag} - reads stdin, but stdin is a terminal.`, "Pipe something into it.");
   }
   // A file with this name hides no range, and a stray file named "*.png" hides no other files.
   if (flag === "--input" && /^-?\d+\.\.[-\d.]+$|\*/.test(word)) return undefined;
@@ -133,7 +133,7 @@ async function matching(word: string, { cwd, sends }: InputOptions): Promise<Map
   if (!/[*?[{]/.test(word)) {
     throw usageError(
       `--input: there is no file "${word}", and it is not a range.`,
-      "Give 1..1000, a .ndjson file, a quoted pattern such as 'photos/*.jpg', or - for stdin.",
+      "Specify 1..1000, a .ndjson file, a quoted pattern such as 'photos/*.jpg', or - for stdin.",
     );
   }
   const { fixedPart, glob } = await import("./glob.ts");
@@ -144,8 +144,8 @@ async function matching(word: string, { cwd, sends }: InputOptions): Promise<Map
     return toSend(paths, [cwd, (await fixedPart(pattern, from)).folder]);
   if (paths.length > 0) return { items: paths, size: paths.length };
   throw usageError(
-    `--input: no ${word.endsWith("/") ? "folder" : "file"} matches "${word}".`,
-    'Check the pattern and the current folder. A pattern that ends with "/" selects folders.',
+    `--input: no ${word.endsWith("/") ? "directory" : "file"} matches "${word}".`,
+    'Check the pattern and the current directory. A pattern that ends with "/" selects directories.',
   );
 }
 

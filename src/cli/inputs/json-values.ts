@@ -43,7 +43,7 @@ export async function* jsonValues(
       size += line.length + 1;
       if (size > limits.inputBytesMax + 1) {
         const advice = "Write one input per line, as jq -c '.[]' does.";
-        throw tooLarge(`The value that begins in line ${first} of ${options.name}`, advice);
+        throw tooLarge(`The value that begins on line ${first} of ${options.name}`, advice);
       }
       // Most values have one line, and need no search for their end.
       if (open.length > 1 && (depth += depthOf(line)) > 0) continue;
@@ -101,7 +101,7 @@ export function readJson(
     const shown = digits.length > 40 ? `${digits.slice(0, 40)}…` : digits;
     const hint = "To keep its digits, put it in quotes.";
     if (value === 0 || Math.abs(value) >= 1e15) {
-      const message = `${where()}: a number of JavaScript cannot hold ${shown}.`;
+      const message = `${where()}: a JavaScript number cannot represent ${shown}.`;
       throw new SkeinError("bad_line", message, { hint });
     }
     say(`${where()}: the number ${shown} is rounded to ${value}, and others may be too. ${hint}`);
@@ -117,7 +117,7 @@ function isExactly(value: number, digits: string): boolean {
 /** Describes a JSON syntax error. It detects a trailing comma, where the parser blames the next token. */
 function jsonProblem(text: string, firstLine: number, cause: Error): string {
   const lineAt = (at: number) =>
-    text.includes("\n") ? ` in line ${firstLine + text.slice(0, at).split("\n").length - 1}` : "";
+    text.includes("\n") ? ` on line ${firstLine + text.slice(0, at).split("\n").length - 1}` : "";
   const comma = /,\s*(?:[\]}]|$)/.exec(text);
   if (comma && parses(text.slice(0, comma.index) + text.slice(comma.index + 1))) {
     const before = text.slice(Math.max(0, comma.index - 20), comma.index);

@@ -8,7 +8,7 @@ export function oneInput(text: string, options: Omit<JsonOptions, "name">): unkn
   if (parses(text)) return readJson(text, () => "The input", options);
   if (!/^\s*[[{]/.test(text)) return text;
   throw usageError(
-    "The input begins like JSON, but it is not JSON.",
-    `Put it in single quotes, and its names in double quotes: '{"width": 640}'.`,
+    "The input looks like JSON, but is not valid JSON.",
+    `Put it in single quotes, and its keys in double quotes: '{"width": 640}'.`,
   );
 }

@@ -95,7 +95,7 @@ test("a number that is the name of another column means that column, and that is
   ]);
   const { all, notices } = await ran(["x", "{2}"], [row]);
   expect(all).toEqual([["x", "c"]]);
-  expect(notices).toEqual(['{2} is the column named "2", and not column number 2.']);
+  expect(notices).toEqual(['{2} is the column named "2", not column number 2.']);
 });
 
 test("each cell arrives unchanged by its name and by its number, whatever it holds", async () => {

@@ -102,11 +102,14 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
     const late = isRow(item) ? unknown.find((mark) => valueOf(item, mark, [])) : undefined;
     if (late === undefined) yield item;
     else
-      throw usageError(`Input ${number} has "${late}", which the inputs before it lack.`, lackHint);
+      throw usageError(
+        `Input ${number} has "${late}", which earlier inputs do not have.`,
+        lackHint,
+      );
   }
 }
 
-const lackHint = `Give each row that key, for example with jq -c '{"KEY": null} + .'`;
+const lackHint = `Add that key to every row, for example with jq -c '{"KEY": null} + .'`;
 
 function noticesOf(
   known: readonly string[],
@@ -119,7 +122,7 @@ function noticesOf(
   const doubtful = known
     .map((mark) => mark.replace(/[./]+$/, ""))
     .filter((name) => columns.includes(name) && (nthOf(columns, name) ?? name) !== name)
-    .map((name) => `{${name}} is the column named "${name}", and not column number ${name}.`);
+    .map((name) => `{${name}} is the column named "${name}", not column number ${name}.`);
   return [...(names.length > 0 ? [left] : []), ...new Set(doubtful)];
 }
 
@@ -139,7 +142,7 @@ async function* filled(
       if (mark === "#") return [mark, number];
       const value = mark === "" ? { text: textOf(item) + inside } : valueOf(item, mark, order);
       if (value) return [mark, value.text];
-      const message = `Input ${number} has no "${mark}", which the command asks for.`;
+      const message = `Input ${number} has no "${mark}", which the command uses.`;
       throw usageError(message, isRow(item) ? lackHint : undefined);
     });
     yield {

@@ -21,7 +21,7 @@ export function parseRange(text: string, keepsZeros: boolean): Range | undefined
   if (![first, last, step].every(Number.isSafeInteger) || step < 1) {
     throw usageError(
       `--input: "${text}" is not a valid range.`,
-      "Write it as 1..1000, or 0..100..5.",
+      "Use a range such as 1..1000 or 0..100..5.",
     );
   }
   const size = Math.floor(Math.abs(last - first) / step) + 1;

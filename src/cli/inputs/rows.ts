@@ -25,7 +25,7 @@ export async function* rowsOf(
   const zero = head.indexOf("\0");
   if (zero >= 0) {
     const line = head.slice(0, zero).split("\n").length;
-    throw usageError(`${name} is not a text file: there is a zero byte in line ${line}.`);
+    throw usageError(`${name} is not a text file: there is a NUL byte on line ${line}.`);
   }
   const reading = { name, say, ...options };
   const firstLine = head.trimStart().split(/[\r\n]/, 1)[0] ?? "";

@@ -104,7 +104,7 @@ async function* withoutEmpty(lines: AsyncIterable<Line>, { name, say }: TableOpt
       continue;
     }
     if (firstEmpty !== undefined && !isTold)
-      say(`Line ${firstEmpty} of ${name} has only empty cells. Such rows are left out.`);
+      say(`Line ${firstEmpty} of ${name} has only empty cells. Such rows are skipped.`);
     [hasBegun, isTold] = [true, firstEmpty !== undefined];
     yield line;
   }
@@ -113,7 +113,8 @@ async function* withoutEmpty(lines: AsyncIterable<Line>, { name, say }: TableOpt
 /** Reads --separator, which may be a name or an escape, because a tab is hard to type. */
 function typedSeparator(head: string, { separator, name, say }: TableOptions): string | undefined {
   if (separator === undefined) return undefined;
-  if (separator === "") throw usageError("--separator is empty.", "Give one such as ';' or tab.");
+  if (separator === "")
+    throw usageError("--separator is empty.", "Specify one, such as ';' or tab.");
   const named = Object.entries({ ...separators, " ": "space" }).find(
     ([, word]) => word === separator.toLowerCase(),
   );
@@ -205,7 +206,8 @@ function mostCommon(widths: readonly number[]): number {
 function checkNames(record: readonly string[], name: string): readonly string[] {
   const names = record.slice(0, record.findLastIndex((cell) => cell !== "") + 1);
   const nameless = names.indexOf("", 1);
-  const hint = "The first row names the columns: remove anything above it, or add --no-header.";
+  const hint =
+    "The first row must contain the column names: remove anything above it, or add --no-header.";
   if (nameless >= 0) throw usageError(`${name}: column ${nameless + 1} has no name.`, hint);
   const twice = names.find((one, i) => names.indexOf(one) < i);
   if (twice !== undefined) throw usageError(`${name}: two columns are named "${twice}".`, hint);
@@ -215,7 +217,7 @@ function checkNames(record: readonly string[], name: string): readonly string[] 
 function row(names: readonly string[], cells: readonly string[], where: string): object {
   const over = cells.slice(names.length).some((cell) => cell !== "");
   if (cells.length < names.length || over) {
-    const count = `${plural(cells.length, "cell")}, and the first row names ${names.length}`;
+    const count = `${plural(cells.length, "cell")}, but the header has ${names.length}`;
     const hint = "Quote cells that contain the separator, and remove titles above the header.";
     throw usageError(`${where} has ${count}.`, hint);
   }

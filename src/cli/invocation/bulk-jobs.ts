@@ -28,7 +28,7 @@ interface Change {
 
 /** Checks that the user gave either ids or a filter, but not both. */
 export function checkSelection(words: readonly string[], { filter, expect }: BulkOptions): void {
-  const example = "Give ids, or --filter 'state:failed label.team=x'.";
+  const example = "Specify ids, or --filter 'state:failed label.team=x'.";
   if (words.length === 0 && filter === undefined)
     throw usageError("No jobs were specified.", example);
   if (words.length > 0 && filter !== undefined) {

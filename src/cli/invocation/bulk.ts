@@ -8,7 +8,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 export async function idsFrom(words: readonly string[], cli: Cli): Promise<readonly string[]> {
   if (!words.includes("-")) return words;
   if (cli.io.stdin.isTTY) {
-    throw usageError('"-" reads ids from stdin, and stdin is a terminal.', "Pipe ids into it.");
+    throw usageError('"-" reads ids from stdin, but stdin is a terminal.', "Pipe ids into it.");
   }
   const decoder = new TextDecoder();
   let text = "";

@@ -8,7 +8,7 @@ export function jobArgument(text: string): string {
   const name = parseTaskName(text.toLowerCase());
   if (!name) throw badId(text);
   if (name.task === undefined) return name.job;
-  throw usageError(`"${text}" names a task; a job is expected here.`, `Leave out "/${name.task}".`);
+  throw usageError(`"${text}" is a task id, but a job id is expected.`, `Omit "/${name.task}".`);
 }
 
 /** Parses JOB or JOB/TASK. */

@@ -61,7 +61,7 @@ export interface FilterOptions {
   readonly filter?: string;
 }
 
-const filterHelp = "terms: state:failed !queue:night label.team=x created>2h";
+const filterHelp = "filter terms: state:failed !queue:night label.team=x created>2h";
 
 export function filterOption(command: Command, help = filterHelp): Command {
   return command.option("--filter <terms>", help);

@@ -11,7 +11,7 @@ export function placeOptions(command: Command): Command {
   return command
     .addOption(new Option("--url <url>", "address of a master (SKEIN_URL)").helpGroup(placeGroup))
     .addOption(
-      new Option("--token-file <file>", "file that holds the token (SKEIN_TOKEN)").helpGroup(
+      new Option("--token-file <file>", "file that contains the token (SKEIN_TOKEN)").helpGroup(
         placeGroup,
       ),
     )
@@ -37,7 +37,7 @@ export function clusterOptions(command: Command): Command {
 
 /** Like `clusterOptions`, for the commands that can show a past moment. */
 export function readOptions(command: Command): Command {
-  const help = `show a past moment: 14:03, 2h (ago), "2026-11-17 14:03", or an event's id`;
+  const help = `show the state at a past time: 14:03, 2h (ago), "2026-11-17 14:03", or an event id`;
   return clusterOptions(command.option("--at <time>", help));
 }
 
@@ -59,7 +59,7 @@ export function excludeOption(command: Command): Command {
   };
   return command.option(
     "--exclude <name>",
-    "leave this name out of folders; may be repeated",
+    "exclude this name from directories; may be repeated",
     parse,
   );
 }
@@ -77,8 +77,8 @@ export function wholeNumber(min: number, max = Number.MAX_SAFE_INTEGER): (text: 
   return (text) => {
     const number = Number(text);
     if (/^-?\d+$/.test(text) && number >= min && number <= max) return number;
-    const most = max === Number.MAX_SAFE_INTEGER ? " up" : ` to ${max}`;
-    throw new InvalidArgumentError(`It must be a whole number from ${min}${most}.`);
+    const range = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+    throw new InvalidArgumentError(`It must be an integer ${range}.`);
   };
 }
 
@@ -124,7 +124,7 @@ export function pairs(
 ): Readonly<Record<string, string>> {
   const more = text.split(",").map((pair) => {
     const at = pair.indexOf("=");
-    if (at <= 0) throw new InvalidArgumentError("Write it as name=value.");
+    if (at <= 0) throw new InvalidArgumentError("Use the form name=value.");
     return [pair.slice(0, at).trim(), pair.slice(at + 1).trim()] as const;
   });
   return { ...before, ...Object.fromEntries(more) };
@@ -136,7 +136,7 @@ export function variable(
   before: Readonly<Record<string, string>> = {},
 ): Readonly<Record<string, string>> {
   const at = text.indexOf("=");
-  if (at <= 0) throw new InvalidArgumentError("Write it as NAME=value.");
+  if (at <= 0) throw new InvalidArgumentError("Use the form NAME=value.");
   return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
 }
 
@@ -146,5 +146,5 @@ export function collected(text: string, before: readonly string[] = []): readonl
 }
 
 export function cannotWaitInPast() {
-  return usageError("--wait cannot be combined with --at.", "Leave out one of them.");
+  return usageError("--wait cannot be combined with --at.", "Specify only one of them.");
 }

@@ -23,7 +23,7 @@ export async function oneTask(
   const id = shortId(job.id);
   throw usageError(
     `Job ${id} has ${count(job.tasks)} tasks: specify one.`,
-    `Write ${id}/NUMBER; \`skein task list ${id}\` shows them.`,
+    `Use ${id}/NUMBER; \`skein task list ${id}\` lists the tasks.`,
   );
 }
 

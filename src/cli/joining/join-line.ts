@@ -10,7 +10,7 @@ export type JoinLine =
   | { readonly kind: "new"; readonly url: string; readonly token: string };
 
 const tokenLength = 47;
-const copyAgain = "Copy the whole line from `skein invite`: `skein join ADDRESS TOKEN`.";
+const copyAgain = "Copy the entire line from `skein invite`: `skein join ADDRESS TOKEN`.";
 
 export function parseJoinLine(text: string): JoinLine {
   // Chats add quotes, stars, invisible characters and a full stop, and scripts break lines with a backslash.

@@ -16,7 +16,7 @@ export async function checkMasterPlace(
 ): Promise<void> {
   if (existsSync(workerFile(dataDir))) {
     throw new SkeinError("conflict", `${dataDir} belongs to a machine that joined as a worker.`, {
-      hint: "Run `skein leave` first. A master that joins runs a worker too.",
+      hint: "Run `skein leave` first. A joined master also runs a worker.",
     });
   }
   const dir = mastersDir(dataDir);
@@ -39,8 +39,8 @@ export async function checkMasterPlace(
   }
   if (isFit) return;
   const next =
-    invitation === "used" ? "Get a new invitation first." : "The invitation is still good.";
-  throw new SkeinError("conflict", `${dataDir} holds the data of another cluster.`, {
+    invitation === "used" ? "Get a new invitation first." : "The invitation is still valid.";
+  throw new SkeinError("conflict", `${dataDir} contains another cluster's data.`, {
     hint: `Move it away, or join with another directory: --data DIR. ${next}`,
   });
 }

@@ -32,8 +32,8 @@ export async function fileFor(newcomer: Newcomer, place: Place): Promise<string>
 async function fileOfWorker(newcomer: Newcomer, { dataDir, as }: Place): Promise<string> {
   if (as !== undefined) {
     throw usageError(
-      "--as names a person's cluster, but this line is for a worker.",
-      "Name a worker with --id. To submit from here, get a line from `skein invite NAME`.",
+      "--as applies only to user invitations, but this one is for a worker.",
+      "Name a worker with --id. To submit from here, get an invitation from `skein invite NAME`.",
     );
   }
   const file = workerFile(dataDir);
@@ -64,7 +64,7 @@ async function checkNoForeignOutcomes(spool: string, newcomer: Newcomer): Promis
   const { journalId } = await loadSpool(spool, silentLog);
   if (journalId === null || journalId === newcomer.journalId) return;
   throw new SkeinError("conflict", `${spool} has results that another cluster has not received.`, {
-    hint: "Join with another directory, --data DIR, or under another name, --id NAME.",
+    hint: "Join with another directory (--data DIR) or another name (--id NAME).",
   });
 }
 
@@ -79,9 +79,13 @@ function fileOfPerson(newcomer: Newcomer, { env, as }: Omit<Place, "dataDir">): 
   const holder = isOfSameCluster(before, newcomer)
     ? `the token of ${before.name}`
     : "another cluster";
-  throw new SkeinError("conflict", `The name ${name} already stands for ${holder} here.`, {
-    hint: `Choose another name with --as NAME, or run \`skein leave ${name}\` first.`,
-  });
+  throw new SkeinError(
+    "conflict",
+    `The name ${name} already refers to ${holder} on this machine.`,
+    {
+      hint: `Choose another name with --as NAME, or run \`skein leave ${name}\` first.`,
+    },
+  );
 }
 
 /** Gives a person's cluster another name, if the user asks for one. */

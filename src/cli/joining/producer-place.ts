@@ -14,7 +14,7 @@ export interface ProducerPlace {
 }
 
 const elsewhere =
-  "For other machines, start the masters with --listen --cert FILE --key FILE --advertise NAME. Or put a proxy that ends TLS in front of them, and add --via URL here.";
+  "For other machines, start the masters with --listen --cert FILE --key FILE --advertise NAME. Or put a proxy that terminates TLS in front of them, and add --via URL here.";
 
 /** `dialled` are the addresses that this command uses. @throws SkeinError `usage` if a producer can use none */
 export function producerPlace(
@@ -25,7 +25,7 @@ export function producerPlace(
   // A master that listens needs the fixed name only if it has a certificate of its own.
   if (urls.length > 0 && cluster.pin !== null && cluster.package?.needsFixedName) {
     const bare = urls.map(hostOf).find((host) => isIP(host) !== 0);
-    const note = `The certificate must be valid for ${bare}. If it is for a name, start the masters with --advertise NAME, or put that name into SKEIN_URL.`;
+    const note = `The certificate must be valid for ${bare}. If it is for a name, start the masters with --advertise NAME, or use that name in SKEIN_URL.`;
     return { urls, note: bare === undefined ? undefined : note };
   }
   const here = [...new Set([...dialled, ...cluster.masters])].filter(

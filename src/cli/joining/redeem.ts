@@ -124,7 +124,7 @@ function secretIn(file: string, invitation: string): string {
   const token = readFileSync(file, "utf8").trim();
   if (parseToken(token)) return token;
   throw usageError(
-    `${file} is damaged: it does not hold a token.`,
+    `${file} is corrupt: it does not contain a token.`,
     "Delete the file, and paste the line again.",
   );
 }
@@ -132,6 +132,6 @@ function secretIn(file: string, invitation: string): string {
 /** Returns a client that uses these addresses and this token, whatever the environment says. */
 export function clientAt(masters: readonly string[], token: string, cli: Cli): Promise<Client> {
   const dialer = new Dialer({ pin: parseToken(token)?.pin });
-  const hint = "Check the address, and that a master runs there.";
+  const hint = "Check the address, and that a master is running there.";
   return clientOf({ masters, token, dialer, hint }, cli.io.env, (text) => cli.say(text));
 }

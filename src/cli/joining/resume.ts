@@ -39,7 +39,7 @@ export async function resume(
   if (files.length === 0) {
     throw usageError(
       `This machine has not joined a cluster: there is no ${workerFile(dataDir)}.`,
-      "Run `skein invite` on a machine of the cluster, and paste the whole line here.",
+      "Run `skein invite` on a machine in the cluster, and paste the entire line here.",
     );
   }
   if (address === undefined) {

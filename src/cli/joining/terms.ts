@@ -12,13 +12,13 @@ export const tokenRoles = ["viewer", "submitter", "operator", "admin", "worker"]
 export function lifetime(text: string): number {
   const ms = parseDuration(text, "--for");
   if (ms > 0) return ms;
-  throw usageError("--for: a token must last longer than 0 s.", "Give a time such as 1h or 90d.");
+  throw usageError("--for must be longer than 0 s.", "Specify a duration such as 1h or 90d.");
 }
 
 /** Names are written to the journal and to logs, so a token must not become one. */
 export function tokenName(text: string): string {
   if (!text.includes("skn_")) return text;
-  throw usageError("A token was given in place of a name.", "`skein token list` shows the names.");
+  throw usageError("A token was passed instead of a name.", "`skein token list` shows the names.");
 }
 
 /** Warns if this role could become an admin by a task that reads a master's files (D11). */
@@ -28,8 +28,8 @@ export async function warnOfExposedSecrets(role: string, client: Client, cli: Cl
   if (exposing.length === 0) return;
   cli.say(
     `${cli.err.symbols.warn} A worker runs on a master's machine (${exposing.join(", ")}). If both run as ` +
-      "one user, a task can read the cluster's own token, so whoever submits can become an admin. " +
-      "To prevent it, use `--workers 0` or `--sandbox` there, or run them as two users.",
+      "the same user, a task can read the cluster's own token, so any submitter can become an admin. " +
+      "To prevent it, use `--workers 0` or `--sandbox` there, or run them as different users.",
   );
 }
 

@@ -46,10 +46,10 @@ export function chooseWords(
   if (!before?.length || given.join() === before.join()) return given;
   const earlier = before.map(shellWord).join(" ");
   if (given.length === 0) {
-    tell(`The worker keeps its options: ${earlier}`);
+    tell(`Using the worker's saved options: ${earlier}`);
     return before;
   }
-  tell(`The new options replace all of the worker's earlier ones: ${earlier}`);
+  tell(`The new options replace all of the worker's saved options: ${earlier}`);
   if (before.includes("--sandbox") && !given.includes("--sandbox"))
     tell("Tasks now run without a sandbox. To keep it, add --sandbox.");
   return given;

@@ -67,7 +67,7 @@ function asOfLines({ time, batch, recorded, silentUntil, contradiction }: AsOf):
   const last = since(recorded) === clock ? "" : `, which was recorded at ${since(recorded)}`;
   const silence = silentUntil && `from ${since(recorded)} to ${since(silentUntil)}`;
   return [
-    ...(contradiction ? [`${contradiction} Ask another master with --url.`] : []),
+    ...(contradiction ? [`${contradiction} Query another master with --url.`] : []),
     `As of ${day} ${clock}, after batch ${batch}${last}:`,
     ...(silence ? [`Nothing was recorded ${silence}. The cluster may have been down.`] : []),
   ];

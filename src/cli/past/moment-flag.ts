@@ -15,9 +15,9 @@ export function parseMoment(typed: string, flag: string, now = Date.now()): stri
   const text = typed.trim();
   const when = parseWhen(text);
   if (when && "index" in when) return text;
-  const wall = when?.wall ?? parseTime(typed, flag, now, `Write ${forms}, or the id of an event.`);
+  const wall = when?.wall ?? parseTime(typed, flag, now, `Use ${forms}, or an event id.`);
   if (wall <= now) return new Date(wall).toISOString();
-  throw refusing(typed, flag)("is in the future", "Give an earlier moment.");
+  throw refusing(typed, flag)("is in the future", "Specify an earlier time.");
 }
 
 /** Like `parseMoment` for `skein logs`, where a number is Unix time, as for `docker logs`. */
@@ -26,12 +26,12 @@ export function parseSince(typed: string, now: number): number {
   const isOlder = /^\d{4}-\d\d(?:-\d\d)?$|^\d{4}-.* [ECMP][SD]T$/i.test(typed);
   const wall = isOlder ? Date.parse(typed) : NaN;
   if (!Number.isNaN(wall)) return wall;
-  return parseTime(typed.replace(/^(?=\d{10}(?:\.\d+)?$)/, "@"), "--since", now, `Write ${forms}.`);
+  return parseTime(typed.replace(/^(?=\d{10}(?:\.\d+)?$)/, "@"), "--since", now, `Use ${forms}.`);
 }
 
 /** Reads a time that may be in the future. It needs its date, because "09:00" or "2h" could mean either way. */
 export function parseDatedTime(typed: string, flag: string, now: number): Date {
-  const hint = 'Write a date and a time, such as "2027-03-01 09:00".';
+  const hint = 'Specify a date and time, such as "2027-03-01 09:00".';
   if (/^\d{4}-|^@/.test(withIsoDay(typed))) return new Date(parseTime(typed, flag, now, hint));
   throw refusing(typed, flag)("has no date", hint);
 }
@@ -41,8 +41,8 @@ function parseTime(typed: string, flag: string, now: number, hint: string): numb
   const refuse = refusing(typed, flag);
   const wall = exactTime(text) ?? timeAgo(text, now) ?? localOf(text.toLowerCase(), now, refuse);
   if (wall !== undefined) return wall;
-  const zone = `Leave out the zone for local time, or give a date and an offset: "2026-11-17 14:03 +01:00".`;
-  throw refuse("is not a moment", /:\d\d ?[A-Z]{3,4}$/.test(text) ? zone : hint);
+  const zone = `Omit the zone for local time, or specify a date and an offset: "2026-11-17 14:03 +01:00".`;
+  throw refuse("is not a valid time", /:\d\d ?[A-Z]{3,4}$/.test(text) ? zone : hint);
 }
 
 function refusing(typed: string, flag: string): Refuse {
@@ -75,12 +75,12 @@ function localOf(text: string, now: number, refuse: Refuse): number | undefined 
 function onlyTimeOf(reading: number, refuse: Refuse): number {
   const [first, second] = timesOf(reading);
   if (first === undefined) {
-    const hint = "Give a time before or after that change.";
-    throw refuse("did not happen, because the clocks were put forward", hint);
+    const hint = "Specify a time before or after that change.";
+    throw refuse("does not exist, because the clocks moved forward", hint);
   }
   if (second === undefined) return first;
-  const hint = `Write ${withOffset(first)} for the first, or ${withOffset(second)} for the second.`;
-  throw refuse("happened twice, because the clocks were put back", hint);
+  const hint = `Use ${withOffset(first)} for the first occurrence, or ${withOffset(second)} for the second.`;
+  throw refuse("is ambiguous, because the clocks moved back", hint);
 }
 
 /** The times at which the local clock showed this reading, earliest first: none, one or two. */

@@ -57,7 +57,7 @@ export function processIo(): Io {
     const isClosed = error.code === "EPIPE" || error.code === "ECONNRESET";
     if (isClosed) left.abort();
     // Any other error comes from a file that cannot be written.
-    pipe.abort(isClosed ? new PipeClosed("nobody reads stdout") : named(error, "stdout"));
+    pipe.abort(isClosed ? new PipeClosed("stdout was closed") : named(error, "stdout"));
     const code = isClosed ? exitCodes.pipe : exitCodes.limit;
     setTimeout(() => process.exit(code), pipeGraceMs).unref();
   };

@@ -139,7 +139,9 @@ export function jobVerdict(
   const sentences = [
     endSentence(state, tasks, counts),
     parts.length > 0 ? `${parts.join(", ")}.` : "",
-    worst && counts.failed > 0 ? `Most often: ${sentence(worst.message || worst.reason)}` : "",
+    worst && counts.failed > 0
+      ? `Most common error: ${sentence(worst.message || worst.reason)}`
+      : "",
     attemptsLost > 0 ? `${plural(attemptsLost, "attempt")} lost with a worker.` : "",
   ];
   return sentences.filter((part) => part !== "").join(" ");

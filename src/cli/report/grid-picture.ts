@@ -36,7 +36,7 @@ export function drawGrid(grid: GridView): SvgPicture {
       id="grid"
       viewBox="0 0 ${width} ${Math.max(1, height)}"
       role="img"
-      aria-label="Every task by its state"
+      aria-label="All tasks by state"
     >
       ${marks}
     </svg>`,

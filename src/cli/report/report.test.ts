@@ -146,7 +146,7 @@ describe("the page", () => {
       at: Date.parse("2026-11-20T12:00:00.000Z"),
     });
     expect(text).toContain("Nothing ran in this time.");
-    expect(text).toContain("No worker ran any of it.");
+    expect(text).toContain("No worker has run this job.");
     expect(text).toContain("run the report again for the final state");
   });
 });

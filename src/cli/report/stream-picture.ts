@@ -263,7 +263,7 @@ function frame(rows: readonly Row[], plot: Plot, marks: readonly Html[]): Html {
     id="stream"
     viewBox="0 0 ${edge.wide} ${tenth(bottom + edge.axis)}"
     role="img"
-    aria-label="Task stream: what ran when, a row per slot"
+    aria-label="Task stream: attempts over time, one row per slot"
   >
     <rect
       class="plot"

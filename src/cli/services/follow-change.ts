@@ -32,7 +32,9 @@ export interface Change {
 const noteMs = 5_000;
 
 export function changeOptions(command: Command): Command {
-  return clusterOptions(jsonOption(command.option("-d, --detach", "do not wait until it is done")));
+  return clusterOptions(
+    jsonOption(command.option("-d, --detach", "do not wait for the change to complete")),
+  );
 }
 
 export async function followChange(
@@ -54,20 +56,20 @@ export async function followChange(
   else {
     sayDone(service, urls, cli);
     const isNew = change.code !== undefined && service.changed && service.version === 1;
-    if (isNew) cli.say(cli.err.dim(`  It runs until you type: skein service remove ${name}`));
+    if (isNew) cli.say(cli.err.dim(`  It runs until you remove it: skein service remove ${name}`));
   }
   const { warn } = cli.err.symbols;
   const exposure = exposureText(service);
   if (exposure !== undefined) cli.say(`${warn} ${exposure}`);
   if (doubt === undefined) return;
-  const start: Step[] = gateways.length === 0 ? [["if none runs", "skein gateway"]] : [];
+  const start: Step[] = gateways.length === 0 ? [["if none is running", "skein gateway"]] : [];
   cli.sayNext(`${warn} ${doubt}`, ...start);
 }
 
 function sayDetached({ name, version, changed }: ServiceChangedView, cli: Cli): void {
   const text = changed
-    ? `${name} v${version} is on its way.`
-    : `Nothing differs from ${name} v${version}.`;
+    ? `${name} v${version} is being deployed.`
+    : `No changes from ${name} v${version}.`;
   cli.sayNext(text, ["state", `skein why ${name}`], ["output", `skein logs ${name} -f`]);
 }
 
@@ -110,11 +112,11 @@ function sayGoesOn({ name, version, next, rollbackTo }: ServiceChangedView, cli:
   const back: Step =
     rollbackTo === null
       ? ["stop it", `skein service remove ${name}`]
-      : ["take it back", `skein service rollback ${name}`];
+      : ["roll back", `skein service rollback ${name}`];
   const isDeploy = next === version;
   cli.progress("");
   cli.sayNext(
-    `\nThe ${isDeploy ? `deploy of ${name} v${version}` : `change of ${name}`} goes on without you.`,
+    `\nThe ${isDeploy ? `deploy of ${name} v${version}` : `change of ${name}`} continues in the background.`,
     ["state", `skein why ${name}`],
     ...(isDeploy ? [back] : []),
   );
@@ -126,13 +128,13 @@ function withFolderHint(error: unknown, { code }: ServiceChangeInput): unknown {
   if (code?.kind !== "command" || code.files?.length) return error;
   // A program that runs, but is not ready, has found its files.
   if (!keptEnding(error)) return error;
-  const hint = `The command ran in an empty folder. To send your files along, add \`--dir .\`\n${error.hint}`;
+  const hint = `The command ran in an empty directory. To send your files, add \`--dir .\`\n${error.hint}`;
   return new SkeinError(error.code, error.message, { ...error.details, hint });
 }
 
 function sayDone(service: ServiceChangedView, urls: readonly string[], cli: Cli): void {
   const { name, version, changed, state, replicas, functions } = service;
-  const head = `${cli.err.symbols.ok} ${changed ? "" : "Nothing differs. "}${name} v${version}`;
+  const head = `${cli.err.symbols.ok} ${changed ? "" : "No changes. "}${name} v${version}`;
   const [first] = functions;
   const call = first === undefined ? `skein call ${name} /` : `skein call ${first} INPUT`;
   const [reach = call, ...more] = urls;
@@ -143,11 +145,12 @@ function sayDone(service: ServiceChangedView, urls: readonly string[], cli: Cli)
     ]);
   }
   const many = replicas.ready > 1 ? ` with ${plural(replicas.ready, "replica")}` : "";
-  const is = state === "asleep" ? "works. It sleeps until somebody calls it" : `is ready${many}`;
+  const is =
+    state === "asleep" ? "is deployed, and scaled to zero until it is called" : `is ready${many}`;
   cli.say(`${head} ${is}: ${reach}`);
-  for (const url of more) cli.say(`  It also answers at ${url}`);
+  for (const url of more) cli.say(`  Also available at ${url}`);
   if (replicas.ready < replicas.wanted) {
-    const short = `${replicas.ready} of ${plural(replicas.wanted, "replica")} found room.`;
+    const short = `${replicas.ready} of ${plural(replicas.wanted, "replica")} could be placed.`;
     cli.sayNext(`${cli.err.symbols.warn} Only ${short}`, ["why", `skein why ${name}`]);
   }
 }

@@ -13,6 +13,6 @@ export async function blameSchedule(
   if (!(error instanceof SkeinError) || error.code !== "unknown_service") throw error;
   await client.schedule(name, { signal: cli.io.signal }).catch(() => Promise.reject(error));
   throw new SkeinError(error.code, `${name} is a schedule, and each of its runs is a job.`, {
-    hint: `Give the id of a run. \`skein schedule get ${name}\` names the last one.`,
+    hint: `Specify a run's job id. \`skein schedule get ${name}\` shows the latest.`,
   });
 }

@@ -17,32 +17,40 @@ export interface ServiceFlags
   readonly env?: readonly string[];
 }
 
-const group = "Settings (what is not given stays as it was):";
+const group = "Settings (omitted settings keep their current values):";
 
 export function serviceOptions(command: Command): Command {
   const option = (flags: string, text: string) => new Option(flags, text).helpGroup(group);
   const routes = (text: string, before?: readonly string[] | false) =>
     collected(text, before || []);
   const all = [
-    option("--replicas <n>", "3, or a range that follows the load: 1..10 (at first: 1)"),
-    option("--route <host/path>", "where browsers reach it; may be repeated").argParser(routes),
-    option("--no-route", "only programs of the cluster can call it"),
+    option("--replicas <n>", "a fixed number, or an autoscaling range such as 1..10 (initially 1)"),
+    option("--route <host/path>", "public host and path of the service; may be repeated").argParser(
+      routes,
+    ),
+    option("--no-route", "allow calls only from the cluster's clients"),
     option(
       "--env <name[=value]>",
-      "set a secret variable; NAME takes your own value, and NAME= removes it",
+      "set a secret variable; NAME copies it from your environment, and NAME= removes it",
     ).argParser(collected),
-    option("--concurrency <n>", "calls that one replica has at a time (at first: 100)").argParser(
+    option("--concurrency <n>", "maximum concurrent calls per replica (initially 100)").argParser(
       wholeNumber(1, 1_000_000),
     ),
-    option("--timeout <time>", "longest wait for a response to begin (at first: 60s)"),
-    option("--start <time>", "time for a replica to become ready (at first: 60s)"),
-    option("--drain <time>", "time for its calls to end, and again after SIGTERM (at first: 30s)"),
-    option("--health </path>", "a path that answers 2xx while a replica is healthy"),
+    option("--timeout <time>", "timeout for a response to begin (initially 60s)"),
+    option("--start <time>", "timeout for a replica to become ready (initially 60s)"),
+    option(
+      "--drain <time>",
+      "grace period for in-flight calls, and again after SIGTERM (initially 30s)",
+    ),
+    option("--health </path>", "health check path, which must return 2xx"),
     option("--stop-first", "stop the old version before the new one starts"),
-    option("--no-stop-first", "start the new version first (as at first)"),
-    option("--needs <k=v...>", "cpu=2, memory=4GiB, gpu=1, or your own").argParser(pairs),
-    option("--require <k=v...>", "labels its worker must have").argParser(pairs),
-    option("--prefer <k=v...>", "labels to prefer in a worker").argParser(pairs),
+    option("--no-stop-first", "start the new version first (the initial setting)"),
+    option(
+      "--needs <k=v...>",
+      "resources to reserve: cpu=2, memory=4GiB, gpu=1, or custom",
+    ).argParser(pairs),
+    option("--require <k=v...>", "required worker labels").argParser(pairs),
+    option("--prefer <k=v...>", "preferred worker labels").argParser(pairs),
   ];
   return all.reduce((added, one) => added.addOption(one), command);
 }
@@ -63,8 +71,8 @@ function variableOf(text: string, own: Io["env"]): [name: string, value: string 
   const [, name, value] = /^([A-Za-z_]\w*)(?:=(.*))?$/s.exec(text) ?? [];
   if (name === undefined) {
     throw usageError(
-      "--env: the name of a variable has only letters, digits and _.",
-      "Write --env NAME=VALUE, or --env NAME to pass on your own value.",
+      "--env: a variable name may contain only letters, digits and _.",
+      "Use --env NAME=VALUE, or --env NAME to copy the value from your environment.",
     );
   }
   if (value !== undefined) return [name, value === "" ? null : value];
@@ -72,6 +80,6 @@ function variableOf(text: string, own: Io["env"]): [name: string, value: string 
   if (mine !== undefined) return [name, mine];
   throw usageError(
     `--env: ${name} is not set in your environment.`,
-    `Export it first, or write --env ${name}=VALUE.`,
+    `Export it first, or use --env ${name}=VALUE.`,
   );
 }

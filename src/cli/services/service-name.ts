@@ -27,7 +27,7 @@ export function parseServiceName(text: string): ServiceName | undefined {
 /** Parses the value of an option. People copy "v3" from what Skein prints. */
 export function versionNumber(text: string): number {
   if (/^v?[1-9]\d{0,8}$/.test(text)) return Number(text.replace("v", ""));
-  throw new InvalidArgumentError("It must be the number of a version, such as 3.");
+  throw new InvalidArgumentError("It must be a version number, such as 3.");
 }
 
 /** @throws SkeinError `not_found` */
@@ -38,7 +38,7 @@ export function keptVersion(
   const version = versions.find((one) => one.number === number);
   if (version) return version;
   const kept = versions.map((one) => `v${one.number}`).join(", ");
-  throw new SkeinError("not_found", `${name} has no v${number}. It keeps ${kept}.`, {
+  throw new SkeinError("not_found", `${name} has no v${number}. Available versions: ${kept}.`, {
     hint: `\`skein service get ${name}\` describes its versions.`,
   });
 }

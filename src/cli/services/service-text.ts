@@ -35,7 +35,7 @@ export function servicePage(service: AnyView<"service">, cli: Cli): string {
   const { calls, versions, replicaList } = service;
   const shown = newestVersion(service);
   const load = calls && [
-    `${rate(calls.perSecond)} a second, ${rate(calls.failedPerSecond)} of them failed`,
+    `${rate(calls.perSecond)} per second, ${rate(calls.failedPerSecond)} of them failed`,
     ...(calls.p50Ms === null ? [] : [`p50 ${latency(calls.p50Ms)}, p99 ${latency(calls.p99Ms)}`]),
     `${count(calls.running)} running, ${count(calls.waiting)} waiting`,
     ...(calls.sockets === 0 ? [] : [`WebSockets: ${count(calls.sockets)}`]),
@@ -45,7 +45,7 @@ export function servicePage(service: AnyView<"service">, cli: Cli): string {
       ["state", state(service.state, cli.out)],
       ["version", versionText(service, cli.out)],
       ["replicas", replicasText(service)],
-      ["routes", service.routes.join("  ") || "none, so only programs of the cluster can call it"],
+      ["routes", service.routes.join("  ") || "none, so only the cluster's clients can call it"],
       ["functions", service.functions.join(", ")],
       ["calls", load?.join("; ")],
       ["env", shown?.env.join(", ")],
@@ -91,7 +91,7 @@ function versionTable(versions: readonly ServiceVersionView[], cli: Cli): string
 export function replicaTable(replicas: readonly Replica[], cli: Cli): string {
   if (replicas.length === 0) return "";
   const place = ({ worker, zone }: Replica) => (worker ?? "-") + (zone ? ` (${zone})` : "");
-  const ends = { title: "LAST END", cell: (one: Replica) => one.lastEnd ?? "", prose: true };
+  const ends = { title: "LAST EXIT", cell: (one: Replica) => one.lastEnd ?? "", prose: true };
   return table<Replica>(
     [
       { title: "REPLICA", cell: ({ version, task }) => replicaLabel(version, task) },

@@ -43,9 +43,9 @@ function versionSentence({ name }: AnyView<"service">, version: ServiceVersionVi
   const output = `Its output: \`skein logs ${name} --version ${number}\``;
   const is = {
     current: "is the current version.",
-    next: "is the version that was deployed last.",
-    old: `is kept for a rollback${failure === null ? "" : `: ${failure}`}.`,
-    failed: `did not start: ${failure ?? "its reason is not known"}. ${output}`,
+    next: "is the most recently deployed version.",
+    old: `is retained for rollback${failure === null ? "" : `: ${failure}`}.`,
+    failed: `did not start: ${failure ?? "the reason is unknown"}. ${output}`,
   };
   return `v${number} ${is[version.state]}`;
 }

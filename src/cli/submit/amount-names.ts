@@ -37,8 +37,8 @@ export async function checkAmountNames(
   for (const [name, text] of doubtful) {
     if (workers?.items.some(({ amounts }) => name in amounts) ?? true) continue;
     throw usageError(
-      `--needs: no worker offers an amount named "${name}".`,
-      `Write ${meantAmount(name)}=${text}. For an amount of your own, write ${ownPrefix}${name}=${text}.`,
+      `--needs: no worker offers a resource named "${name}".`,
+      `Use ${meantAmount(name)}=${text}. For a custom resource, use ${ownPrefix}${name}=${text}.`,
     );
   }
 }

@@ -26,11 +26,11 @@ export interface CommandFlags extends FileFlags {
 
 export function commandFlags(command: Command): Command {
   command
-    .option("--in <path>", "send a file or folder along; may be repeated", collected)
-    .option("--dir <dir>", "run in a copy of this folder, without .git and Skein's data");
+    .option("--in <path>", "send a file or directory to the worker; may be repeated", collected)
+    .option("--dir <dir>", "run in a copy of this directory, without .git and Skein's data");
   for (const option of cacheOptions()) command.addOption(option);
   return environmentOptions(excludeOption(command))
-    .option("--cwd <dir>", "working folder on the worker (default: a new, empty one)")
+    .option("--cwd <dir>", "working directory on the worker (default: a new, empty one)")
     .option(
       "--env <name=value>",
       "set a variable in the command's clean environment; may be repeated",
@@ -52,8 +52,8 @@ export async function commandFiles(
   const sends = flags.in !== undefined || flags.dir !== undefined;
   if (sends && flags.cwd !== undefined) {
     throw usageError(
-      "--cwd cannot be combined with --in or --dir, whose files go to a new folder.",
-      "To run in a copy of a folder, use --dir instead of --cwd.",
+      "--cwd cannot be combined with --in or --dir, whose files go to a new directory.",
+      "To run in a copy of a directory, use --dir instead of --cwd.",
     );
   }
   if (!sends && flags.out === undefined) return undefined;
@@ -96,10 +96,10 @@ export function olderMaster(error: unknown): never {
   const what = flagsOfFields[field] ?? `--${field.replace(/[A-Z]/g, "-$&").toLowerCase()}`;
   throw new SkeinError(
     "invalid",
-    `The cluster's master is older than this skein: it does not support ${what}.`,
+    `The cluster's master is older than this CLI: it does not support ${what}.`,
     {
       cause: error,
-      hint: "Update the masters first, then the workers.",
+      hint: "Upgrade the masters first, then the workers.",
     },
   );
 }

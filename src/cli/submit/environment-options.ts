@@ -25,33 +25,34 @@ export function environmentOptions(command: Command): Command {
     .addOption(
       option(
         "--conda <spec|file>",
-        "a conda package, or a file that lists some; may be repeated",
+        "a conda package, or a file that lists packages; may be repeated",
       ).argParser(collected),
     )
     .addOption(
       option("--python <file>", "install a requirements file or uv.lock").argParser(
-        once("--python", "Let one file include the other with -r."),
+        once("--python", "Include one file from the other with -r."),
       ),
     )
     .addOption(
-      option("--prepare <command>", "a shell command; what it puts into bin/ is on PATH").argParser(
-        once("--prepare", "Join the commands with &&."),
-      ),
+      option(
+        "--prepare <command>",
+        "shell command that builds the environment; bin/ is added to PATH",
+      ).argParser(once("--prepare", "Join the commands with &&.")),
     )
     .addOption(
-      option("--prepare-in <path>", "a file or folder for --prepare; may be repeated").argParser(
+      option("--prepare-in <path>", "a file or directory for --prepare; may be repeated").argParser(
         collected,
       ),
     )
     .addOption(option("--prepare-timeout <time>", "time limit for each build (default: 30m)"))
-    .addOption(option("--revision <text>", "change this text to build anew"));
+    .addOption(option("--revision <text>", "change this value to force a rebuild"));
 }
 
 /** The parser's own error would repeat the value, which may have a password. */
 function once(flag: string, hint: string) {
   return (text: string, before: string | undefined) => {
     if (before === undefined) return text;
-    throw usageError(`${flag} can be given only once.`, hint);
+    throw usageError(`${flag} can be specified only once.`, hint);
   };
 }
 
@@ -78,7 +79,7 @@ export async function checkEnvironment(
   const warn = (text: string) => cli.say(`${cli.err.symbols.warn} ${text}`);
   if (dir !== undefined && !exclude.includes(".venv") && existsSync(join(dir, ".venv"))) {
     warn(
-      "--dir sends a .venv, which works only where it was made. Use --exclude .venv --python requirements.txt.",
+      "--dir sends a .venv, which works only where it was created. Use --exclude .venv --python requirements.txt.",
     );
   }
   const own = environmentOf(flags);

@@ -23,5 +23,5 @@ export function skippedText(id: string, { unique }: JobOptions): string {
 }
 
 export function replacedText(id: string): string {
-  return `job ${shortId(id)} was cancelled, because a newer job with its name took its place.`;
+  return `job ${shortId(id)} was cancelled, because a newer job with the same unique name replaced it.`;
 }

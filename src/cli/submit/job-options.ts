@@ -53,22 +53,25 @@ export function jobOptions(command: Command): Command {
       option("--priority <n>", "-1000 to 1000, higher first").argParser(wholeNumber(-1_000, 1_000)),
     )
     .addOption(
-      option("--needs <k=v...>", "cpu=2, memory=4GiB, gpu=1, or your own").argParser(pairs),
+      option(
+        "--needs <k=v...>",
+        "resources to reserve: cpu=2, memory=4GiB, gpu=1, or custom",
+      ).argParser(pairs),
     )
     .addOption(
       option("--per-slot <n>", "run n tasks of a function in one process").argParser(
         wholeNumber(1, limits.perSlotMax),
       ),
     )
-    .addOption(option("--require <k=v...>", "labels its worker must have").argParser(pairs))
-    .addOption(option("--prefer <k=v...>", "labels to prefer in a worker").argParser(pairs))
+    .addOption(option("--require <k=v...>", "required worker labels").argParser(pairs))
+    .addOption(option("--prefer <k=v...>", "preferred worker labels").argParser(pairs))
     .addOption(
-      option("--concurrency <key=n>", "run at most n tasks with this key at once").argParser(
+      option("--concurrency <key=n>", "run at most n tasks with this key concurrently").argParser(
         keyAndLimit,
       ),
     )
     .addOption(
-      option("--rate <key=n/time>", "limit the starts with this key: api=100/1m").argParser(
+      option("--rate <key=n/time>", "rate limit for tasks with this key: api=100/1m").argParser(
         keyAndRate,
       ),
     )
@@ -78,16 +81,28 @@ export function jobOptions(command: Command): Command {
       ),
     )
     .addOption(option("--backoff <time>", "delay before the first retry (default: 1s)"))
-    .addOption(option("--backoff-max <time>", "it doubles up to this (default: 1m, or --backoff)"))
-    .addOption(option("--memory-max <size>", "if a task runs out of memory, double it up to this"))
+    .addOption(
+      option(
+        "--backoff-max <time>",
+        "maximum retry delay, reached by doubling (default: 1m, or --backoff)",
+      ),
+    )
+    .addOption(
+      option(
+        "--memory-max <size>",
+        "if a task runs out of memory, double its memory up to this limit",
+      ),
+    )
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
     .addOption(option("--idle-timeout <time>", "time limit without output or progress"))
-    .addOption(option("--silence <time>", "the older name of --idle-timeout").hideHelp())
+    .addOption(option("--silence <time>", "former name of --idle-timeout").hideHelp())
     .addOption(option("--queued-timeout <time>", "time limit for waiting in the queue"))
-    .addOption(option("--delay <time>", "start no sooner than this"))
+    .addOption(option("--delay <time>", "delay before the job can start"))
     .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
     .addOption(
-      option("--after-end <job>", "start after that job, however it ends").argParser(collected),
+      option("--after-end <job>", "start after that job finishes, whatever its outcome").argParser(
+        collected,
+      ),
     )
     .addOption(
       option(
@@ -99,12 +114,14 @@ export function jobOptions(command: Command): Command {
     .addOption(
       option(
         "--overlap <what>",
-        "if one has not ended: follow (default) or replace it, or skip this one",
+        "if one is unfinished: follow (default) or replace it, or skip this one",
       ).argParser(oneOf(...overlaps)),
     )
-    .addOption(option("--tenant <name>", "whose work this is; the tenants of a queue take turns"))
+    .addOption(
+      option("--tenant <name>", "the job's tenant; a queue serves its tenants round-robin"),
+    )
     .addOption(option("--scratch", "store one copy of large results instead of two"))
-    .addOption(option("--label <k=v...>", "labels of the job").argParser(pairs))
+    .addOption(option("--label <k=v...>", "job labels").argParser(pairs))
     .addOption(
       option("--key <text>", "idempotency key: reusing it within 24 h returns the same job"),
     );
@@ -113,11 +130,11 @@ export function jobOptions(command: Command): Command {
 function keyAndLimit(text: string): KeyLimit {
   const [, key, limit] = /^([^=]+)=(\d+)$/.exec(text) ?? [];
   if (key !== undefined && limit !== undefined) return { key, limit: wholeNumber(1, 1e6)(limit) };
-  throw new InvalidArgumentError("Write a key of your choice and a limit, such as db=4.");
+  throw new InvalidArgumentError("Specify a key of your choice and a limit, such as db=4.");
 }
 
 export function cacheOptions(): Option[] {
-  const age = "reuse only results this new (default: 7d); 0 computes again";
+  const age = "maximum age of reused results (default: 7d); 0 forces recomputation";
   return [
     new Option("--cache", "reuse your earlier results for the same code and input"),
     new Option("--cache-age <time>", age).implies({ cache: true }),
@@ -183,7 +200,7 @@ interface KeyRate {
 function keyAndRate(text: string): KeyRate {
   const [, key, rate] = /^([^=]+)=(.+)$/.exec(text) ?? [];
   if (key !== undefined && rate !== undefined) return { key, rate };
-  throw new InvalidArgumentError("Write a key and a rate, such as api=100/1m.");
+  throw new InvalidArgumentError("Specify a key and a rate, such as api=100/1m.");
 }
 
 function concurrencyOf({ concurrency, rate }: JobOptions): TaskConcurrency | undefined {
@@ -191,8 +208,8 @@ function concurrencyOf({ concurrency, rate }: JobOptions): TaskConcurrency | und
   parseRate(rate.rate, "--rate");
   if (!concurrency || concurrency.key === rate.key) return { ...concurrency, ...rate };
   throw usageError(
-    `--concurrency names the key "${concurrency.key}", and --rate names "${rate.key}".`,
-    "A job has one key. Use the same in both, or give its queue the rate: skein queue set --rate",
+    `--concurrency uses the key "${concurrency.key}", but --rate uses "${rate.key}".`,
+    "A job has one key. Use the same key in both, or set the rate on its queue: skein queue set --rate",
   );
 }
 
@@ -229,7 +246,7 @@ function number(name: string, text: string): number {
     `--needs: ${name}=${text} is not a valid amount.`,
     meant === undefined
       ? "Use a number of 0 or more, such as cpu=2."
-      : `Write ${meant}=${text}. Any other name is an amount of your own.`,
+      : `Use ${meant}=${text}. Any other name is a custom resource.`,
   );
 }
 

@@ -11,7 +11,7 @@ export async function loadTask(text: string): Promise<Task<unknown, unknown>> {
   const at = text.lastIndexOf("#");
   const [file, name] = at < 0 ? [text, undefined] : [text.slice(0, at), text.slice(at + 1)];
   if (!existsSync(file)) {
-    throw usageError(`There is no file ${file}.`, "Name the module that defines the task.");
+    throw usageError(`There is no file ${file}.`, "Specify the module that defines the task.");
   }
   const tasks = await loadTasks(file);
   if (name === undefined && tasks.size > 1) {

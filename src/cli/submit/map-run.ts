@@ -190,7 +190,7 @@ export class MapRun {
 
   #interrupted(): void {
     if (this.#fed || this.#isSkipped) return this.#watching.abort(new Quit(exitCodes.interrupted));
-    this.#cli.say("\nNot all inputs were sent: the job is cancelled.");
+    this.#cli.say("\nNot all inputs were sent, so the job was cancelled.");
     this.#feeding.abort(new Quit(exitCodes.interrupted));
   }
 
@@ -200,7 +200,7 @@ export class MapRun {
     const job = this.#job;
     if (!job) return;
     const id = shortId(job.id);
-    const soon = `Ctrl-C again within ${secondMs / 1_000} s cancels it.`;
+    const soon = `Press Ctrl-C again within ${secondMs / 1_000} s to cancel it.`;
     const asks = cli.io.stderr.isTTY && !this.#isSkipped;
     const state = `${count(watch.done)} of ${count(watch.total)} done`;
     cli.say(
@@ -215,7 +215,7 @@ export class MapRun {
     await delay(secondMs, this.#second.signal).catch(() => {});
     if (!this.#second.signal.aborted) return;
     await job.cancel("cancelled with Ctrl-C", { signal: cli.io.signal });
-    cli.say(`${cli.err.symbols.ok} Job ${id} is cancelled.`);
+    cli.say(`${cli.err.symbols.ok} Job ${id} was cancelled.`);
   }
 
   #detached(id: string): void {

@@ -170,7 +170,7 @@ export class MapWatch {
       }
     } catch (error) {
       // Only the progress line is lost. `follow` reports any lasting error.
-      if (!signal.aborted) this.#cli.progress(`no counts: ${String(error)}`);
+      if (!signal.aborted) this.#cli.progress(`failed to fetch counts: ${String(error)}`);
     }
   }
 

@@ -11,13 +11,13 @@ export function outAdvice(argv: readonly string[], out: string | undefined): str
   // In a script, the same text may be a variable.
   const words = argv.slice(1).filter((argument) => !/\s/.test(argument));
   if (words.some((word) => /(?<!\$)\{out\}(\/|$)/.test(word)))
-    return `{out} was not filled in. With \`skein map\`, add --out DIR. With \`skein run\`, write \`${inShell}\`.`;
+    return `{out} was not expanded. With \`skein map\`, add --out DIR. With \`skein run\`, write \`${inShell}\`.`;
   if (words.some((word) => word.startsWith("$SKEIN_OUT")))
-    return `$SKEIN_OUT was not filled in, because no shell is involved. Write \`${inShell}\`.`;
+    return `$SKEIN_OUT was not expanded, because no shell is involved. Write \`${inShell}\`.`;
   if (argv.some((word) => word.includes("SKEIN_OUT") || word.includes(outFolder))) return undefined;
   // A path outside this folder may be on a shared disk.
   if (out === undefined || /^(\/|\.\.)/.test(out)) return undefined;
   if (words.some((word) => normalize(word).startsWith(join(out, "/"))))
-    return `For files to come back to ${shellWord(out)}, write them to $SKEIN_OUT, which is {out} in \`skein map\`.`;
+    return `To save files to ${shellWord(out)}, write them to $SKEIN_OUT, which is {out} in \`skein map\`.`;
   return undefined;
 }

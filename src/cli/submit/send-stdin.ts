@@ -34,7 +34,7 @@ const begunText =
 const lateText =
   "Data arrived on stdin after the command had started without it. Use --stdin to wait for it, or -n to leave it to a loop.";
 const takenText =
-  "The command takes all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.";
+  "The command consumes all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.";
 
 /** Returns undefined if the command gets no stdin. */
 export async function sendStdin(
@@ -87,7 +87,7 @@ async function isSilent(
 async function told<T>(cli: Cli, signal: AbortSignal, storing: Promise<T>): Promise<T> {
   const stop = new AbortController();
   delay(tellMs, AbortSignal.any([signal, stop.signal])).then(
-    () => cli.say("The command starts when stdin has ended. Use -n to start without stdin."),
+    () => cli.say("The command starts when stdin is closed. Use -n to start without stdin."),
     () => {},
   );
   const aborted = new Promise<never>((_, reject) => {
@@ -147,6 +147,6 @@ async function store(
 function tooLarge(): SkeinError {
   const gib = (limits.stdinPiecesMax * limits.stdinPieceBytes) / 2 ** 30;
   return new SkeinError("too_large", `stdin has more than ${gib} GiB.`, {
-    hint: "Put it where workers can read it, and name the file.",
+    hint: "Put it where workers can read it, and pass the file's path.",
   });
 }

@@ -51,11 +51,12 @@ function unsentAdvice(argv: readonly string[], flags: CommandFlags, input: unkno
   if (paths.length === 0) return undefined;
   const shown = paths.slice(0, shownMax).map(shellWord);
   const what = shown.join(", ") + (paths.length > shownMax ? " and more" : "");
-  const place = flags.dir === undefined ? "an empty folder" : `a copy of ${shellWord(flags.dir)}`;
+  const place =
+    flags.dir === undefined ? "an empty directory" : `a copy of ${shellWord(flags.dir)}`;
   const text = `The command ran in ${place} on a worker, without your ${what}.`;
   if (flags.dir !== undefined) return { text, steps: [] };
   const steps: Step[] = [
-    ["send this folder", "--dir ."],
+    ["send this directory", "--dir ."],
     ["use a shared disk", "--cwd ."],
   ];
   // --in puts a path under its last part, which fits only the entries of this folder.

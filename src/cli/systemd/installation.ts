@@ -41,7 +41,7 @@ export function logoutWarning(uid: number, user: string, lingering = lingerDir):
   if (uid <= systemUidMax || existsSync(join(lingering, user))) return [];
   return [
     `When ${user} logs out, systemd deletes that user's shared memory and semaphores, which breaks running tasks. ` +
-      `Run \`sudo loginctl enable-linger ${user}\`, or type this command as a system user.`,
+      `Run \`sudo loginctl enable-linger ${user}\`, or run this command as a system user.`,
   ];
 }
 

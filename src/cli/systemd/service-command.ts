@@ -8,8 +8,8 @@ import { usageError } from "../text/errors.ts";
 
 /** Options that are right for one run, but not for every start. */
 const unfit: Readonly<Record<string, string>> = {
-  "up --json": "it would print the cluster's token into the system's log",
-  "join --json": "on a master it would print the cluster's token into the system's log",
+  "up --json": "it would print the cluster's token to the system log",
+  "join --json": "on a master it would print the cluster's token to the system log",
   "--new-key": "every restart would revoke all tokens",
   "--exit-with-stdin": "a service has no stdin",
   "--remove-data": "every stop would delete the data",
@@ -26,8 +26,8 @@ export function serviceWords(command: Command, words: readonly string[]): string
     });
   }
   command.hook("preSubcommand", (_, sub) => {
-    const message = `\`skein ${command.name()} ${sub.name()}\` is not a service: it ends by itself.`;
-    throw usageError(message, `Leave out "${sub.name()}".`);
+    const message = `\`skein ${command.name()} ${sub.name()}\` is not a service: it exits when it is done.`;
+    throw usageError(message, `Omit "${sub.name()}".`);
   });
   command.action(() => {}).parse(words, { from: "user" });
   if (command.args.length > 1) throw tokenError();
@@ -38,22 +38,22 @@ export function checkNoSecret(text: string): void {
   if (/skn_[\w-]{16}/.test(text)) throw tokenError();
   if (!/:\/\/[^/?#]*@|[?&](?:ssl)?password=/.test(text)) return;
   throw usageError(
-    "A unit cannot hold a URL with a password, because every user can read it.",
-    "Put a journal's URL in the file `journal` of the data directory, and leave out --journal.",
+    "A unit cannot contain a URL with a password, because unit files are world-readable.",
+    "Put the journal URL in the `journal` file in the data directory, and omit --journal.",
   );
 }
 
 function tokenError(): Error {
   return usageError(
-    "A unit cannot hold a token, because every user can read it.",
-    "Run `skein join ADDRESS TOKEN` once and press Ctrl-C. Then run `skein systemd join` without the two.",
+    "A unit cannot contain a token, because unit files are world-readable.",
+    "Run `skein join ADDRESS TOKEN` once and press Ctrl-C. Then run `skein systemd join` without the address and token.",
   );
 }
 
 function optionWords(command: string, option: Option, given: string | undefined): string[] {
   const flag = `--${option.name()}`;
   const why = unfit[flag] ?? unfit[`${command} ${flag}`];
-  if (why !== undefined) throw usageError(`A unit cannot have ${flag}: ${why}.`, "Leave it out.");
+  if (why !== undefined) throw usageError(`A unit cannot use ${flag}: ${why}.`, "Omit it.");
   if (given === undefined) return [flag];
   if (
     flag === "--journal" &&
@@ -61,7 +61,8 @@ function optionWords(command: string, option: Option, given: string | undefined)
       given,
     )
   ) {
-    const message = "--journal names a relative path, and a service starts in another directory.";
+    const message =
+      "--journal contains a relative path, but a service starts in another directory.";
     throw usageError(message, "Use absolute paths.");
   }
   return [flag, /<(?:file|dir|path)>/.test(option.flags) ? resolve(given) : given];

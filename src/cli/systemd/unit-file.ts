@@ -48,9 +48,9 @@ export function unitText(unit: Unit): string {
     `TimeoutStopSec=${Math.max(120, Math.ceil(graceMs / 1_000) + 30)}`,
     "Restart=on-failure",
     "RestartSec=500ms",
-    "# A restart does not help against wrong options or an ended token.",
+    "# Restarting does not fix invalid options or a revoked or expired token.",
     `RestartPreventExitStatus=${exitCodes.usage} ${exitCodes.unauthorized}`,
-    "# A task that runs out of memory must not end the service.",
+    "# A task that runs out of memory must not stop the service.",
     "OOMPolicy=continue",
     ...(ceilings.length > 0 ? ["# These limits apply to all processes together."] : []),
     ...ceilings,
@@ -63,7 +63,7 @@ export function unitText(unit: Unit): string {
 
 function quoted(word: string): string {
   if (/\p{Cc}/u.test(word)) {
-    const message = `A unit cannot hold ${JSON.stringify(word)}, which has a control character.`;
+    const message = `A unit cannot contain ${JSON.stringify(word)}, which has a control character.`;
     throw usageError(message, "Remove the line break or the other control character.");
   }
   if (/^[\w@+=:,./-]+$/.test(word)) return word;

@@ -82,7 +82,7 @@ async function restartText(
   );
   const cause =
     ends.find(({ charged }) => charged) ?? ends.find(({ reason }) => setbacks.has(reason ?? ""));
-  const starts = `Round ${round + 1} starts`;
+  const starts = `Round ${round + 1} is starting`;
   if (!cause) return `${starts}.`;
   const error = taskError(cause.error);
   const why = error ? describeTaskError(error, cause.reason) : setbacks.get(cause.reason ?? "");

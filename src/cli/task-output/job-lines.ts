@@ -110,7 +110,7 @@ export class JobLines {
     // A power failure may have lost the lines. Only a single task's log records how much the task printed.
     const nothing = replicas
       ? "it has printed nothing"
-      : `no lines are stored. \`skein logs ${name}/0\` says whether its first task printed any`;
+      : `no lines are stored. \`skein logs ${name}/0\` shows whether its first task printed any`;
     if (this.#count === 0) say(`${name}: ${isSearch ? "no line matches" : nothing}.`);
     if (this.#more) say(`${plural(this.#count, "line")} are shown; --limit shows more.`);
     if (this.#partial) say(`Lines may be missing: ${this.#partial}.`);

@@ -40,7 +40,7 @@ export function askingNotice(cli: Cli): (job: JobView | undefined) => void {
   return (job) => {
     if (job?.asks && job.id !== told) {
       const name = `${shortId(job.id)} (${job.task})`;
-      const text = `Job ${name} waits for you: ${heldText(job.asks.tasks)}.`;
+      const text = `Job ${name} needs attention: ${heldText(job.asks.tasks)}.`;
       cli.sayNext(`${cli.err.symbols.warn} ${text}`, ...askingSteps(job));
     }
     told = job?.id;

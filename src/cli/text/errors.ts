@@ -82,19 +82,19 @@ function linesOf(thrown: unknown, style: Style): string[] {
 }
 
 const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>> = {
-  EACCES: ["permission denied", "Change its permissions, or choose another place."],
-  EDQUOT: ["the quota is used up", "Free space, or choose another place."],
+  EACCES: ["permission denied", "Change its permissions, or choose another location."],
+  EDQUOT: ["disk quota exceeded", "Free up space, or choose another location."],
   EEXIST: ["it already exists", "Choose another name."],
   EFBIG: [
     "the file size limit was reached",
-    "Raise the limit (ulimit -f), or choose another place.",
+    "Raise the limit (ulimit -f), or choose another location.",
   ],
-  EISDIR: ["it is a folder", "Name a file."],
-  ENOENT: ["no such file or folder", "Correct the path, or create the folder first."],
-  ENOSPC: ["no space is left on the disk", "Free space, or choose another place."],
-  ENOTDIR: ["part of the path is not a folder", "Correct the path."],
-  EPERM: ["not permitted", "Change its permissions, or choose another place."],
-  EROFS: ["the disk is read-only", "Choose another place."],
+  EISDIR: ["it is a directory", "Specify a file."],
+  ENOENT: ["no such file or directory", "Correct the path, or create the directory first."],
+  ENOSPC: ["no space is left on the disk", "Free up space, or choose another location."],
+  ENOTDIR: ["part of the path is not a directory", "Correct the path."],
+  EPERM: ["not permitted", "Change its permissions, or choose another location."],
+  EROFS: ["the disk is read-only", "Choose another location."],
 };
 
 /** Describes an operating system error, such as a denied path or a full disk. */

@@ -31,7 +31,7 @@ export function queuePage(
       ["state", queue.paused ? paused : "open"],
       ["weight", thousandths(queue.weight)],
       ["limits", limits.join(", ")],
-      ["keeps jobs", (queue.keepMs ?? queue.keepFailedMs) ? keepText(queue) : undefined],
+      ["retention", (queue.keepMs ?? queue.keepFailedMs) ? keepText(queue) : undefined],
       ["tasks", `${count(queue.waiting)} waiting, ${count(queue.assigned)} running`],
       ["jobs", [`${count(queue.jobs)} unfinished`, ...ended].join(", ")],
     ],

@@ -45,7 +45,7 @@ export function table<Row>(
   const head = style.dim(line(columns.map((column) => column.title)));
   const left = all.filter((column) => !columns.includes(column)).map(({ title }) => title);
   const note = style.dim(
-    `Not shown: ${left.join(", ")}. A wider terminal has room for ${left.length === 1 ? "it" : "them"}.`,
+    `Not shown: ${left.join(", ")}. Widen the terminal to see ${left.length === 1 ? "it" : "them"}.`,
   );
   return [head, ...cells.map(line), ...(left.length > 0 ? [note] : [])]
     .map((text) => `${text}\n`)

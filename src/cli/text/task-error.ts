@@ -22,14 +22,14 @@ const plainReasons: ReadonlySet<string> = new Set(["error", "final_error", "load
 
 /** "exit code 3", "ended by SIGKILL", "TypeError: x is not a function", "run_timeout: …". */
 export function describeTaskError(raw: TaskError | undefined, reason: string | null): string {
-  if (raw === undefined) return reason ?? "no reason is known";
+  if (raw === undefined) return reason ?? "unknown reason";
   // An outcome comes in a stream, which is not made safe as responses are.
   const error = visibleView(raw);
   const own = reason === null || plainReasons.has(reason);
   const named = error.name !== "Error" && reason !== "load_error";
   if (own) return named ? `${error.name}: ${error.message}` : error.message;
   if (!isOwnExit(reason)) return `${reason}: ${error.message}`;
-  if (error.signal !== undefined) return `ended by ${error.signal}`;
+  if (error.signal !== undefined) return `killed by ${error.signal}`;
   return error.exitCode === undefined ? error.message : `exit code ${error.exitCode}`;
 }
 

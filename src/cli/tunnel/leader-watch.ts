@@ -55,9 +55,9 @@ export class LeaderWatch {
       const answers = await this.look(signal);
       if (signal.aborted) break;
       if (answers && (this.#isSilent || this.#address !== before))
-        this.#options.say(`The tunnel now leads to ${new URL(this.#address).host}.`);
+        this.#options.say(`The tunnel is now connected to ${new URL(this.#address).host}.`);
       if (!answers && !this.#isSilent)
-        this.#options.say("No master of this cluster answers. The tunnel keeps trying.");
+        this.#options.say("No master is reachable. The tunnel will keep retrying.");
       this.#isSilent = !answers;
       await sleep(lookMs, undefined, { signal }).catch(() => {});
     }

@@ -54,7 +54,7 @@ export function clusterFrame(
   const sparkRoom = Math.min(sparkMax, columns - labelColumns - 32);
   const lines = [
     verdictLine(view.level, view.verdict, style),
-    style.dim(`  ${view.master} answers, term ${view.term}, batch ${count(view.index)}`),
+    style.dim(`  via ${view.master}, term ${view.term}, batch ${count(view.index)}`),
     "",
     ...sparks(view, series, sparkRoom, style),
     ...attentionLines(view, style),
@@ -260,7 +260,7 @@ export function jobFrame(
 function stepsOf(job: JobView): string {
   const id = shortId(job.id);
   if (hasEnded(job)) return `report: skein job report ${id} job.html`;
-  return `q ends the watch, not the job.   cancel: skein job cancel ${id}`;
+  return `q quits; the job keeps running.   cancel: skein job cancel ${id}`;
 }
 
 function errorLines(job: JobView, errors: ErrorGroupsView | undefined, style: Style): string[] {
@@ -310,7 +310,8 @@ function gridLines(
     }
     lines.push(line);
   }
-  const each = grid.perCell === 1 ? "a mark is a task" : `a mark is ${count(grid.perCell)} tasks`;
+  const each =
+    grid.perCell === 1 ? "one mark per task" : `one mark per ${count(grid.perCell)} tasks`;
   return ["", style.dim(each), ...lines];
 }
 

@@ -38,9 +38,9 @@ const passing = new Set(["unreachable", "not_leading", "stalled", "overloaded"])
 /** @throws SkeinError `wait_expired`, which names what is missing */
 export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> {
   const { wait, workers = 0, timeout = pastLimits.statusWaitMs } = options;
-  if (!wait) throw usageError("--workers and --timeout need --wait.", "Add --wait.");
+  if (!wait) throw usageError("--workers and --timeout require --wait.", "Add --wait.");
   if (options.at !== undefined) {
-    throw usageError("The past does not change, so --wait cannot go with --at.", "Leave one out.");
+    throw usageError("--wait cannot be combined with --at.", "Specify only one of them.");
   }
   const timeoutMs = parseDuration(timeout, "--timeout");
   const end = performance.now() + timeoutMs;
@@ -69,13 +69,13 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
       const what = missing || "Masters or workers keep restarting.";
       throw new SkeinError(
         "wait_expired",
-        `The cluster is not whole after ${duration(timeoutMs)}. ${what}`,
+        `The cluster is not ready after ${duration(timeoutMs)}. ${what}`,
         {
-          hint: "See `skein master list` and `skein worker list`, and the logs of what is missing.",
+          hint: "See `skein master list` and `skein worker list`, and the logs of the missing processes.",
         },
       );
     }
-    cli.progress(missing || "Everything is there. Making sure that it stays.");
+    cli.progress(missing || "Everything is up. Checking that it is stable.");
     if (!cli.canShowProgress && missing !== "" && missing !== said) cli.say(`Waiting. ${missing}`);
     said = missing;
     await delay(lookMs, cli.io.signal);
@@ -97,7 +97,7 @@ async function clientsOf(options: WaitOptions, cli: Cli): Promise<Client[]> {
 async function firstSight(clients: readonly Client[], withWorkers: boolean, cli: Cli) {
   const over = linkAbortController(cli.io.signal);
   const late = () =>
-    new SkeinError("unreachable", `No leader has answered for ${duration(answerMs)}.`);
+    new SkeinError("unreachable", `No leader has responded for ${duration(answerMs)}.`);
   const timer = setTimeout(() => over.abort(late()), answerMs);
   const look = async (client: Client) => ({
     client,
@@ -143,7 +143,9 @@ export class RollCall {
   sawNoLeader(why: string): void {
     this.#since.clear();
     this.isWhole = false;
-    this.missing = [this.#masters.size === 0 ? why : "No master leads, or none answers."];
+    this.missing = [
+      this.#masters.size === 0 ? why : "There is no leader, or no master is reachable.",
+    ];
   }
 
   saw({ masters: { items, term }, workers }: Sight, now: number): void {
@@ -167,7 +169,7 @@ export class RollCall {
     this.isWhole = steadyMasters === this.#masters.size && steadyWorkers >= this.#workersWanted;
     this.missing = [
       ...[...this.#masters].flatMap((id) => {
-        if (!here.some((one) => one.id === id)) return `Master ${id} is away.`;
+        if (!here.some((one) => one.id === id)) return `Master ${id} is unreachable.`;
         return current.some((one) => one.id === id) ? [] : `Master ${id} is behind.`;
       }),
       ...(active.length < this.#workersWanted ? [this.#workersText(regular, active)] : []),

@@ -215,7 +215,7 @@ describe("the picture of a job", () => {
       ████████████████████████████████████████████████████████████✖▶▶▶▶···············
       ····················
 
-      q ends the watch, not the job.   cancel: skein job cancel 4f2a91c0
+      q quits; the job keeps running.   cancel: skein job cancel 4f2a91c0
       "
     `);
   });
@@ -375,7 +375,7 @@ describe("skein watch", () => {
     ill = true;
     await expect
       .poll(() => second.io.text.stdout)
-      .toMatch(/No master answers: this view is .* old\./);
+      .toMatch(/No master is reachable: this view is .* old\./);
     ill = false;
     const lastFrame = () => second.io.text.stdout.split("\u001b[H").at(-1);
     await expect.poll(lastFrame).not.toContain("No master answers");

@@ -61,6 +61,6 @@ test("a freed job stays in the archive, and whoever needs its result is told tha
   );
   const env = { ...process.env, SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
   const run = (...args: string[]) => promisify(execFile)(process.execPath, [cli, ...args], { env });
-  await expect(run("results", made.id)).rejects.toThrow("1 result whose bytes were freed or lost");
+  await expect(run("results", made.id)).rejects.toThrow("1 result whose data was freed or lost");
   expect((await run("events", "--job", made.id)).stdout).toContain("were freed");
 });

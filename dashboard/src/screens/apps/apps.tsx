@@ -111,7 +111,9 @@ function Tasks({ app, text }: { readonly app: AppView; readonly text: string }) 
               </Link>
               {task.offered ? null : <State state="removed" />}
               <span className={task.workers === 0 ? "tone-warn" : "dim"}>
-                {task.workers === 0 ? "no worker has it" : `on ${plural(task.workers, "worker")}`}
+                {task.workers === 0
+                  ? "not loaded by any worker"
+                  : `on ${plural(task.workers, "worker")}`}
                 {task.ready > 0 ? `, ${count(task.ready)} ready` : ""}
               </span>
             </div>
@@ -129,7 +131,7 @@ function Tasks({ app, text }: { readonly app: AppView; readonly text: string }) 
 
 function Slots({ app }: { readonly app: AppView }) {
   return (
-    <Card title={`Shared slots of ${app.name}`} note="the busiest of the last hour" wide>
+    <Card title={`Shared slots of ${app.name}`} note="the busiest in the last hour" wide>
       <ol className="versions">
         {app.slots?.map(({ tasks, slot, advice }) => (
           <li key={tasks[0]}>

@@ -14,7 +14,7 @@ export function Data() {
   const { data, error } = useBlobs();
   useCli([
     { does: "This list", command: "skein data list" },
-    { does: "Keep a file or folder", command: "skein data put PATH" },
+    { does: "Store a file or directory", command: "skein data put PATH" },
     { does: "Download one", command: "skein data get NAME" },
     { does: "Remove a name", command: "skein data rm NAME" },
   ]);
@@ -49,7 +49,7 @@ function Summary({ view }: { readonly view: BlobsView }) {
       {view.atRisk.length === 0 ? null : (
         <details>
           <summary>
-            Blobs that lack a copy
+            Under-replicated blobs
             {view.atRisk.length < atRisk ? ` (the first ${view.atRisk.length})` : ""}
           </summary>
           <Copies payloads={view.atRisk} />
@@ -67,7 +67,7 @@ function Stores({ workers }: { readonly workers: readonly Store[] }) {
     <section aria-label="On workers">
       <h2>On workers</h2>
       {workers.length === 0 ? (
-        <Empty why="No worker keeps blobs, so the masters store all new data." />
+        <Empty why="No worker stores blobs, so the masters store all new data." />
       ) : (
         <Table
           label="Blobs by worker"
@@ -96,7 +96,7 @@ const columns: readonly Column<Store>[] = [
   },
   { ...figure, id: "blobs", head: "Blobs", from: 480, cell: (row) => count(row.blobs) },
   { ...figure, id: "size", head: "Size", cell: (row) => sizeText(row.bytes) },
-  { ...figure, id: "room", head: "Room", cell: (row) => sizeText(row.roomBytes) },
+  { ...figure, id: "room", head: "Capacity", cell: (row) => sizeText(row.roomBytes) },
   { ...figure, id: "sent", head: "Sent", from: 680, cell: (row) => sizeText(row.sentBytes) },
   {
     ...figure,

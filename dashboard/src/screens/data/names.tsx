@@ -15,11 +15,11 @@ export function Names() {
     <section aria-label="Names">
       <NamedList
         heading={<h2>Names</h2>}
-        label="Kept values"
+        label="Named values"
         nameHead="Name"
         useList={useNames}
         columns={columns}
-        empty={{ why: "Nothing is kept under a name yet.", command: "skein data put PATH" }}
+        empty={{ why: "No named values yet.", command: "skein data put PATH" }}
         details={(name) => <Details name={name} />}
       />
     </section>
@@ -35,7 +35,7 @@ function Details({ name }: { readonly name: string }) {
       {data.payloads.length > 0 ? (
         <Copies payloads={data.payloads} />
       ) : (
-        <p>This value is small, so the journal holds it.</p>
+        <p>This value is small, so it is stored in the journal.</p>
       )}
       <p className="users">
         {data.jobs.length > 0 ? "Used by" : "No current job uses it."}
@@ -53,7 +53,7 @@ const columns: readonly Column<NameView>[] = [
   { id: "kind", head: "Kind", width: "56px", cell: ({ kind }) => kind },
   { id: "size", head: "Size", width: "84px", end: true, cell: ({ size }) => sizeText(size) },
   { id: "by", head: "By", from: 800, width: "100px", cell: ({ by }) => <Name text={by} /> },
-  { id: "kept", head: "Kept", from: 480, width: "96px", cell: ({ kept }) => <Ago at={kept} /> },
+  { id: "kept", head: "Stored", from: 480, width: "96px", cell: ({ kept }) => <Ago at={kept} /> },
   {
     id: "until",
     head: "Expires",

@@ -28,7 +28,7 @@ export function Incidents() {
       {!error && !data ? <Loading what="incidents" /> : null}
       {data?.partial === undefined ? null : <p className="partial">{localTimes(data.partial)}</p>}
       {data?.items.length === 0 ? (
-        <Empty why="No incident was recorded. One begins with a trouble that lasts, a lost worker, or a lost leader." />
+        <Empty why="No incidents recorded. An incident begins with a persistent problem, a lost worker or a lost leader." />
       ) : null}
       {data?.items.length ? (
         <ol className="card incidents" aria-label="Incidents">
@@ -91,7 +91,7 @@ export function OngoingIncident() {
   const { text } = newest.findings.find(goesOn) ?? newest;
   return (
     <p className="ongoing">
-      <b>An incident has gone on since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}
+      <b>An incident has been ongoing since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}
       <Link to="/incidents/$incident" params={{ incident: newest.id }}>
         Read the report
       </Link>

@@ -29,7 +29,7 @@ export function SpanReport() {
   const flags = Object.entries(span).map(([name, when]) => ` --${name} ${shellWord(when)}`);
   useCli([{ does: "This report", command: `skein incident${flags.join("") || " --since 1h"}` }]);
   return (
-    <Report reported={span} name="Report on a span">
+    <Report reported={span} name="Report on a time range">
       <SpanForm key={flags.join("")} {...span} />
     </Report>
   );
@@ -61,7 +61,7 @@ function Report(props: {
           ) : null}
           <span className="grow" />
           <button type="button" onClick={() => void refetch({ cancelRefetch: false })}>
-            {isFetching ? "Reading …" : "Read again"}
+            {isFetching ? "Reading …" : "Refresh"}
           </button>
         </div>
       </header>
@@ -97,10 +97,10 @@ function Sections({ report }: { readonly report: ReportView }) {
           </>
         )}
       </Section>
-      <Section title="Harm" items={harm}>
+      <Section title="Impact" items={harm}>
         {sentence}
       </Section>
-      <Section title="Proof" items={proof}>
+      <Section title="Evidence" items={proof}>
         {sentence}
       </Section>
       <Section title="Errors" items={errors} paired>
@@ -111,8 +111,8 @@ function Sections({ report }: { readonly report: ReportView }) {
           </>
         )}
       </Section>
-      <Changes title="Changes before" changes={before} />
-      <Changes title="Changes meanwhile" changes={during} />
+      <Changes title="Earlier changes" changes={before} />
+      <Changes title="Concurrent changes" changes={during} />
       <Section title="What the history cannot show" items={unknown}>
         {sentence}
       </Section>
@@ -122,7 +122,7 @@ function Sections({ report }: { readonly report: ReportView }) {
 
 function Changes(props: { readonly title: string; readonly changes: ReportView["before"] }) {
   return (
-    <Section title={props.title} note="they need not be the cause" items={props.changes} paired>
+    <Section title={props.title} note="not necessarily the cause" items={props.changes} paired>
       {({ at, text }) => (
         <>
           <At time={at} />

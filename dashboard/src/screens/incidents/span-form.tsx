@@ -15,7 +15,7 @@ export function SpanForm(props: { readonly since?: string; readonly until?: stri
   return (
     <form
       className="span-form"
-      aria-label="Report on any span"
+      aria-label="Report on any time range"
       onSubmit={(event) => {
         event.preventDefault();
         const search = { since: toWhen(since), ...(until !== "" && { until: toWhen(until) }) };
@@ -30,7 +30,7 @@ export function SpanForm(props: { readonly since?: string; readonly until?: stri
         Until (empty means now)
         <TimeInput min={since} value={until} onChange={(event) => setUntil(event.target.value)} />
       </label>
-      <button type="submit">Report on this span</button>
+      <button type="submit">Create report</button>
     </form>
   );
 }

@@ -14,7 +14,7 @@ export function AskingCard({ job, asks }: { readonly job: string; readonly asks:
   const first = tasks.data?.pages[0]?.items.slice(0, namedMax);
   const until = exactTime(asks.until).replace(/:\d\d\.\d+/, "");
   return (
-    <Card title="Held tasks" note={`unless they are retried, they end as failed at ${until}`} wide>
+    <Card title="Held tasks" note={`unless retried, they will fail at ${until}`} wide>
       {tasks.error && !first ? <Trouble error={tasks.error} what="The tasks" /> : null}
       {tasks.isPending ? <Loading what="tasks" /> : null}
       <ul className="asking">
@@ -32,7 +32,7 @@ export function AskingCard({ job, asks }: { readonly job: string; readonly asks:
       </ul>
       <p className="asking-more">
         <Link to="/jobs/$job" params={{ job }} search={{ tab: "tasks" }}>
-          {asks.tasks > namedMax ? `See all ${count(asks.tasks)}` : "See them in the list of tasks"}
+          {asks.tasks > namedMax ? `See all ${count(asks.tasks)}` : "See them in the task list"}
         </Link>
       </p>
     </Card>

@@ -52,15 +52,15 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
       ) : null}
       {job.ended === null ? (
         <Confirmed verb="Cancel" what={plural(left, "task")} act={cancel}>
-          {plural(left, "task")} of {count(job.tasks)} have not ended. Running tasks are stopped,
+          {plural(left, "task")} of {count(job.tasks)} have not finished. Running tasks are stopped,
           and waiting tasks never start.
         </Confirmed>
       ) : null}
-      <Confirmed verb="Delete" what="for good" act={remove}>
+      <Confirmed verb="Delete" what="permanently" act={remove}>
         {job.ended === null ? "The job is cancelled first. " : ""}Its inputs, results, steps and
         errors are deleted, and so are its children and retries. This cannot be undone.
         {job.undos ? " Its undo is deleted too, even if it has not run." : ""}
-        {job.callerId === undefined ? "" : " Its caller’s id is then free for a new job."}
+        {job.callerId === undefined ? "" : " Its caller’s id can then be reused for a new job."}
       </Confirmed>
     </span>
   );

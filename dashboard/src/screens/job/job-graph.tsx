@@ -17,7 +17,7 @@ export function Graph({ job }: { readonly job: JobView }) {
   return (
     <>
       {data.nodes.length < 2 ? (
-        <Empty why="This job waits for no other, and none is known to wait for it." />
+        <Empty why="This job has no dependencies and no known dependents." />
       ) : null}
       {data.nodes.length < 2 ? null : <Drawing graph={data} here={job.id} />}
       {data.partial === null ? null : <p className="note partial">{data.partial}</p>}
@@ -83,7 +83,7 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
         </ul>
       </div>
       <p className="note">
-        A solid line waits for the whole job, and a dashed line task by task.
+        A solid line is a dependency on the entire job, and a dashed line is a per-task dependency.
         {lines.some(({ mode }) => mode === "child") ? " A dotted line leads to a child." : ""}
       </p>
     </div>

@@ -46,9 +46,7 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
       <figcaption>
         <span>
           {plural(tasks, "task")}
-          {perCell > 1
-            ? `, ${count(perCell)} in a cell, which shows the worst of them`
-            : ", a cell each"}
+          {perCell > 1 ? `, ${count(perCell)} per cell, showing the worst state` : ", one per cell"}
         </span>
       </figcaption>
       <div ref={ref} className="canvas-frame">
@@ -144,5 +142,7 @@ function cellText({ perCell, states, tasks }: TaskGrid, cell: number): string {
   const first = cell * perCell;
   const last = Math.min(tasks, first + perCell) - 1;
   const state = wordOf(states[cell] ?? "");
-  return perCell === 1 ? `task ${first}: ${state}` : `tasks ${first} to ${last}: ${state} at worst`;
+  return perCell === 1
+    ? `task ${first}: ${state}`
+    : `tasks ${first} to ${last}: worst state ${state}`;
 }

@@ -13,7 +13,7 @@ export function JobLogs({ job }: { readonly job: JobView }) {
   const [one, setOne] = useState(false);
   return (
     <>
-      <div className="chips" role="group" aria-label="Whose output">
+      <div className="chips" role="group" aria-label="Output source">
         <button type="button" className="chip" aria-pressed={!one} onClick={() => setOne(false)}>
           All tasks, by time
         </button>

@@ -8,9 +8,9 @@ import { exactTime } from "../../ui/format.ts";
 import { Copy, Fact, Name } from "../../ui/parts.tsx";
 
 const waitWords = {
-  sleep: "Sleeps in",
-  event: "Waits for the event",
-  child: "Waits for the child",
+  sleep: "Suspended in",
+  event: "Waiting for event",
+  child: "Waiting for child",
 };
 
 export function NamedFacts({ job }: { readonly job: JobView }) {

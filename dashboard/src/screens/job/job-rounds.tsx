@@ -24,7 +24,7 @@ export function Rounds({ job }: { readonly job: JobView }) {
       ))}
       {earlier > 0 ? (
         <p className="note partial">
-          {plural(earlier, "earlier round")} left out. Each task lists all of its attempts.
+          {plural(earlier, "earlier round")} omitted. Each task lists all of its attempts.
         </p>
       ) : null}
     </Card>

@@ -29,7 +29,7 @@ export function Stream({ job, compact }: { readonly job: JobView; readonly compa
   if (stream.error && !stream.data) return <Trouble error={stream.error} what="The task stream" />;
   if (!stream.data) return <Loading what="the task stream" />;
   if (stream.data.total === 0) {
-    return <Empty why="No attempt has started yet. A task’s page says why it waits." />;
+    return <Empty why="No attempt has started yet. A task’s page explains why it is waiting." />;
   }
   return <Picture whole={stream.data} job={job} isCompact={compact ?? false} />;
 }
@@ -182,7 +182,7 @@ function Picture(props: PictureProps) {
             Show all
           </button>
         ) : (
-          <span className="dim hint">drag to zoom, click a bar for its task</span>
+          <span className="dim hint">drag to zoom, click a bar to open its task</span>
         )}
       </figcaption>
       <div ref={ref} className="canvas-frame">

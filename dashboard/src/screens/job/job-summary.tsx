@@ -35,13 +35,13 @@ export function Summary({ job }: { readonly job: JobView }) {
         title="Errors"
         note={
           failed > 0
-            ? `${plural(failed, "task")} failed, ${percent(failed / Math.max(1, failed + succeeded))} of those that ended. The list counts each failed attempt.`
+            ? `${plural(failed, "task")} failed, ${percent(failed / Math.max(1, failed + succeeded))} of those that finished. The list counts each failed attempt.`
             : undefined
         }
         wide
       >
         {failed === 0 ? (
-          <Empty why={job.asks ? "No task has ended as failed." : "No task has failed."} />
+          <Empty why={job.asks ? "No task has failed permanently." : "No task has failed."} />
         ) : null}
         {errors.error && !errors.data ? <Trouble error={errors.error} what="The errors" /> : null}
         {failed > 0 && errors.isPending ? <Loading what="errors" /> : null}
@@ -99,7 +99,7 @@ function JobWhy({ job }: { readonly job: JobView }) {
   const { waiting, ready, backoff, assigned, asleep } = shownCounts(job);
   if (assigned > 0 || waiting + ready + backoff + asleep === 0) return null;
   return (
-    <Card title="Why it waits" wide>
+    <Card title="Why it is waiting" wide>
       <OfFirst job={job} />
     </Card>
   );

@@ -70,8 +70,8 @@ export function Tasks({ job }: { readonly job: JobView }) {
         />
       ) : null}
       {chosen.length === 0 ? null : (
-        <div className="bulk" role="region" aria-label="Chosen tasks">
-          <b>{plural(chosen.length, "task")} chosen</b>
+        <div className="bulk" role="region" aria-label="Selected tasks">
+          <b>{plural(chosen.length, "task")} selected</b>
           <span className="grow" />
           <Answers job={job.id} tasks={chosen.map(({ task }) => task)} onDone={clear} />
           <button type="button" className="plain" onClick={clear}>
@@ -169,7 +169,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
   {
     id: "took",
     from: 440,
-    head: "Ran",
+    head: "Duration",
     width: "84px",
     end: true,
     cell: ({ runMs = null }) => (runMs === null ? <span className="dim">–</span> : duration(runMs)),
@@ -198,7 +198,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
         <bdi dir="auto" title={message ?? ""}>
           {message?.split("\n", 1)[0] ??
             reason ??
-            (asleep ? "waits for children or the store" : "")}
+            (asleep ? "waiting for children or the store" : "")}
         </bdi>
       ) : (
         <bdi dir="auto">

@@ -7,15 +7,15 @@ import { Card, Command, Fact, Trouble } from "../../ui/parts.tsx";
 
 export function JobUse({ job }: { readonly job: JobView }) {
   const { data, error } = useJobUse(job);
-  if (error && !data) return <Trouble error={error} what="Its use of CPU and memory" />;
+  if (error && !data) return <Trouble error={error} what="Its CPU and memory usage" />;
   if (!data || job.started === null) return null;
   const [option, effect] = data.advice ? adviceText(data.advice) : [];
   return (
     <Card
-      title="Measured use"
+      title="Measured usage"
       note={
         data.slot === undefined
-          ? "of attempts that had a process alone for 100 ms"
+          ? "of attempts that had their own process for at least 100 ms"
           : "of the busiest slot in the last hour"
       }
       wide

@@ -73,8 +73,8 @@ export function Job() {
   const ofVersion = [{ does: "Its service", command: `skein service get ${version?.service}` }];
   const ofOne = [
     { does: "Its input, result and error", command: `skein task get ${id}` },
-    { does: "Why it is where it is", command: `skein why ${id}` },
-    { does: "What it printed", command: `skein logs ${id}` },
+    { does: "Explain its state", command: `skein why ${id}` },
+    { does: "Its output", command: `skein logs ${id}` },
   ];
   const ofJob = [
     { does: "Its results", command: `skein results ${id}` },
@@ -180,7 +180,7 @@ function sentence(job: JobView, now: number): string {
   const done = succeeded + failed + cancelled;
   const took = tookMs(job, now);
   if (job.ended !== null) {
-    const time = took === null ? "without having started" : `after ${duration(took)}`;
+    const time = took === null ? "without starting" : `after ${duration(took)}`;
     return failed > 0 && !isSingle(job)
       ? `${plural(failed, "task")} of ${count(job.tasks)}, ${time}`
       : time;
@@ -192,7 +192,7 @@ function sentence(job: JobView, now: number): string {
     `${percent(job.tasks === 0 ? 0 : done / job.tasks)} done`,
     perSecond > 0 ? rate(perSecond) : "",
     eta === null ? "" : `about ${duration(eta)} left`,
-    job.open ? "takes more inputs" : "",
+    job.open ? "accepting more inputs" : "",
   ];
   return parts.filter((part) => part !== "").join(" · ");
 }
@@ -251,12 +251,12 @@ function JobHead({ job }: { readonly job: JobView }) {
           </Fact>
         ) : null}
         {job.cwd === undefined ? null : (
-          <Fact name="Folder">
+          <Fact name="Directory">
             <Name text={job.cwd} />
           </Fact>
         )}
         {job.env === undefined || job.env.length === 0 ? null : (
-          <Fact name="Adds to its environment">
+          <Fact name="Environment variables">
             <Name text={job.env.join(", ")} />
           </Fact>
         )}

@@ -17,14 +17,14 @@ export function MergedLogs({ job }: { readonly job: JobView }) {
   const pages = data?.pages;
   const lines = useMemo(() => linesOf(pages?.flatMap(({ items }) => items) ?? []), [pages]);
   const missing = new Set(pages?.flatMap(({ partial }) => partial ?? []));
-  const empty = grep === "" ? "Nothing printed so far." : `No line has “${grep}” in it so far.`;
+  const empty = grep === "" ? "No output yet." : `No line contains “${grep}” so far.`;
   return (
     <section className="log" aria-label="Output of all tasks">
       <header>
         <Find of="all tasks" onFind={setGrep} />
         <span className="dim num">
           {plural(lines.length, "line")}
-          {hasNextPage ? ", and perhaps more" : ""}
+          {hasNextPage ? ", possibly more" : ""}
         </span>
         <span className="grow" />
         <code className="dim">skein logs {shortId(job.id)}</code>

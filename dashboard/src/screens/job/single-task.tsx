@@ -24,7 +24,7 @@ export function SingleTask({ job }: { readonly job: JobView }) {
       <TaskProgress task={task} />
       {job.asks ? <AskingCard job={job.id} asks={job.asks} /> : null}
       {waits ? (
-        <Card title="Why it waits" wide>
+        <Card title="Why it is waiting" wide>
           <Reason job={job.id} task={0} />
         </Card>
       ) : null}

@@ -30,7 +30,7 @@ export function VersionHead(props: {
         This job is v{version} of the service <ServiceLink name={service} />.{" "}
         {job.ended === null
           ? "Each replica is one of its tasks, and the other tasks are unused."
-          : "The version is no longer kept."}
+          : "This version is no longer retained."}
       </p>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
       <dl className="facts">

@@ -58,9 +58,9 @@ export function ConfirmFilter(props: {
           </p>
           <p className="dim">
             All {mayOperate ? "" : "your "}jobs that match <code>{filter}</code>
-            {bulk.isExact ? "" : ", even if their number changes meanwhile"}
+            {bulk.isExact ? "" : ", even if the count changes in the meantime"}
             {verb === "retry"
-              ? ". Those that were retried before stay in the list, and would run once more."
+              ? ". Jobs that were already retried are included, and will run again."
               : ""}
           </p>
         </>
@@ -90,8 +90,8 @@ export function ConfirmFilter(props: {
 }
 
 export function retryQuestion(jobs: number, someAsk: boolean): string {
-  if (!someAsk) return `Submit ${plural(jobs, "new job")} of the tasks that did not succeed?`;
-  return `Retry ${plural(jobs, "job")}? Held tasks run again in their own job. A job that has ended is retried as a new one.`;
+  if (!someAsk) return `Submit ${plural(jobs, "new job")} for the tasks that did not succeed?`;
+  return `Retry ${plural(jobs, "job")}? Held tasks run again in their own job. A finished job is retried as a new job.`;
 }
 
 function Outcome({ outcome }: { readonly outcome: BulkView }) {

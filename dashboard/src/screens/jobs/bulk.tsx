@@ -61,15 +61,15 @@ export function BulkBar(props: {
   return (
     <>
       {chosen.length === 0 && !all ? null : (
-        <div className="bulk" role="region" aria-label="Chosen jobs">
+        <div className="bulk" role="region" aria-label="Selected jobs">
           <b>
             {all
-              ? `All ${plural(total, "job")}${filter === "" ? "" : " that match the filter"} chosen`
-              : `${plural(chosen.length, "job")} chosen`}
+              ? `All ${plural(total, "job")}${filter === "" ? "" : " that match the filter"} selected`
+              : `${plural(chosen.length, "job")} selected`}
           </b>
           {!all && total > chosen.length ? (
             <button type="button" className="plain" onClick={() => setAll(true)}>
-              Choose all {count(total)} {filter === "" ? "" : "that match the filter"}
+              Select all {count(total)} {filter === "" ? "" : "that match the filter"}
             </button>
           ) : null}
           <span className="grow" />
@@ -139,7 +139,9 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
           <p>{question}</p>
           <StateLegend counts={summed(jobs)} asks={{ tasks: asking }} />
           {left > 0 ? (
-            <p className="dim">{plural(left, "chosen job")} left out: nothing to do there.</p>
+            <p className="dim">
+              {plural(left, "selected job")} skipped: this action does not apply.
+            </p>
           ) : null}
         </>
       )}

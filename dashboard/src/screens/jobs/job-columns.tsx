@@ -130,7 +130,7 @@ function Work({ job }: { readonly job: JobView }) {
 
 /** The job of a service's version has no end, and most of its tasks may be unused. */
 function Replicas({ job, service }: { readonly job: JobView; readonly service: string }) {
-  if (job.ended !== null) return <span className="dim">no longer kept</span>;
+  if (job.ended !== null) return <span className="dim">no longer stored</span>;
   return (
     <span className="dim version-of">
       <Link to="/services/$service" params={{ service }}>

@@ -28,7 +28,7 @@ export function JobErrors(props: {
   if (!data || data.groups.length === 0) return null;
   const { groups, total, partial } = data;
   return (
-    <section className="job-errors" aria-label="Errors of these jobs">
+    <section className="job-errors" aria-label="Errors in these jobs">
       <header className="head-line">
         <h2>
           {plural(total, "job")} failed, with {plural(groups.length, "kind")} of error

@@ -55,7 +55,7 @@ export function JobFilter(props: {
         }}
       >
         <input
-          aria-label="Add to the filter: the value of a label, or a term such as queue:default"
+          aria-label="Add to the filter: a label value, or a term such as queue:default"
           placeholder="A label’s value, or queue:default"
           value={draft}
           onChange={(event) => setDraft(event.target.value)}
@@ -79,15 +79,15 @@ type Example = readonly [term: string, finds: string];
 const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example[]>> = {
   label: [
     ["A-1207", "any label has exactly this value; short for label.*=A-1207"],
-    ["order=A-1207", "this label has it; short for label.order=A-1207"],
+    ["order=A-1207", "this label has this value; short for label.order=A-1207"],
   ],
   state: [["state:failed,cancelled", "in one of these states, or state:unfinished"]],
-  error: [["error:3fa9c2d17b04", "failed with this kind of error; a click on an error adds it"]],
+  error: [["error:3fa9c2d17b04", "failed with this kind of error; click an error to add it"]],
   queue: [["queue:mail", "in this queue"]],
   task: [["task:email", "of this task"]],
   by: [["by:ana", "submitted with this token"]],
   created: [["created>2h", "submitted within the last two hours"]],
-  ended: [["ended<2026-11-21", "ended before this day, in UTC"]],
+  ended: [["ended<2026-11-21", "finished before this day, in UTC"]],
   parent: [["parent:4f2a", "the children of this job"]],
   undoOf: [["undoOf:4f2a", "the undos of this job"]],
   child: [["child:true", "submitted by a task"]],
@@ -113,7 +113,7 @@ function Help() {
       <Dialog title="How to filter" open={open} onClose={() => setOpen(false)}>
         <p>
           All terms must match. A comma means “or”, and <code>!</code> before a term means “not”.
-          Put a value with spaces or signs in double quotes.
+          Put a value with spaces or symbols in double quotes.
         </p>
         <dl className="keys">
           {Object.values(examples)

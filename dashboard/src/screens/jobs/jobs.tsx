@@ -122,8 +122,8 @@ function cliOf(filter: string, scope: string) {
   const flag = filterOption(filter);
   return [
     { does: "This list", command: `skein job list${flag}` },
-    { does: "The same as JSON", command: `skein job list${flag} --json` },
-    { does: "Their errors, in groups", command: `skein job errors${filterOption(scope)}` },
+    { does: "This list as JSON", command: `skein job list${flag} --json` },
+    { does: "Their errors, grouped", command: `skein job errors${filterOption(scope)}` },
     {
       does: "Retry their failed tasks",
       command: `skein job retry${filterOption(filter || everything.retry)}`,
@@ -146,7 +146,7 @@ function NoJobs({ filter, onClear }: { readonly filter: string; readonly onClear
       </Empty>
     );
   }
-  if (isPast) return <Empty why="There was no such job." />;
+  if (isPast) return <Empty why="There were no matching jobs." />;
   return (
     <Empty why="No job has been submitted yet. Try one:">
       <Command text="skein run -- echo hi" />

@@ -59,7 +59,7 @@ export function Charts({ activity }: { readonly activity: QueueActivity }) {
     ...paceOf(activity, column, now),
   }));
   if (paces.every(({ total }) => total === 0) && backlog.every((jobs) => jobs === 0)) {
-    return <p className="note">No job came or ended in the last {span}.</p>;
+    return <p className="note">No jobs were submitted or finished in the last {span}.</p>;
   }
   const common = { from, stepMs, of: queue };
   return (
@@ -78,7 +78,7 @@ export function Charts({ activity }: { readonly activity: QueueActivity }) {
       ))}
       <Spark
         {...common}
-        title="Backlog of jobs"
+        title="Job backlog"
         value={count(totals.unfinished)}
         points={backlog}
         tone="idle"

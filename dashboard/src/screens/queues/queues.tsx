@@ -39,10 +39,10 @@ export function Queues() {
   const isPast = useIsPast();
   useCli([
     { does: "This list", command: "skein queue list" },
-    { does: "Rates, failures and backlog of one", command: "skein queue get NAME" },
+    { does: "A queue’s rates, failures and backlog", command: "skein queue get NAME" },
     { does: "Pause one", command: "skein queue pause NAME" },
-    { does: "Its share of the cluster", command: "skein queue set NAME --weight 2" },
-    { does: "Limit its starts", command: "skein queue set NAME --rate 100/1m" },
+    { does: "Set its share of the cluster", command: "skein queue set NAME --weight 2" },
+    { does: "Set a rate limit", command: "skein queue set NAME --rate 100/1m" },
     { does: "Keep its jobs for a day", command: "skein queue set NAME --keep 1d" },
   ]);
   if (queues.error && !queues.data) return <Trouble error={queues.error} what="The queues" />;
@@ -61,12 +61,12 @@ export function Queues() {
         <span className="grow" />
         {isPast ? null : <Spans span={span} onChoose={setSpan} />}
       </div>
-      {isPast ? <OnlyNow what="Rates and ended jobs" /> : null}
+      {isPast ? <OnlyNow what="Rates and finished jobs" /> : null}
       {summed.error && !summed.data && !isPast ? (
         <Trouble error={summed.error} what="The rates" />
       ) : null}
       {items.length === 0 ? (
-        <Empty why="There is no queue yet. One appears with the first job that names it.">
+        <Empty why="No queues yet. A queue is created by its first job.">
           <Command text="skein run --queue nightly -- echo hi" />
         </Empty>
       ) : (
@@ -140,7 +140,7 @@ function QueueCard(props: {
           {isBusy(queue) ? (
             <>
               <Share name="fair share" percent={fair} tone="idle" />
-              <Share name={isPast ? "had then" : "has now"} percent={now} tone="run" />
+              <Share name={isPast ? "at that time" : "current"} percent={now} tone="run" />
             </>
           ) : (
             <p className="note">{queue.paused ? "Paused: it has no share." : "Nothing to run."}</p>
@@ -148,7 +148,7 @@ function QueueCard(props: {
           <p className="note">
             weight {queue.weight / 1_000}
             {queue.queuedMax > 0 ? `, at most ${count(queue.queuedMax)} waiting` : ""}
-            {queue.rate ? `, starts at most ${rateText(queue.rate)}` : ""}
+            {queue.rate ? `, rate limit ${rateText(queue.rate)}` : ""}
             {(queue.keepMs ?? queue.keepFailedMs) ? `, keeps jobs ${keepText(queue)}` : ""}
           </p>
         </div>

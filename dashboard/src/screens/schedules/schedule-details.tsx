@@ -99,7 +99,8 @@ function Actions({ schedule: { name, paused } }: { readonly schedule: ScheduleVi
   const run = useMutation({
     mutationFn: async () => {
       const { id, skipped } = await client.runSchedule(name);
-      if (skipped) throw new Error(`No run was started, because job ${shortId(id)} has not ended.`);
+      if (skipped)
+        throw new Error(`No run was started, because job ${shortId(id)} has not finished.`);
       await navigate({ to: "/jobs/$job", params: { job: id } });
     },
   });

@@ -31,7 +31,7 @@ export function Schedules() {
         nameLengthMax={128}
         useList={useSchedules}
         columns={columns}
-        empty={{ why: "Nothing runs at set times yet.", command: example }}
+        empty={{ why: "No schedules yet.", command: example }}
         details={(name) => <ScheduleDetails name={name} />}
       />
     </div>

@@ -101,12 +101,11 @@ function Rollback(props: FormProps & { readonly version: ServiceVersionView }) {
     >
       {number === current && next !== null ? (
         <p>
-          The deploy of v{next} is taken back. Its replicas leave, and v{number} gets all of its own
-          again.
+          The deploy of v{next} is aborted. Its replicas stop, and v{number} is scaled back up.
         </p>
       ) : (
         <p>
-          v{number} comes back with its files, settings and variables. {howItStarts(version)}
+          v{number} is restored with its files, settings and variables. {howItStarts(version)}
         </p>
       )}
       {version.state === "failed" ? <p className="tone-bad">v{number} has failed before.</p> : null}
@@ -116,8 +115,8 @@ function Rollback(props: FormProps & { readonly version: ServiceVersionView }) {
 
 const howItStarts = (version: ServiceVersionView | undefined): string =>
   version?.stopFirst
-    ? "The old replicas stop before the new ones start, so calls wait meanwhile."
-    : "An old replica leaves when a new one is ready.";
+    ? "The old replicas stop before the new ones start, so calls wait in the meantime."
+    : "Each old replica stops when a new one is ready.";
 
 function Restart({ service, onClose }: FormProps) {
   const version = newestVersion(service);
@@ -162,17 +161,17 @@ function Scale({ service, onClose }: FormProps) {
         {field("At least", min, setMin, 0)}
         {field("At most", max, setMax, replicas.min)}
       </div>
-      <p role="status">{min === "" || max === "" ? "Give both numbers." : rangeText(replicas)}</p>
+      <p role="status">{min === "" || max === "" ? "Enter both numbers." : rangeText(replicas)}</p>
     </Confirm>
   );
 }
 
 function rangeText({ min, max }: { readonly min: number; readonly max: number }): string {
-  if (min > max) return "The first number must not be above the second.";
-  if (max === 0) return "All replicas stop, and the service takes no calls.";
+  if (min > max) return "The first number must not exceed the second.";
+  if (max === 0) return "All replicas stop, and the service accepts no calls.";
   if (min === max) return `The service always has ${plural(min, "replica")}.`;
-  const sleeps = min === 0 ? " Without calls, the service sleeps." : "";
-  return `The number of replicas follows the load.${sleeps}`;
+  const sleeps = min === 0 ? " When idle, the service scales to zero." : "";
+  return `The number of replicas scales with the load.${sleeps}`;
 }
 
 function Remove({ service, onClose }: FormProps) {
@@ -186,7 +185,7 @@ function Remove({ service, onClose }: FormProps) {
   return (
     <Confirm verb={`Remove ${name}`} isFinal send={remove} onClose={onClose}>
       <p>
-        {name} takes no more calls, and its replicas stop. The cluster forgets its{" "}
+        {name} stops accepting calls, and its replicas stop. The cluster deletes its{" "}
         {plural(versions.length, "version")} with all settings and secrets. This cannot be undone.
       </p>
     </Confirm>

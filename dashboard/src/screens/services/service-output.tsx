@@ -16,7 +16,7 @@ export function Output({ service }: { readonly service: AnyView<"service"> }) {
   if (!shown) return null;
   return (
     <Card title="Output" wide>
-      <div className="row" role="group" aria-label="Whose output">
+      <div className="row" role="group" aria-label="Output source">
         {service.versions.map(({ number }) => (
           <button
             key={number}
@@ -41,14 +41,14 @@ function VersionLines(props: { readonly name: string; readonly version: ServiceV
   const items = data?.items;
   const lines = useMemo(() => linesOf(items ?? []), [items]);
   const when = data?.isCut ? "lately" : "so far";
-  const empty = grep === "" ? `Nothing printed ${when}.` : `No line has “${grep}” in it ${when}.`;
+  const empty = grep === "" ? `No output ${when}.` : `No line contains “${grep}” ${when}.`;
   return (
     <div className="log">
       <header>
         <Find of="all replicas" onFind={setGrep} />
         <span className="dim num">
           {plural(lines.length, "line")}
-          {data?.isCut ? "; earlier ones are left out" : ""}
+          {data?.isCut ? "; earlier ones are omitted" : ""}
         </span>
         <span className="grow" />
         <code className="dim">

@@ -17,7 +17,13 @@ export function Replicas({ service }: { readonly service: AnyView<"service"> }) 
   return (
     <Card title="Replicas" wide>
       {replicaList.length === 0 ? (
-        <Empty why={wakes ? "No replica runs. The next call starts one." : "No replica runs."} />
+        <Empty
+          why={
+            wakes
+              ? "No replicas are running. The next call starts one."
+              : "No replicas are running."
+          }
+        />
       ) : (
         <Table
           label="Replicas"
@@ -88,7 +94,7 @@ const columns: readonly Column<ReplicaView>[] = [
   {
     id: "end",
     from: 760,
-    head: "Last ended with",
+    head: "Last exit",
     width: "minmax(120px, 3fr)",
     cell: ({ lastEnd }) => (lastEnd === null ? none : <Name text={lastEnd} />),
   },

@@ -82,7 +82,7 @@ function Head({ service }: { readonly service: AnyView<"service"> }) {
         <Fact name="Replicas">{replicasText(service)}</Fact>
         <Fact name="Routes">
           {routes.length === 0 ? (
-            "None: only programs of the cluster can call it"
+            "None: only the cluster’s clients can call it"
           ) : (
             <Words words={routes} />
           )}

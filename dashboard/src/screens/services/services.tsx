@@ -21,7 +21,7 @@ export function Services() {
   const navigate = useNavigate();
   useCli([
     { does: "This list", command: "skein service list" },
-    { does: "The same, live", command: "skein watch" },
+    { does: "Live view", command: "skein watch" },
     { does: "Start a service, or deploy its next version", command: first },
   ]);
   if (services.error && !services.data)
@@ -35,7 +35,7 @@ export function Services() {
         {items.length === 0 ? null : <span className="dim">{summary(items)}</span>}
       </div>
       {items.length === 0 ? (
-        <Empty why="There is no service yet. A service answers calls until you remove it.">
+        <Empty why="No services yet. A service handles calls until you remove it.">
           <p>A module that exports fetch(request), or tasks:</p>
           <Command text={first} />
           <p>A web server in any language that listens on $PORT:</p>

@@ -21,7 +21,7 @@ export function Answers(props: {
   const answer = async (call: (task: number) => Promise<unknown>) => {
     setBusy(true);
     const troubles = await eachOf(tasks, call);
-    const more = troubles.length > 1 ? ` ${count(troubles.length - 1)} more failed, too.` : "";
+    const more = troubles.length > 1 ? ` ${count(troubles.length - 1)} more also failed.` : "";
     setTrouble(troubles[0] === undefined ? undefined : troubles[0] + more);
     setConfirms(false);
     if (troubles.length === 0) onDone?.();
@@ -46,7 +46,7 @@ export function Answers(props: {
         Cancel
       </button>
       <Dialog title={`Cancel ${which}`} open={confirms} onClose={() => setConfirms(false)}>
-        <p>A cancelled task cannot be retried in this job, and the job cannot succeed anymore.</p>
+        <p>A cancelled task cannot be retried in this job, and the job can no longer succeed.</p>
         <footer>
           <button type="button" onClick={() => setConfirms(false)}>
             Go back

@@ -85,7 +85,7 @@ function Told({ attempts = [] }: { readonly attempts: WhyView["attempts"] }) {
   if (attempts.length === 0) return null;
   return (
     <>
-      <h3>What became of its attempts</h3>
+      <h3>Outcomes of its attempts</h3>
       <ol>
         {attempts.map(({ attempt, worker, text }) => (
           <li key={attempt} value={attempt} dir="auto">

@@ -45,9 +45,9 @@ function TaskPage({ job, text }: { readonly job: string; readonly text: string }
   const isReplica = view !== undefined && versionOfJob(view) !== undefined;
   useCli([
     { does: "This task", command: `skein task get ${id}` },
-    { does: "Why it is where it is", command: `skein why ${id}` },
+    { does: "Explain its state", command: `skein why ${id}` },
     { does: "What it waited for", command: `skein why ${id} --waited` },
-    { does: "What it printed", command: `skein logs ${id}` },
+    { does: "Its output", command: `skein logs ${id}` },
     ...(isReplica ? [] : changesOf(id)),
   ]);
   if (task.error && !task.data) return <Trouble error={task.error} what={`Task ${id}`} />;
@@ -96,7 +96,7 @@ export function TaskDetails(props: {
           <Card
             title="Attempts"
             wide
-            note={attempts.length > 1 ? "choose one to see its output" : undefined}
+            note={attempts.length > 1 ? "select one to see its output" : undefined}
           >
             <Attempts attempts={attempts} chosen={attempt.attempt} onChoose={setChosen} />
             {attempt.devices ? (
@@ -144,7 +144,7 @@ function Reproduce({ id }: { readonly id: string }) {
 function changesOf(id: string) {
   return [
     { does: "Retry it, if it is held", command: `skein task retry ${id}` },
-    { does: "Cancel it alone", command: `skein task cancel ${id}` },
+    { does: "Cancel only this task", command: `skein task cancel ${id}` },
   ];
 }
 
@@ -296,7 +296,7 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
   const calls = stack?.startsWith(`${title}\n`) ? stack.slice(title.length + 1) : stack;
   const how =
     signal !== undefined
-      ? `ended by ${signal}`
+      ? `killed by ${signal}`
       : exitCode !== undefined
         ? `exit code ${exitCode}`
         : (task.reason ?? "");
@@ -329,7 +329,7 @@ function ErrorCard({ error, task }: { readonly error: unknown; readonly task: An
           </pre>
         </>
       )}
-      {cut ? <p className="note partial">The error was longer than the cluster keeps.</p> : null}
+      {cut ? <p className="note partial">The error was truncated.</p> : null}
     </section>
   );
 }

@@ -25,7 +25,7 @@ const namedMax = 60;
 export function HeatMap({ workers }: { readonly workers: readonly WorkerTile[] }) {
   if (workers.length === 0) {
     return (
-      <Empty why="No worker has joined: nothing can run.">
+      <Empty why="No worker has joined, so nothing can run.">
         <Command text="skein worker" />
       </Empty>
     );

@@ -12,17 +12,17 @@ export function WorkerAttempts({ worker }: { readonly worker: string }) {
   const navigate = useNavigate();
   const { data, error } = useWorkerAttempts(worker);
   return (
-    <section aria-label="Last attempts">
+    <section aria-label="Recent attempts">
       <div className="head-line">
-        <h2>Last attempts</h2>
+        <h2>Recent attempts</h2>
         {data?.partial === undefined ? null : <span className="note">{data.partial}</span>}
       </div>
       {error && !data ? <Trouble error={error} what="The attempts" /> : null}
       {!data && !error ? <Loading what="attempts" /> : null}
-      {data?.items.length === 0 ? <Empty why="It has run nothing yet." /> : null}
+      {data?.items.length === 0 ? <Empty why="It has not run any tasks yet." /> : null}
       {data && data.items.length > 0 ? (
         <Table
-          label="Last attempts"
+          label="Recent attempts"
           columns={columns}
           rows={data.items}
           keyOf={({ job, task, attempt }) => `${job}/${task}/${attempt}`}
@@ -67,7 +67,7 @@ const columns: readonly Column<ListedAttemptView>[] = [
   {
     id: "took",
     from: 640,
-    head: "Ran",
+    head: "Duration",
     width: "84px",
     end: true,
     cell: ({ runMs }) => (runMs === null ? <span className="dim">–</span> : duration(runMs)),

@@ -37,10 +37,10 @@ export function Worker() {
   const isPast = useIsPast();
   useCli([
     { does: "This worker", command: `skein worker get ${id}` },
-    { does: "Let it take nothing new", command: `skein worker cordon ${id}` },
-    { does: "Let it take work again", command: `skein worker uncordon ${id}` },
+    { does: "Stop assigning tasks to it", command: `skein worker cordon ${id}` },
+    { does: "Resume assigning tasks to it", command: `skein worker uncordon ${id}` },
     { does: "Let it finish, then exit", command: `skein worker drain ${id}` },
-    { does: "Forget it, when it is lost or gone", command: `skein worker remove ${id}` },
+    { does: "Remove it, if it is lost or gone", command: `skein worker remove ${id}` },
     { does: "All workers", command: "skein worker list" },
   ]);
   if (!isPast && worker.error instanceof SkeinError && worker.error.code === "not_found") {
@@ -146,7 +146,7 @@ function Details({ worker }: { readonly worker: WorkerDetailView }) {
 function Fault({ text }: { readonly text: string | null }) {
   if (text === null) return null;
   return (
-    <p className="sentence small level-warn">It {text}: cordon it, if the machine is to blame.</p>
+    <p className="sentence small level-warn">It {text}. Cordon it if the machine is at fault.</p>
   );
 }
 
@@ -208,27 +208,27 @@ function Actions({ worker }: { readonly worker: WorkerDetailView }) {
           type="button"
           onClick={() => void send(() => client.cordonWorker(id, { undo: true }))}
         >
-          Take work again
+          Uncordon
         </button>
       ) : null}
       {state === "lost" || state === "gone" ? (
         <button type="button" onClick={() => setAsks("forget")}>
-          Forget
+          Remove
         </button>
       ) : null}
       <Dialog title={`Drain ${id}`} open={asks === "drain"} onClose={close}>
         <p>
-          It takes nothing new. {plural(worker.running, "task")} that{" "}
-          {worker.running === 1 ? "runs" : "run"} may finish within an hour; then its process ends.
+          It accepts no new tasks. {plural(worker.running, "task")} that{" "}
+          {worker.running === 1 ? "runs" : "run"} may finish within an hour; then its process exits.
         </p>
         <Choice verb="Drain" onLeave={close} onGo={() => void send(() => client.drainWorker(id))} />
       </Dialog>
-      <Dialog title={`Forget ${id}`} open={asks === "forget"} onClose={close}>
+      <Dialog title={`Remove ${id}`} open={asks === "forget"} onClose={close}>
         <p>
-          It is {state}. Forgetting it removes it from all lists. If it comes back, it joins as a
-          new one.
+          It is {state}. It will be removed from all lists. If it reconnects, it joins as a new
+          worker.
         </p>
-        <Choice verb="Forget" onLeave={close} onGo={() => void send(forget)} />
+        <Choice verb="Remove" onLeave={close} onGo={() => void send(forget)} />
       </Dialog>
     </span>
   );

@@ -22,7 +22,7 @@ export function Workers() {
   const isPast = useIsPast();
   useCli([
     { does: "This list", command: "skein worker list" },
-    { does: "Let one finish and take nothing new", command: "skein worker drain ID" },
+    { does: "Drain one", command: "skein worker drain ID" },
     { does: "Add one on this machine", command: "skein worker" },
   ]);
   if (workers.error && !workers.data) return <Trouble error={workers.error} what="The workers" />;
@@ -39,7 +39,7 @@ export function Workers() {
       </div>
       <AddMachine />
       {items.length === 0 ? (
-        <Empty why="No worker has joined: nothing can run. Start one:">
+        <Empty why="No worker has joined, so nothing can run. Start one:">
           <Command text="skein worker" />
         </Empty>
       ) : (

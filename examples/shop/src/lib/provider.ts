@@ -14,6 +14,6 @@ export function callProvider(ctx: TaskContext, path: string, body: object): Prom
     }
     if (response.ok) return;
     const { status } = response;
-    throw Object.assign(new Error(`The provider answered ${status}.`), { status });
+    throw Object.assign(new Error(`The provider responded with status ${status}.`), { status });
   });
 }

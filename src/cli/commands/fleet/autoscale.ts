@@ -22,27 +22,27 @@ interface AutoscaleOptions
 export function defineAutoscale(autoscale: Command, cli: Cli): void {
   described(
     autoscale,
-    "Add machines while work waits, and remove them when they are idle.\n" +
+    "Add machines when work is queued, and remove them when they are idle.\n" +
       "Both scripts get SKEIN_WORKER (gpu-3) and SKEIN_POOL, and --add gets SKEIN_JOIN.\n" +
       "The new machine runs `skein join --pool gpu` with SKEIN_JOIN set. Each script\n" +
-      "must be safe to repeat. The pool owns its names: at the start, --remove runs for\n" +
+      "must be idempotent. The pool owns its names: at startup, --remove runs for\n" +
       "every name up to the maximum that has no worker.",
     [
       "skein autoscale gpu --workers 0..20 --cpus 8 --amount gpu=1 \\\n    --add ./add.sh --remove ./remove.sh",
     ],
   )
     .argument("<pool>", "the name of the pool; its machines are POOL-1, POOL-2 and so on", poolName)
-    .requiredOption("--workers <min..max>", "how many machines the pool may have", machineRange)
-    .requiredOption("--add <command>", "shell command that asks for a machine", script)
+    .requiredOption("--workers <min..max>", "minimum and maximum number of machines", machineRange)
+    .requiredOption("--add <command>", "shell command that creates a machine", script)
     .requiredOption(
       "--remove <command>",
       "shell command that deletes a machine, if it exists",
       script,
     )
-    .requiredOption("--cpus <n>", "CPUs that one machine offers")
-    .option("--memory <size>", "memory that one machine offers, such as 8GiB")
-    .option("--amount <name=n...>", "its custom resources, such as gpu=1", pairs)
-    .option("--label <k=v...>", "its labels", pairs);
+    .requiredOption("--cpus <n>", "CPUs per machine")
+    .option("--memory <size>", "memory per machine, such as 8GiB")
+    .option("--amount <name=n...>", "custom resources per machine, such as gpu=1", pairs)
+    .option("--label <k=v...>", "labels of each machine", pairs);
   clusterOptions(logOptions(autoscale)).action(async (pool: string, options: AutoscaleOptions) => {
     const { env } = cli.io;
     const terms = { ...options.workers, amounts: amountsOf(options), labels: options.label ?? {} };
@@ -56,7 +56,7 @@ export function defineAutoscale(autoscale: Command, cli: Cli): void {
     await new PoolServer({ pool, terms, scripts: options, client, env, times, log }).serve(
       stopping.signal,
     );
-    log.info(`The machines of pool ${pool} keep running. Nothing adds or removes them now.`);
+    log.info(`The machines of pool ${pool} keep running. They are no longer autoscaled.`);
   });
 }
 

@@ -23,35 +23,35 @@ interface InviteOptions extends ClusterOptions {
 
 const roles = [...tokenRoles, "master"];
 const firstLineInstalls =
-  "The first line installs Skein, if it is not there yet. npm may need sudo.";
+  "The first line installs Skein, if it is not installed yet. npm may need sudo.";
 const installByHand =
-  "This master is too old to serve its package, so install Skein there by hand (docs/fleet.md).";
+  "This master is too old to serve its package, so install Skein on the new machine manually (docs/fleet.md).";
 
 export function defineInvite(invite: Command, cli: Cli): void {
-  described(invite, "Print the lines with which a machine or a person joins the cluster.", [
+  described(invite, "Print the commands that add a machine or a user to the cluster.", [
     "skein invite                            for any number of workers",
-    "skein invite ana                        for Ana, who may then submit",
+    "skein invite ana                        for Ana, as a submitter",
     "skein invite ben --role operator --for 1d",
     "skein invite --role master --uses 2",
   ]);
   jsonOption(invite)
-    .argument("[name]", "the person to invite", tokenName)
+    .argument("[name]", "the user to invite", tokenName)
     .option(
       "--role <role>",
       `${roles.join(", ")} (default: submitter with a name, otherwise worker)`,
       oneOf(...roles),
     )
-    .option("--for <time>", "how long the line works (default: 1h)", lifetime)
+    .option("--for <time>", "how long the invitation is valid (default: 1h)", lifetime)
     .option(
       "--uses <n>",
-      "how often it works (default: once, but without limit for workers)",
+      "maximum number of uses (default: 1, or unlimited for workers)",
       wholeNumber(1, 1_000_000),
     );
   clusterOptions(invite).action(async (name: string | undefined, options: InviteOptions) => {
     const { role = name === undefined ? "worker" : "submitter", uses } = options;
     if (name === undefined && role !== "worker" && role !== "master") {
       throw usageError(
-        "An invitation for a person needs a name.",
+        "An invitation for a user requires a name.",
         `Run \`skein invite NAME --role ${role}\`.`,
       );
     }
@@ -62,7 +62,7 @@ export function defineInvite(invite: Command, cli: Cli): void {
       const who =
         name === undefined
           ? `Paste this on each new ${role}.`
-          : `With this, ${name} joins as ${role}.`;
+          : `This lets ${name} join as ${role}.`;
       const often =
         made.usesLeft === null
           ? ""
@@ -73,7 +73,7 @@ export function defineInvite(invite: Command, cli: Cli): void {
     }
     if (role === "master") {
       cli.say(
-        `${cli.err.symbols.warn} Whoever uses this invitation gets the cluster's own token and key.`,
+        `${cli.err.symbols.warn} Anyone who uses this invitation gets the cluster's own token and key.`,
       );
     }
     await warnOfExposedSecrets(role, client, cli);

@@ -52,8 +52,12 @@ const masterFlags = [
 export function masterOptions(join: Command): Command {
   const listening = listenOptions(
     join
-      .optionsGroup("Options for a master (--port and --advertise also for a worker):")
-      .option("--workers <n>", "worker processes beside it (default: 1)", wholeNumber(0, 64))
+      .optionsGroup("Master options (--port and --advertise also apply to workers):")
+      .option(
+        "--workers <n>",
+        "worker processes to run alongside the master (default: 1)",
+        wholeNumber(0, 64),
+      )
       .option("--port <port>", "port (default: 7420; a worker: 7421)", wholeNumber(0, 65_535)),
   );
   return storeOptions(spaceOptions(listening));
@@ -67,7 +71,7 @@ export function refuseMasterOptions(command: Command): void {
     ?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
   if (given === undefined) return;
   throw usageError(
-    `--${given} is for masters, and this machine has joined as a worker.`,
+    `--${given} applies only to masters, but this machine has joined as a worker.`,
     `Run \`skein join\` without --${given}.`,
   );
 }
@@ -75,7 +79,7 @@ export function refuseMasterOptions(command: Command): void {
 /** The file `joined-master` comes last, so its presence means that all the others are in place. */
 export async function storeMaster(answer: JoinedView, offer: Offer): Promise<JoinedMaster> {
   const { name: id, journalId, master } = answer;
-  if (!master) throw new SkeinError("internal", "The answer to a master lacks the cluster's key.");
+  if (!master) throw new SkeinError("internal", "The join response is missing the cluster's key.");
   const { writeKeyFiles } = await import("../../../master/storage/disk/key-files.ts");
   writeKeyFiles(offer.dataDir, master);
   writeJournalUrl(offer.dataDir, master.journalUrl);
@@ -92,7 +96,7 @@ export async function runJoinedMaster(join: MasterJoin, cli: Cli): Promise<void>
   const { id = joined.id, json = false, exitWithStdin = false } = command.opts();
   // Two machines may get one name before either runs. The second is then refused, and needs another.
   if (id !== joined.id && joined.payloadsLacking !== undefined) {
-    throw usageError(`This machine has joined as master ${joined.id}.`, "Leave out --id.");
+    throw usageError(`This machine has joined as master ${joined.id}.`, "Omit --id.");
   }
   const flags: MasterFlags = { ...joined.flags, ...givenFlags(command) };
   const words = wordsExcept(command, [...masterFlags, ...processFlags]);
@@ -131,8 +135,8 @@ function givenFlags(command: Command): MasterFlags {
 function checkCertificates(dataDir: string): void {
   const missing = unreadableFiles(readJournalUrl(dataDir) ?? "");
   if (missing.length === 0) return;
-  const message = `This machine has joined, but files for etcd are missing or unreadable here: ${missing.join(", ")}.`;
+  const message = `This machine has joined, but these etcd files are missing or unreadable: ${missing.join(", ")}.`;
   throw new SkeinError("usage", message, {
-    hint: `Put them there, or correct their paths in ${journalFile(dataDir)}. Then run \`skein join\`: it needs no new invitation.`,
+    hint: `Copy them to this machine, or correct their paths in ${journalFile(dataDir)}. Then run \`skein join\`. No new invitation is needed.`,
   });
 }

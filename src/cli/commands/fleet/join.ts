@@ -33,13 +33,13 @@ export interface JoinOptions extends WorkerFlags {
 export function defineJoin(join: Command, cli: Cli): void {
   described(
     join,
-    "Join a cluster with a line from `skein invite`.\n" +
-      "The invitation decides whether this machine becomes a worker, a master, or a\nplace where a person works.",
+    "Join a cluster with an invitation from `skein invite`.\n" +
+      "The invitation determines whether this machine becomes a worker, a master, or a\nuser's client.",
     [
       "skein join 10.0.0.5 TOKEN --cpus 4",
       'SKEIN_JOIN="10.0.0.5 TOKEN" skein join   hide the token from other users',
-      "skein join                               go on with the same options",
-      "skein join 10.0.0.9                      the cluster has moved there",
+      "skein join                               rejoin with the saved options",
+      "skein join 10.0.0.9                      rejoin at the cluster's new address",
     ],
   );
   jsonOption(join, "when ready, print one line of JSON")
@@ -49,7 +49,7 @@ export function defineJoin(join: Command, cli: Cli): void {
     .allowExcessArguments()
     .option(
       "--as <name>",
-      "for a person: the cluster's name in --url (default: its address)",
+      "for a user: local name of the cluster, for --url (default: its address)",
       alias,
     )
     .option("--data <dir>", "data directory of the worker or master (SKEIN_DATA)");
@@ -68,7 +68,7 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
   // An option with several values, such as --label, takes the words that follow it.
   if (/skn_[\w-]{16}/.test(JSON.stringify(options))) {
     throw usageError(
-      "A token was given as the value of an option.",
+      "A token was passed as an option's value.",
       "Put the options after the address and the token.",
     );
   }
@@ -102,7 +102,7 @@ function repeated(before: Joined, url: string, cli: Cli): Promise<Joined[]> {
   return moveTo(url, [before], cli).catch((error: unknown) => {
     if (!(error instanceof SkeinError) || error.kind.exit !== exitCodes.unreachable) throw error;
     cli.say(
-      `${cli.err.symbols.warn} ${error.message} The address stays ${shortAddress(before.url)}.`,
+      `${cli.err.symbols.warn} ${error.message} The address remains ${shortAddress(before.url)}.`,
     );
     return [before];
   });
@@ -113,8 +113,8 @@ async function goOn(all: readonly Joined[], command: Command, cli: Cli): Promise
   const worker = all.find(({ role }) => role === "worker");
   if (worker && (options.id ?? worker.name) !== worker.name) {
     throw usageError(
-      `This machine has joined as ${worker.name}, and its token is good for that id only.`,
-      `Get a line from \`skein invite\`, and paste it with --id ${options.id}.`,
+      `This machine has joined as ${worker.name}, and its token is valid only for that id.`,
+      `Get a new invitation from \`skein invite\`, and join with --id ${options.id}.`,
     );
   }
   if (worker) return work(worker, command, cli);
@@ -139,7 +139,7 @@ async function work(joined: Joined, command: Command, cli: Cli): Promise<void> {
     token: joined.token,
     onMasters: (urls) => rememberMasters(joined, urls),
     onConnected: ({ id, url, offer }) => {
-      const text = `worker ${id} works for ${shortAddress(url)}`;
+      const text = `worker ${id} joined ${shortAddress(url)}`;
       if (!logsAsText(options, cli)) return tell(text);
       const again = `skein join${options.data === undefined ? "" : ` --data ${shellWord(options.data)}`}`;
       cli.sayNext(`${cli.err.symbols.ok} ${text}   ${offer}`, ["End", "Ctrl-C"], ["Again", again]);
@@ -162,8 +162,8 @@ async function welcome(joined: Joined, { json }: JoinOptions, cli: Cli): Promise
   const usual = await findCluster({}, cli.io.env).catch(() => undefined);
   const flag = usual?.token === joined.token ? "" : ` --url ${cluster}`;
   cli.sayNext(
-    `${cli.err.symbols.ok} ${name} may ${rights[role] ?? "work"} from here.`,
-    ["look", `skein status${flag}`],
+    `${cli.err.symbols.ok} ${name} can now ${rights[role] ?? "work"} from this machine.`,
+    ["status", `skein status${flag}`],
     ["dashboard", `skein ui${flag}`],
     ["program", `SKEIN_URL=${cluster} npx tsx main.ts`],
   );

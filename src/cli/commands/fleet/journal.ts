@@ -25,21 +25,22 @@ const example = "skein journal move etcd://a:2379,b:2379,c:2379/skein";
 
 const progressBackAfter: Readonly<Record<MoveBackStep, string>> = {
   prepared: "closing the journal in etcd",
-  closed: "beginning the journal in SQLite",
+  closed: "creating the journal in SQLite",
   begun: "deleting the URL",
   noted: "",
 };
 
-const description = `Move the journal from SQLite to PostgreSQL or etcd, while no master runs.
+const description = `Move the journal from SQLite to PostgreSQL or etcd. Stop all masters first.
 
-To go back from etcd to one master, with all jobs, tokens and secrets:
-  1. Drain the workers of the machines that go, so that their data stays.
-  2. Stop all masters, the one that stays last. Leave etcd running.
-  3. On the machine that stays, run \`skein journal move sqlite\`.
+To move back from etcd to a single master, keeping all jobs, tokens and secrets:
+  1. Drain the workers on the machines being removed, to preserve their data.
+  2. Stop all masters, ending with the one that remains. Leave etcd running.
+  3. On the remaining machine, run \`skein journal move sqlite\`.
 
-If the other machines are gone for good, make sure that they stay off. Before
+If the other machines are permanently lost, make sure that they stay off. Before
 step 3, restart the last etcd member with ETCD_FORCE_NEW_CLUSTER=true in its
-environment (/etc/skein-etcd/member.env). docs/etcd.md says what may be lost.`;
+environment (/etc/skein-etcd/member.env). For what may be lost, see
+docs/reference/etcd-administration.md.`;
 
 export function defineJournal(journal: Command, cli: Cli): void {
   showOptions(described(journal, "Manage the journal, which records every decision.", [example]));
@@ -54,10 +55,10 @@ export function defineJournal(journal: Command, cli: Cli): void {
   ]);
   move.argument(
     "[url]",
-    "a database, etcd's members and an unused prefix, or sqlite (SKEIN_JOURNAL or SKEIN_MOVE_TO, for a password)",
+    "a PostgreSQL URL, an etcd URL with an unused prefix, or sqlite (if it has a password, use SKEIN_JOURNAL or SKEIN_MOVE_TO)",
   );
   jsonOption(move).option("--data <dir>", "data directory (SKEIN_DATA)");
-  move.option("--force", "with sqlite: move although this machine lacks stored values");
+  move.option("--force", "with sqlite: move even if stored values are missing on this machine");
   showOptions(move).action((given: string | undefined, flags: MoveFlags) => {
     const url =
       given ?? cli.io.env["SKEIN_MOVE_TO"] ?? secretVariable(cli.io.env, "SKEIN_JOURNAL") ?? "";
@@ -81,14 +82,14 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   if (master === null) return cli.say(`${ok} The journal of ${place} is already in SQLite.`);
   cli.say(`${ok} The journal is now in ${place}, and ${master} is the only master.`);
   if (watched.length > 0) {
-    const why = `etcd has one member, so it cannot shut out the former masters (${watched.join(", ")}).`;
+    const why = `etcd has one member, so it cannot fence off the former masters (${watched.join(", ")}).`;
     const todo =
-      "Wipe their machines before they start again, or they could go on as a second cluster.";
+      "Wipe their machines before they restart, or they could continue as a second cluster.";
     cli.say(`${warn} ${why} ${todo}`);
   }
   if (blobsElsewhere) {
     const todo =
-      "Before you wipe a machine, run this master for a minute. If `skein status` then names data that cannot be read, see docs/etcd.md.";
+      "Before you wipe a machine, run this master for a minute. If `skein status` then reports unreadable data, see docs/reference/etcd-administration.md.";
     cli.say(`${warn} This machine has no copy of ${plural(blobsElsewhere, "blob")}. ${todo}`);
   }
   const start = readJoinedMaster(dataDir)
@@ -98,7 +99,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
       : `master --listen --id ${master}`;
   const where = data === undefined ? "" : ` --data ${shellWord(data)}`;
   cli.sayNext(
-    "etcd is no longer needed, and the cluster is gone if this disk dies.",
+    "etcd is no longer needed. If this disk fails, the cluster is lost.",
     ["start", `skein ${start}${where}`],
     ["back up", "skein backup FILE"],
   );
@@ -108,9 +109,9 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
   if (!/^etcds?:\/\//.test(url) && !isPostgresUrl(url)) {
     throw new SkeinError(
       "usage",
-      "The journal needs a URL that begins with postgres://, etcd:// or etcds://.",
+      "The journal URL must begin with postgres://, etcd:// or etcds://.",
       {
-        hint: `Write it like this: ${example}. To go back, write: skein journal move sqlite`,
+        hint: `For example: ${example}. To move back, run: skein journal move sqlite`,
       },
     );
   }

@@ -42,7 +42,7 @@ const exitMs = 30_000;
 export function defineLeave(leave: Command, cli: Cli): void {
   described(
     leave,
-    "Leave a cluster: drain the worker, revoke this machine's token, and delete it.",
+    "Leave a cluster: drain the worker, then revoke and delete this machine's token.",
     [
       "skein leave",
       "skein leave film         one of several joined clusters",
@@ -58,9 +58,9 @@ export function defineLeave(leave: Command, cli: Cli): void {
     )
     .option(
       "--force",
-      "delete the token here even if it cannot be revoked, or the worker has the last copy of data",
+      "delete the local token even if it cannot be revoked or the worker has the last copy of data",
     )
-    .option("--data <dir>", "data directory of the worker that leaves (SKEIN_DATA)");
+    .option("--data <dir>", "the worker's data directory (SKEIN_DATA)");
   showOptions(leave).action((named: string | undefined, options: LeaveOptions) =>
     runLeave(named, options, cli),
   );
@@ -73,7 +73,7 @@ async function runLeave(named: string | undefined, options: LeaveOptions, cli: C
   const failure =
     joined && (await endToken(joined, { deadlineMs, force: options.force ?? false }, cli));
   if (failure && !options.force) {
-    const hint = `${failure.hint} To delete the token here without ending it, add --force.`;
+    const hint = `${failure.hint} To delete the local token without revoking it, add --force.`;
     throw new SkeinError(failure.code, failure.message, { hint, cause: failure });
   }
   rmSync(file);
@@ -85,7 +85,7 @@ async function runLeave(named: string | undefined, options: LeaveOptions, cli: C
       `${ok} ${joined.name} has left ${shortAddress(joined.url)}. The token is revoked.`,
     );
   cli.say(
-    `${warn} The token is deleted here, but it is not revoked. ${failure?.message ?? "Its file was damaged."}`,
+    `${warn} The local token was deleted, but not revoked. ${failure?.message ?? "Its file was corrupt."}`,
   );
   cli.say(`An admin can revoke it with \`skein token revoke ${joined?.name ?? "NAME"}\`.`);
 }
@@ -105,19 +105,19 @@ function chooseFile(named: string | undefined, { data }: LeaveOptions, cli: Cli)
   const hint =
     all.length > 0
       ? `Run ${ways.join(" or ")}.`
-      : "If a worker has joined with --data, give the same directory.";
+      : "If the worker joined with --data, specify the same directory.";
   if (file !== undefined) throw usageError("This machine has joined more than once.", hint);
   const journal = readJournalUrl(dataDir);
   if (named === undefined && journal !== undefined) {
-    throw new SkeinError("not_found", "This machine has a master, which cannot leave by itself.", {
+    throw new SkeinError("not_found", "This machine is a master, which cannot use `skein leave`.", {
       hint: isPostgresUrl(journal)
-        ? "Stop it. The other masters then forget it."
-        : "To go back to one master, stop them all, and run `skein journal move sqlite` on the machine that stays. Its --help has the steps. To replace a machine, see docs/etcd.md.",
+        ? "Stop it, and the other masters will remove it automatically."
+        : "To return to a single master, stop them all, and run `skein journal move sqlite` on the remaining machine. See its --help for the procedure. To replace a machine, see docs/etcd.md.",
     });
   }
   throw new SkeinError(
     "not_found",
-    `This machine has not joined ${named ?? "a cluster"} as a worker or a person.`,
+    `This machine has not joined ${named ?? "a cluster"} as a worker or a user.`,
     { hint },
   );
 }
@@ -149,9 +149,9 @@ async function endToken(
   }
   throw new SkeinError(
     "conflict",
-    `Worker ${joined.name} may have the last copy of data that is needed.`,
+    `Worker ${joined.name} may have the last copy of data that is still needed.`,
     {
-      hint: "Start it with `skein join`, and leave while it runs. To give that data up instead, add --force.",
+      hint: "Start it with `skein join`, and leave while it is running. To discard that data instead, add --force.",
     },
   );
 }
@@ -168,7 +168,7 @@ async function drain(
     if (await soon(async () => !(await look())?.connected)) return;
     throw new SkeinError(
       "conflict",
-      `Worker ${name} is connected, but it does not run here. This directory is a copy, and both have one token.`,
+      `Worker ${name} is connected, but it is not running here. This directory is a copy, and both share one token.`,
       {
         hint: "Join again on this machine, with --id NAME.",
       },

@@ -9,10 +9,11 @@ import type { Cli } from "../../invocation/cli.ts";
 import { described, jsonOption, showOptions } from "../../invocation/options.ts";
 
 export function defineSecrets(command: Command, cli: Cli): void {
-  described(command, "Print new secrets for a cluster in containers. It needs no cluster.", [
-    "(umask 077; skein secrets > skein.env)",
-    "skein secrets --json",
-  ]);
+  described(
+    command,
+    "Generate secrets for a containerized cluster. No running cluster is needed.",
+    ["(umask 077; skein secrets > skein.env)", "skein secrets --json"],
+  );
   showOptions(jsonOption(command)).action(async ({ json }: { readonly json?: boolean }) => {
     const { newOwnToken } = await import("../../../master/storage/disk/token.ts");
     const key = newKey();
@@ -26,6 +27,6 @@ export function defineSecrets(command: Command, cli: Cli): void {
     };
     if (json) return cli.json(secrets);
     for (const [name, value] of Object.entries(secrets)) cli.print(`${name}=${value}\n`);
-    cli.say("Give all four to every master. A worker or a gateway gets only its own token.");
+    cli.say("Set all four on every master. A worker or gateway needs only its own token.");
   });
 }

@@ -54,7 +54,7 @@ const copiedNames = [
 ];
 
 export function defineSystemd(systemd: Command, cli: Cli): void {
-  described(systemd, "Print a systemd unit that runs a command as you, at every boot.", [
+  described(systemd, "Print a systemd unit that runs a command at boot, as the current user.", [
     "skein systemd join | sudo tee /etc/systemd/system/skein-worker.service",
     "skein systemd master --listen",
     "skein systemd gateway --listen --url 10.0.0.5 --token-file gateway.token",
@@ -64,9 +64,9 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
   const share = `(default with a worker: ${ceilingDefault})`;
   systemd
     .argument("<command>", names.join(", "), oneOf(...names))
-    .argument("[options...]", "the options of that command")
-    .option("--memory-max <size>", `memory for all tasks together ${share}`, memoryCeiling)
-    .option("--tasks-max <n>", `processes and threads in total ${share}`, wholeNumber(64))
+    .argument("[options...]", "options to pass to that command")
+    .option("--memory-max <size>", `total memory limit for all tasks ${share}`, memoryCeiling)
+    .option("--tasks-max <n>", `total limit on processes and threads ${share}`, wholeNumber(64))
     .passThroughOptions();
   showOptions(systemd).action(async (name: Service, words: string[], ceilings: Ceilings) => {
     const command = new Command(name).copyInheritedSettings(systemd).helpCommand(false);
@@ -93,7 +93,7 @@ export function defineSystemd(systemd: Command, cli: Cli): void {
     cli.print(text);
     for (const warning of warnings(name, flags, dataDir, cli)) cli.say(`warning: ${warning}`);
     const unit = `skein-${kind}`;
-    cli.say(`Once this is in /etc/systemd/system/${unit}.service, start it:`);
+    cli.say(`Save this as /etc/systemd/system/${unit}.service, then start it:`);
     cli.raw(`  sudo systemctl daemon-reload && sudo systemctl enable --now ${unit}\n`);
   });
 }
@@ -126,7 +126,7 @@ function memoryCeiling(text: string): string {
   if (/^(?:[1-9]\d?|100)%$/.test(text)) return text;
   const mib = text.endsWith("%") ? 0 : Math.floor(parseMemoryMiB(text, "--memory-max"));
   if (mib >= 256) return `${mib}M`;
-  throw new InvalidArgumentError("It must be at least 256MiB, or a share from 1% to 100%.");
+  throw new InvalidArgumentError("It must be at least 256MiB, or a percentage from 1% to 100%.");
 }
 
 function environmentOf(name: Service, { io }: Cli): Record<string, string> {
@@ -147,13 +147,13 @@ function environmentOf(name: Service, { io }: Cli): Record<string, string> {
 function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: Cli) {
   const has = (file: string) => existsSync(join(dataDir, file));
   if (name === "join" && !existsSync(workerFile(dataDir)) && !readJoinedMaster(dataDir)) {
-    yield `This machine has not joined in ${dataDir}. Run \`skein join ADDRESS TOKEN\` before you start the unit.`;
+    yield `This machine has not joined a cluster with the data directory ${dataDir}. Run \`skein join ADDRESS TOKEN\` before you start the unit.`;
   }
   if (name === "worker" && flags.tokenFile === undefined && !has("token") && !has("joined")) {
-    yield `${dataDir} has no token yet. Start a master there before the unit, or use --token-file.`;
+    yield `${dataDir} has no token yet. Start a master there before you start the unit, or use --token-file.`;
   }
   if (name === "gateway" && flags.tokenFile === undefined && !has("token")) {
-    yield "A gateway needs a token from `skein token create NAME --role gateway`. Put it in a file of mode 0600, and use --token-file.";
+    yield "A gateway needs a token from `skein token create NAME --role gateway`. Put it in a file with mode 0600, and use --token-file.";
   }
   const passed = flags.passEnv ?? io.env["SKEIN_PASS_ENV"]?.split(",") ?? [];
   const harmless = new Set([...copiedNames, ...Object.keys(withoutSecrets(io.env))]);
@@ -162,10 +162,10 @@ function* warnings(name: Service, flags: WorkerFlags, dataDir: string, { io }: C
     (one) => io.env[one],
   );
   if (secrets.length > 0) {
-    yield `Every user can read a unit, so it leaves out ${secrets.join(", ")}. If needed, add an EnvironmentFile= of mode 0600.`;
+    yield `Unit files are world-readable, so this one omits ${secrets.join(", ")}. If needed, add an EnvironmentFile= with mode 0600.`;
   }
   if (hasWorker(name) && process.getuid?.() === 0) {
-    yield "Tasks will run as root. To avoid that, type this command as another user.";
+    yield "Tasks will run as root. To avoid that, run this command as another user.";
   }
   if (hasWorker(name)) yield* logoutWarning(process.getuid?.() ?? 0, userName());
 }

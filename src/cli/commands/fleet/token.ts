@@ -52,11 +52,11 @@ function defineCreate(create: Command, cli: Cli): void {
     "skein token create ci --via https://skein.example.com",
   ]);
   jsonOption(create)
-    .argument("<name>", "shown with its jobs and in the events", tokenName)
+    .argument("<name>", "shown on its jobs and in events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
-    .option("--for <time>", "how long the token works (default: until it is revoked)", lifetime)
-    .option("--shared", "for any number of workers or gateways, as in containers")
-    .option("--via <url>", "for use through a proxy that ends TLS at this URL", (text) =>
+    .option("--for <time>", "how long the token is valid (default: until it is revoked)", lifetime)
+    .option("--shared", "allow use by any number of workers or gateways, such as containers")
+    .option("--via <url>", "for use through a proxy that terminates TLS at this URL", (text) =>
       proxyUrl(text, cli),
     );
   clusterOptions(create).action((name: string, options: CreateOptions) =>
@@ -69,8 +69,8 @@ function proxyUrl(text: string, { io }: Cli): string {
   const scheme = io.env["SKEIN_ALLOW_PLAIN_HTTP"] === "1" ? /^https?:$/ : /^https:$/;
   if (url && scheme.test(url.protocol) && url.href === `${url.origin}/`) return url.origin;
   throw usageError(
-    "--via needs an https URL without a path or a password.",
-    "Write it as https://skein.example.com. For http on a private network, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+    "--via requires an https URL without a path or a password.",
+    "Use a URL such as https://skein.example.com. For http on a private network, set SKEIN_ALLOW_PLAIN_HTTP=1.",
   );
 }
 
@@ -79,7 +79,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   if (via !== undefined && role === "worker") {
     throw usageError(
       "A worker cannot use --via, because it needs a session with every master.",
-      "Let it reach the masters directly, with a line from `skein invite`.",
+      "Connect it to the masters directly, with an invitation from `skein invite`.",
     );
   }
   const client = await cli.client(options);
@@ -99,7 +99,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
       ? `for ${between(made.created, made.expires, cli.io.now())}`
       : "until it is revoked";
     cli.say(
-      `${cli.err.symbols.ok} The token of ${name} (${role}) works ${lasts}. It is shown only now.`,
+      `${cli.err.symbols.ok} The token for ${name} (${role}) is valid ${lasts}. It will not be shown again.`,
     );
     const variable = shared ? `SKEIN_${role.toUpperCase()}_TOKEN` : "SKEIN_TOKEN";
     const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `${variable}=${token}`];
@@ -129,17 +129,17 @@ function fitted(parts: readonly string[], width: number, lineBreak: string): str
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "List tokens and invitations with their role, place and maker.", [
+  described(list, "List tokens and invitations with their role, host and creator.", [
     "skein token list",
     "skein token list --all --json",
   ]);
-  jsonOption(list).option("--all", "also show those that no longer work");
+  jsonOption(list).option("--all", "also show those that are no longer valid");
   clusterOptions(list).action(async (options: ClusterOptions & { readonly all?: boolean }) => {
     const client = await cli.client(options);
     const { items } = await fromLeader(cli, (call) => client.tokens({ all: options.all }, call));
     if (options.json) return cli.json({ items });
     if (items.length > 0) return void cli.print(tokenTable(items, cli));
-    cli.sayNext("There is only the cluster's own token.", ["add one", "skein token create NAME"]);
+    cli.sayNext("No tokens other than the cluster's own.", ["add one", "skein token create NAME"]);
   });
 }
 
@@ -150,10 +150,10 @@ function tokenTable(tokens: readonly TokenView[], cli: Cli): string {
       { title: "NAME", cell: ({ name }) => name },
       { title: "ROLE", cell: ({ role }) => role },
       { title: "KIND", cell: kindOf },
-      { title: "PLACE", cell: ({ on }) => on ?? "", shrinks: true },
-      { title: "MAKER", cell: ({ by }) => by, shrinks: true },
-      { title: "MADE", cell: ({ created }) => ago(created, now), spare: true },
-      { title: "ENDS", cell: (token) => endOf(token, now) },
+      { title: "HOST", cell: ({ on }) => on ?? "", shrinks: true },
+      { title: "CREATOR", cell: ({ by }) => by, shrinks: true },
+      { title: "CREATED", cell: ({ created }) => ago(created, now), spare: true },
+      { title: "EXPIRES", cell: (token) => endOf(token, now) },
     ],
     tokens,
     cli.out,
@@ -172,7 +172,7 @@ function endOf({ state, ended, expires }: TokenView, now: number): string {
 }
 
 function defineRevoke(revoke: Command, cli: Cli): void {
-  described(revoke, "Revoke every token and invitation of a name. Its jobs keep running.", [
+  described(revoke, "Revoke all tokens and invitations for a name. Its jobs keep running.", [
     "skein token revoke ana",
   ]);
   jsonOption(revoke).argument("<name>", "a name from `skein token list`", tokenName);
@@ -184,9 +184,9 @@ function defineRevoke(revoke: Command, cli: Cli): void {
     // A token may have been stolen, so it is revoked even then. The check fails if it was the caller's own.
     const isWorker = ended.ended.some(({ role, invitation }) => role === "worker" && !invitation);
     if (isWorker && (await hasLastCopies(client, name).catch(() => false))) {
-      const what = `Worker ${name} may have the last copy of data that is needed. Keep its disk.`;
+      const what = `Worker ${name} may have the last copy of data that is still needed. Keep its disk.`;
       const todo =
-        "The data returns when that machine joins again with a line from `skein invite`.";
+        "The data becomes available again when that machine rejoins with an invitation from `skein invite`.";
       cli.say(`${cli.err.symbols.warn} ${what} ${todo}`);
     }
   });
@@ -194,24 +194,24 @@ function defineRevoke(revoke: Command, cli: Cli): void {
 
 function sayRevoked(ended: EndedTokensView, cli: Cli): void {
   const { name, jobs, jobsTotal, made, services = [], schedules = [] } = ended;
-  cli.say(`${cli.err.symbols.ok} Every token of ${name} is revoked.`);
+  cli.say(`${cli.err.symbols.ok} Revoked all tokens for ${name}.`);
   if (jobsTotal > 0) {
-    const text = `${plural(jobsTotal, "job")} of ${name} will keep running.`;
+    const text = `${plural(jobsTotal, "job")} owned by ${name} will keep running.`;
     cli.sayNext(text, ["cancel", `skein job cancel --filter ${shellWord(`by:${name}`)}`]);
     cli.print(jobs.map((job) => `${shortId(job.id)}  ${job.name}\n`).join(""));
   }
   if (services.length > 0) {
-    const text = `${plural(services.length, "service")} of ${name} will keep running, but can no longer use the API.`;
+    const text = `${plural(services.length, "service")} owned by ${name} will keep running, but can no longer use the API.`;
     cli.sayNext(text, ["remove one", "skein service remove NAME"]);
     cli.print(`${services.join("\n")}\n`);
   }
   if (schedules.length > 0) {
-    const text = `${plural(schedules.length, "schedule")} of ${name} will not run until ${name} has a new token.`;
+    const text = `${plural(schedules.length, "schedule")} owned by ${name} will not run until ${name} has a new token.`;
     cli.sayNext(text, ["remove one", "skein schedule remove NAME"]);
     cli.print(`${schedules.join("\n")}\n`);
   }
   if (made.length === 0) return;
-  cli.sayNext(`${plural(made.length, "token")} that ${name} made will still work.`, [
+  cli.sayNext(`${plural(made.length, "token")} created by ${name} will remain valid.`, [
     "revoke",
     "skein token revoke NAME",
   ]);

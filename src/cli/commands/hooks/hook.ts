@@ -12,7 +12,7 @@ import { fieldList, state, table } from "../../text/render.ts";
 import { defineSet, targetText } from "./set.ts";
 
 export function defineHook(hook: Command, cli: Cli): void {
-  described(hook, "Run a task or call a webhook when a job fails or a trouble begins.", [
+  described(hook, "Run a task or call a webhook when a job fails or the cluster has a problem.", [
     "skein hook set refund --on job.failed --for order --task refund",
     "skein hook set chat --on job.failed,trouble.began --webhook-env CHAT_URL",
     "skein hook list",
@@ -26,20 +26,20 @@ export function defineHook(hook: Command, cli: Cli): void {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "List the hooks with their events and their last job.", []);
+  described(list, "List hooks with their events and latest job.", []);
   clusterOptions(jsonOption(list)).action(async (options: ClusterOptions) => {
     const { items } = await (await cli.client(options)).hooks({ signal: cli.io.signal });
     if (options.json) return cli.json({ items });
     if (items.length === 0) {
       const example = "skein hook set NAME --on job.failed --webhook URL";
-      return cli.sayNext("No hooks yet.", ["set one", example]);
+      return cli.sayNext("No hooks yet.", ["create one", example]);
     }
     const last = (one: HookView) => (one.last ? ago(one.last.created, cli.now()) : "");
     const columns = [
       { title: "HOOK", cell: ({ name }: HookView) => name, shrinks: true },
       { title: "STATE", cell: (one: HookView) => stateOf(one, cli) },
       { title: "ON", cell: ({ on }: HookView) => on.join(), shrinks: true },
-      { title: "DOES", cell: targetText, shrinks: true },
+      { title: "ACTION", cell: targetText, shrinks: true },
       { title: "LAST", cell: last, spare: true },
     ];
     cli.print(table<HookView>(columns, items, cli.out));
@@ -53,7 +53,7 @@ function stateOf({ paused, stopped, failures }: HookView, cli: Cli): string {
 }
 
 function defineGet(get: Command, cli: Cli): void {
-  described(get, "Show a hook. The URL and the secret of a webhook are never shown.", [
+  described(get, "Show a hook. A webhook's URL and secret are never shown.", [
     "skein hook get refund",
   ]);
   clusterOptions(jsonOption(get.argument("<hook>"))).action(
@@ -63,14 +63,14 @@ function defineGet(get: Command, cli: Cli): void {
       cli.print(hookPage(hook, cli));
       const jobs = ["its jobs", `skein job list --label hook=${name}`] as const;
       const { hint } = hook.stopped ?? {};
-      cli.raw(cli.steps(hint ? [["to mend it", hint], jobs] : [jobs], cli.err));
+      cli.raw(cli.steps(hint ? [["to fix it", hint], jobs] : [jobs], cli.err));
     },
   );
 }
 
 function hookPage(hook: HookView, cli: Cli): string {
   const { pausedReason, waiting, lost, last, failures } = hook;
-  const newest = last && `; the last is ${shortId(last.job)}, ${ago(last.created, cli.now())}`;
+  const newest = last && `; the latest is ${shortId(last.job)}, ${ago(last.created, cli.now())}`;
   return fieldList(
     [
       ["hook", hook.name],
@@ -78,9 +78,9 @@ function hookPage(hook: HookView, cli: Cli): string {
       ["problem", hook.stopped?.why],
       ["on", hook.on.join(", ")],
       ["for", hook.for.join(", ")],
-      ["does", targetText(hook)],
+      ["action", targetText(hook)],
       ["waiting", waiting > 0 ? plural(waiting, "occurrence") : ""],
-      ["lost", lost > 0 ? `${plural(lost, "occurrence")}, because too many waited` : ""],
+      ["lost", lost > 0 ? `${plural(lost, "occurrence")}, because the backlog was full` : ""],
       ["jobs", `${count(hook.jobs)}${newest ?? ""}`],
       ["failed", failures > 0 ? `${plural(failures, "job")} since the last success` : ""],
       ["owner", hook.by],
@@ -91,10 +91,10 @@ function hookPage(hook: HookView, cli: Cli): string {
 }
 
 function definePause(pause: Command, cli: Cli): void {
-  described(pause, "Make no jobs until the hook is resumed. What happens meanwhile waits.", [
+  described(pause, "Pause a hook. Occurrences are queued until it is resumed.", [
     'skein hook pause refund --reason "the bank is down"',
   ]);
-  pause.argument("<hook>").option("--reason <text>", "shown to whoever looks at the hook");
+  pause.argument("<hook>").option("--reason <text>", "shown in the hook's details");
   clusterOptions(jsonOption(pause)).action(
     async (name: string, options: ClusterOptions & { readonly reason?: string }) => {
       const client = await cli.client(options);
@@ -108,15 +108,15 @@ function definePause(pause: Command, cli: Cli): void {
 }
 
 function defineResume(resume: Command, cli: Cli): void {
-  described(resume, "Make jobs again, also for what has happened during the pause.", [
+  described(resume, "Resume a hook, and create jobs for the occurrences queued during the pause.", [
     "skein hook resume refund",
     "skein hook resume --restored",
   ]);
-  resume.argument("[hook]").option("--restored", "all that `skein restore` has paused");
+  resume.argument("[hook]").option("--restored", "resume everything that `skein restore` paused");
   clusterOptions(jsonOption(resume)).action(
     async (name: string | undefined, options: ClusterOptions & { readonly restored?: boolean }) => {
       if ((name === undefined) !== Boolean(options.restored)) {
-        throw usageError("Give either a hook or --restored.", "skein hook resume NAME");
+        throw usageError("Specify either a hook or --restored.", "skein hook resume NAME");
       }
       const client = await cli.client(options);
       const { signal } = cli.io;
@@ -124,7 +124,7 @@ function defineResume(resume: Command, cli: Cli): void {
       if (name !== undefined) {
         const hook = await one(name);
         if (options.json) return cli.json(hook);
-        const what = hook.changed ? "is resumed" : "was not paused";
+        const what = hook.changed ? "was resumed" : "was not paused";
         return cli.say(`${cli.err.symbols.ok} ${name} ${what}.`);
       }
       const all = (await client.hooks({ signal })).items;
@@ -138,7 +138,7 @@ function defineResume(resume: Command, cli: Cli): void {
 
 function defineRemove(remove: Command, cli: Cli): void {
   const about =
-    "Remove a hook, and what waits for it. Its tasks keep running, but no call is sent.";
+    "Remove a hook and its queued occurrences. Its tasks keep running, but no more webhook calls are sent.";
   described(remove, about, ["skein hook remove chat"]);
   clusterOptions(jsonOption(dryRunOption(remove.argument("<hook>")))).action(
     async (name: string, options: ClusterOptions & { readonly dryRun?: boolean }) => {
@@ -151,7 +151,7 @@ function defineRemove(remove: Command, cli: Cli): void {
       }
       const removed = await client.removeHook(name, { signal });
       if (options.json) return cli.json(removed);
-      cli.say(`${cli.err.symbols.ok} ${name} is removed.`);
+      cli.say(`${cli.err.symbols.ok} ${name} was removed.`);
     },
   );
 }

@@ -18,11 +18,11 @@ interface SetOptions extends ClusterOptions {
   readonly secretEnv?: string;
 }
 
-const about = `Create or replace a hook, which runs a task of an app or calls a webhook.
+const about = `Create or replace a hook, which runs an app's task or calls a webhook.
 
 The events are ${hookEventTypes.join(", ")}.
 
-A task runs once for each occurrence. A webhook is called at once, and then at most once a minute. Its URL and secret are sealed, and never shown. Other users of this machine can see a command's arguments, so prefer --webhook-env and --secret-env.`;
+A task runs once per occurrence. A webhook is called immediately, and then at most once per minute. Its URL and secret are encrypted and never shown. Other users of this machine can see a command's arguments, so prefer --webhook-env and --secret-env.`;
 
 export function defineSet(set: Command, cli: Cli): void {
   described(set, about, [
@@ -32,20 +32,20 @@ export function defineSet(set: Command, cli: Cli): void {
   const list = (text: string, before: readonly string[] = []) => [...before, ...text.split(",")];
   set
     .argument("<hook>")
-    .option("--on <events>", "the events, separated by commas", list)
-    .option("--for <tasks>", "only the jobs of these tasks, separated by commas", list)
-    .option("--task <name>", "the task of an app to run")
-    .option("--webhook <url>", "the address to call")
-    .option("--webhook-env <name>", "the variable that has the address")
-    .option("--secret <secret>", "signs the calls: whsec_ and 24 to 64 bytes in base64")
-    .option("--secret-env <name>", "the variable that has the secret");
+    .option("--on <events>", "comma-separated list of events", list)
+    .option("--for <tasks>", "only jobs of these tasks (comma-separated)", list)
+    .option("--task <name>", "the app task to run")
+    .option("--webhook <url>", "the URL to call")
+    .option("--webhook-env <name>", "environment variable that contains the URL")
+    .option("--secret <secret>", "signing secret: whsec_ followed by 24 to 64 bytes in base64")
+    .option("--secret-env <name>", "environment variable that contains the secret");
   clusterOptions(jsonOption(set)).action(async (name: string, options: SetOptions) => {
     const { task } = options;
     const url = hidden(cli, "--webhook", options.webhook, options.webhookEnv);
     const secret = hidden(cli, "--secret", options.secret, options.secretEnv);
     // This comes before the connection: a webhook in --url would be taken for a master, and get the token.
     if ((task === undefined) === (url === undefined)) {
-      const hint = "Give --task NAME, or --webhook URL. --url is the address of a master.";
+      const hint = "Specify --task NAME or --webhook URL. --url is the address of a master.";
       throw usageError("A hook needs either a task or a webhook.", hint);
     }
     const body = { on: eventsOf(options.on), for: options.for, task, url, secret };
@@ -68,17 +68,17 @@ export function targetText({ task, signed }: HookView): string {
 function hidden(cli: Cli, flag: string, given?: string, variable?: string): string | undefined {
   if (variable === undefined) return given;
   if (given !== undefined) {
-    throw usageError(`Give either ${flag} or ${flag}-env.`, "Leave one of them out.");
+    throw usageError(`Specify either ${flag} or ${flag}-env.`, "Specify only one of them.");
   }
   const value = cli.io.env[variable];
   if (value) return value;
-  const hint = 'Give the name of an exported variable, without "$".';
-  throw usageError(`The variable that ${flag}-env names is not set.`, hint);
+  const hint = 'Specify the name of an exported variable, without "$".';
+  throw usageError(`The variable named by ${flag}-env is not set.`, hint);
 }
 
 function eventsOf(given: readonly string[] = []): HookEventType[] {
   const known = hookEventTypes.filter((type) => given.includes(type));
   if (known.length > 0 && known.length === new Set(given).size) return known;
-  const message = given.length === 0 ? "A hook needs --on." : "--on names an unknown event.";
+  const message = given.length === 0 ? "--on is required." : "--on contains an unknown event.";
   throw usageError(message, `The events are ${hookEventTypes.join(", ")}.`);
 }

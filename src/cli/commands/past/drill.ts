@@ -21,13 +21,13 @@ interface DrillOptions extends ClusterOptions {
 }
 
 export function defineDrill(drill: Command, cli: Cli): void {
-  described(drill, "Start two workers here, kill one, and time how its tasks recover.", [
+  described(drill, "Start two local workers, kill one, and measure how fast its tasks recover.", [
     "skein drill",
     "skein drill --leader --json",
   ]);
   drill
     .option("--leader", "also make the leader hand over to a standby")
-    .addOption(new Option("--as-worker", "run one of a drill's workers").hideHelp());
+    .addOption(new Option("--as-worker", "run as one of the drill's workers").hideHelp());
   clusterOptions(jsonOption(ownedOption(drill))).action(async (options: DrillOptions) => {
     if (options.asWorker) return runDrillWorker(cli);
     const checks: Check[] = [];
@@ -38,9 +38,9 @@ export function defineDrill(drill: Command, cli: Cli): void {
     const broken = checks.filter(({ kept }) => !kept);
     if (broken.length > 0) cli.exitCode = exitCodes.failed;
     if (options.json) return cli.json({ job: id, kept: broken.length === 0, checks });
-    if (broken.length === 0) return cli.say("Every promise was kept. No other work was touched.");
+    if (broken.length === 0) return cli.say("All checks passed. No other work was affected.");
     cli.sayNext(
-      `${plural(broken.length, "promise was", "promises were")} broken. A busy machine or a slow disk can cause that.`,
+      `${plural(broken.length, "check")} failed. A busy machine or a slow disk can cause that.`,
       ["check", "skein doctor"],
       ["see", "skein events"],
     );

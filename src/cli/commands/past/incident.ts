@@ -23,26 +23,22 @@ interface IncidentOptions extends ClusterOptions {
 type Finding = ReportView["findings"][number];
 
 /** The columns that the names of a report's fields take. */
-const namesWidth = "Unknown  ".length;
+const namesWidth = "Evidence  ".length;
 
 export function defineIncident(incident: Command, cli: Cli): void {
-  described(
-    incident,
-    "List what went wrong in the last week, or report on one incident or any span.",
-    [
-      "skein incident",
-      "skein incident 4711",
-      "skein incident --since 2h",
-      'skein incident --since "yesterday 22:00" --until 06:00',
-      "skein incident --list --since 30d",
-    ],
-  );
+  described(incident, "List the last week's incidents, or report on one incident or time range.", [
+    "skein incident",
+    "skein incident 4711",
+    "skein incident --since 2h",
+    'skein incident --since "yesterday 22:00" --until 06:00',
+    "skein incident --list --since 30d",
+  ]);
   clusterOptions(
     jsonOption(incident)
       .argument("[id]", "an incident from the list")
-      .option("--since <time>", "report on the span from 14:03, 2h (ago) or an event")
-      .option("--until <time>", "the end of that span; by default now")
-      .option("--list", "list the span's incidents instead of reporting on it"),
+      .option("--since <time>", "start of the time range: 14:03, 2h (ago) or an event id")
+      .option("--until <time>", "end of the time range (default: now)")
+      .option("--list", "list the incidents in the time range instead of a report"),
   ).action(async (id: string | undefined, options: IncidentOptions) => {
     const { signal } = cli.io;
     const span = {
@@ -56,8 +52,8 @@ export function defineIncident(incident: Command, cli: Cli): void {
     const hasSpan = Object.keys(span).length > 0;
     if (id !== undefined && (hasSpan || options.list)) {
       throw usageError(
-        "An incident has its own span.",
-        "Give either its id, or --since, --until and --list.",
+        "An incident id cannot be combined with a time range.",
+        "Specify either its id, or --since, --until and --list.",
       );
     }
     const client = await cli.client(options);
@@ -72,8 +68,8 @@ export function defineIncident(incident: Command, cli: Cli): void {
     if (list.partial !== undefined) cli.say(local(list.partial, cli.io.now()));
     cli.say(
       newest
-        ? `The report: skein incident ${newest.id}`
-        : `No incident ${hasSpan ? "in that span" : "in the last week"}.`,
+        ? `Full report: skein incident ${newest.id}`
+        : `No incidents ${hasSpan ? "in that time range" : "in the last week"}.`,
     );
   });
 }
@@ -129,9 +125,9 @@ function reportPage(report: ReportView, { out: style, io }: Cli): string {
   const fields: PageField[] = [
     ["When", first && when(first)],
     ...byTime(others).map((one): PageField => ["Also", `${said(one.text)}\n${when(one)}`]),
-    ["Do", todo.join("\n"), "verbatim"],
-    ["Harm", lines(report.harm)],
-    ["Proof", lines(report.proof)],
+    ["Action", todo.join("\n"), "verbatim"],
+    ["Impact", lines(report.harm)],
+    ["Evidence", lines(report.proof)],
     ["Errors", errors.join("\n")],
     ["Before", changes(report.before)],
     ["During", changes(report.during)],
@@ -148,10 +144,12 @@ function whenText(
 ): string {
   const end = until ?? stopped;
   if (end === undefined)
-    return `Since ${said(since)}. It has not ended after ${between(since, null, now)}.`;
+    return `Since ${said(since)}. Still ongoing after ${between(since, null, now)}.`;
   const [from, to] = [said(since), said(end)];
   const span = from === to ? `At ${from}.` : `From ${from} to ${to}.`;
-  return until === null ? `${span} It has stopped, and counts as over after a quiet minute.` : span;
+  return until === null
+    ? `${span} It has stopped, and will be closed after one minute without a recurrence.`
+    : span;
 }
 
 /** A report is passed on, so it says which day and which zone its times mean. */

@@ -23,17 +23,24 @@ interface WhatIfOptions extends ClusterOptions {
 }
 
 export function defineWhatIf(whatIf: Command, cli: Cli): void {
-  described(whatIf, "Replay a past load with other workers or queues. It changes nothing.", [
+  described(whatIf, "Simulate a past workload with different workers or queue settings.", [
     "skein what-if --since 8h --workers +4",
     'skein what-if --since "yesterday 18:00" --until 06:00 --workers -2',
     "skein what-if --queue film:weight=3,running-max=8",
   ]);
   clusterOptions(
     jsonOption(whatIf)
-      .option("--since <time>", "from 14:03, 2h (ago) or an event; by default a day")
-      .option("--until <time>", "the end of the span; by default now")
+      .option(
+        "--since <time>",
+        "start of the time range: 14:03, 2h (ago) or an event id (default: one day)",
+      )
+      .option("--until <time>", "end of the time range (default: now)")
       .option("--workers <+n|-n>", "add copies of the busiest worker, or remove the least busy")
-      .option("--queue <name:settings>", "another weight or running-max; repeatable", collected),
+      .option(
+        "--queue <name:settings>",
+        "override a queue's weight or running-max; may be repeated",
+        collected,
+      ),
   ).action(async (options: WhatIfOptions) => {
     const { since, until, workers, queue } = options;
     const now = cli.io.now();
@@ -53,16 +60,16 @@ export function defineWhatIf(whatIf: Command, cli: Cli): void {
     if (options.json) return cli.json(view);
     cli.print(page(view, queue !== undefined, cli));
     if (!body.workers && !queue)
-      cli.sayNext("No change was asked for.", ["try", "skein what-if --workers +1"]);
+      cli.sayNext("No change was specified.", ["try", "skein what-if --workers +1"]);
   });
 }
 
 /** A bare number could also mean the total. */
 function workersOf(text: string): number {
   if (/^[+-][1-9]\d{0,2}$/.test(text)) return Number(text);
-  const hint = "Write +4 for four more, or -2 for two fewer. The most is 999.";
+  const hint = "Use +4 for four more, or -2 for two fewer. The maximum is 999.";
   throw usageError(
-    `--workers: ${JSON.stringify(text)} is not a change in the number of workers.`,
+    `--workers: ${JSON.stringify(text)} is not a valid change in worker count.`,
     hint,
   );
 }
@@ -77,8 +84,8 @@ function queuesOf(texts: readonly string[]): NonNullable<WhatIfInput["queues"]> 
       if (key === "weight") own.weight = weightOf(value, "--queue");
       else if (key && /^\d{1,9}$/.test(value)) own.runningMax = Number(value);
       else {
-        const hint = "Write film:weight=3, film:running-max=8, or film:weight=3,running-max=8.";
-        throw usageError(`--queue: ${JSON.stringify(text)} is not a queue with settings.`, hint);
+        const hint = "Use film:weight=3, film:running-max=8, or film:weight=3,running-max=8.";
+        throw usageError(`--queue: ${JSON.stringify(text)} is not a valid queue setting.`, hint);
       }
     }
     queues.set(name, own);
@@ -90,7 +97,7 @@ type Run = WhatIfView["really"];
 type Part = Pick<Run, "ended" | "waitMedianMs">;
 
 /** The width of the columns before that of the change. */
-const columnsWidth = "half the tasks waited at most  11:21:00  11:24:00  ".length;
+const columnsWidth = "last task finished  11:21:00  11:24:00  ".length;
 
 function page(view: WhatIfView, showsQueues: boolean, cli: Cli): string {
   const { really, changed, refused } = view;
@@ -99,7 +106,7 @@ function page(view: WhatIfView, showsQueues: boolean, cli: Cli): string {
   const isLong = changed !== null && columnsWidth + changed.text.length > cli.out.width;
   const titles = [
     "",
-    "really",
+    "actual",
     "replayed",
     ...(changed ? [isLong ? "changed" : changed.text] : []),
   ];
@@ -136,11 +143,11 @@ function rowsOf(view: WhatIfView, showsQueues: boolean): string[][] {
   const allRan = runs.every(({ tasks }) => tasks === really.tasks);
   return [
     ...(allRan ? [] : [["tasks that ran", ...runs.map(({ tasks }) => count(tasks))]]),
-    ...timeRows(["the last task ended", "half the tasks waited at most"], runs),
+    ...timeRows(["last task finished", "median wait"], runs),
     ["cpus in use", ...runs.map(({ cpuShare }) => `${Math.round(100 * cpuShare)} %`)],
     ...names.flatMap((name) =>
       timeRows(
-        [`queue ${name} ended`, "  half of it waited at most"],
+        [`queue ${name} finished`, "  median wait"],
         runs.map(({ queues }) => queues.find((one) => one.name === name)),
       ),
     ),
@@ -150,5 +157,5 @@ function rowsOf(view: WhatIfView, showsQueues: boolean): string[][] {
 /** The gain is the difference between the two replays, so that the replay's own error is not part of it (X23). */
 function gainOf(replayed: Part, changed: Part): string {
   const ms = Date.parse(replayed.ended) - Date.parse(changed.ended);
-  return ms === 0 ? "the same" : `${duration(Math.abs(ms))} ${ms > 0 ? "sooner" : "later"}`;
+  return ms === 0 ? "no change" : `${duration(Math.abs(ms))} ${ms > 0 ? "sooner" : "later"}`;
 }

@@ -72,7 +72,7 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
 
 export function nextSentence(schedule: ScheduleView, cli: Cli): string {
   const [time] = schedule.next;
-  if (time === undefined) return schedule.ended ? "It has ended." : "It is paused.";
+  if (time === undefined) return schedule.ended ? "It has no more runs." : "It is paused.";
   return `Next run: ${localTime(schedule, time)}, ${untilText(time, cli)}.`;
 }
 

@@ -22,7 +22,7 @@ import { nextSentence, schedulePage, scheduleTable } from "./schedule-text.ts";
 import { defineSet } from "./set.ts";
 
 export function defineSchedule(schedule: Command, cli: Cli): void {
-  described(schedule, "Run a command or a task at set times, as cron does.", [
+  described(schedule, "Run a command or a task on a schedule, like cron.", [
     "skein schedule set nightly --cron '30 2 * * *' -- /srv/nightly.sh",
     "skein schedule list",
     "skein schedule run nightly",
@@ -37,9 +37,9 @@ export function defineSchedule(schedule: Command, cli: Cli): void {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "List schedules with their next run and their last one.", []);
+  described(list, "List schedules with their next and last runs.", []);
   list
-    .argument("[prefix]", "only names that begin with this")
+    .argument("[prefix]", "only names with this prefix")
     .option("--limit <n>", "maximum number to show", wholeNumber(1), 50);
   readOptions(jsonOption(list)).action(
     async (prefix: string | undefined, options: ReadOptions & { readonly limit: number }) => {
@@ -48,10 +48,10 @@ function defineList(list: Command, cli: Cli): void {
         client.schedules({ prefix, ...part }, { signal: cli.io.signal }),
       );
       if (options.json) return printPage(cli, page, "schedules", options.limit);
-      if (page.total === 0 && prefix) return cli.say(`No schedule's name begins with ${prefix}.`);
+      if (page.total === 0 && prefix) return cli.say(`No schedule name begins with ${prefix}.`);
       if (page.total === 0) {
         const example = "skein schedule set NAME --every 1h -- COMMAND";
-        return cli.sayNext("No schedules yet.", ["set one", example]);
+        return cli.sayNext("No schedules yet.", ["create one", example]);
       }
       cli.print(scheduleTable(page.items, cli));
       for (const { name, warning } of page.items) {
@@ -77,10 +77,10 @@ function defineGet(get: Command, cli: Cli): void {
 }
 
 function definePause(pause: Command, cli: Cli): void {
-  described(pause, "Start no more runs until the schedule is resumed. Its jobs keep running.", [
-    'skein schedule pause nightly --reason "the database moves"',
+  described(pause, "Pause a schedule. Jobs that it has already started keep running.", [
+    'skein schedule pause nightly --reason "database migration"',
   ]);
-  pause.argument("<schedule>").option("--reason <text>", "shown to whoever lists the schedules");
+  pause.argument("<schedule>").option("--reason <text>", "shown in the list of schedules");
   clusterOptions(jsonOption(pause)).action(
     async (name: string, options: ClusterOptions & { readonly reason?: string }) => {
       const client = await cli.client(options);
@@ -94,15 +94,17 @@ function definePause(pause: Command, cli: Cli): void {
 }
 
 function defineResume(resume: Command, cli: Cli): void {
-  described(resume, "Go on with the next run. The runs of the pause are left out.", [
+  described(resume, "Resume a schedule. Runs that were due during the pause are skipped.", [
     "skein schedule resume nightly",
     "skein schedule resume --restored",
   ]);
-  resume.argument("[schedule]").option("--restored", "all that `skein restore` has paused");
+  resume
+    .argument("[schedule]")
+    .option("--restored", "resume everything that `skein restore` paused");
   clusterOptions(jsonOption(resume)).action(
     async (name: string | undefined, options: ClusterOptions & { readonly restored?: boolean }) => {
       if ((name === undefined) !== Boolean(options.restored)) {
-        throw usageError("Give either a schedule or --restored.", "skein schedule resume NAME");
+        throw usageError("Specify either a schedule or --restored.", "skein schedule resume NAME");
       }
       const client = await cli.client(options);
       if (name === undefined) {
@@ -116,7 +118,7 @@ function defineResume(resume: Command, cli: Cli): void {
         { signal: cli.io.signal },
       );
       if (options.json) return cli.json(schedule);
-      const what = schedule.changed ? "is resumed" : "was not paused";
+      const what = schedule.changed ? "was resumed" : "was not paused";
       cli.say(`${cli.err.symbols.ok} ${name} ${what}. ${nextSentence(schedule, cli)}`);
     },
   );
@@ -133,7 +135,7 @@ async function resumeRestored(client: Client, signal: AbortSignal): Promise<Sche
 }
 
 function defineRun(run: Command, cli: Cli): void {
-  const about = `Make one run now, also during a pause, and print its job's id.
+  const about = `Trigger a run now, even if the schedule is paused, and print the job id.
 
 A run with --scheduled neither waits for other runs nor replaces them.`;
   described(run, about, [
@@ -142,7 +144,11 @@ A run with --scheduled neither waits for other runs nor replaces them.`;
   ]);
   run
     .argument("<schedule>")
-    .option("--scheduled <time>", "the time that the run stands for (default: now)", isoTime);
+    .option(
+      "--scheduled <time>",
+      "the scheduled time to assign to the run (default: now)",
+      isoTime,
+    );
   clusterOptions(jsonOption(run)).action(
     async (name: string, options: ClusterOptions & { readonly scheduled?: string }) => {
       const client = await cli.client(options);
@@ -153,7 +159,7 @@ A run with --scheduled neither waits for other runs nor replaces them.`;
         { signal: cli.io.signal },
       );
       if (options.json) return cli.json({ job: id, ...(skipped && { skipped }) });
-      if (skipped) cli.say(`No run was started, because job ${shortId(id)} has not ended.`);
+      if (skipped) cli.say(`No run was started, because job ${shortId(id)} has not finished.`);
       cli.print(`${id}\n`);
       cli.raw(stepsText([["output", `skein logs ${shortId(id)} -f`]], cli.err));
     },
@@ -181,7 +187,7 @@ function defineRemove(remove: Command, cli: Cli): void {
       }
       const removed = await client.removeSchedule(name, { signal });
       if (options.json) return cli.json(removed);
-      cli.say(`${cli.err.symbols.ok} ${name} is removed.`);
+      cli.say(`${cli.err.symbols.ok} ${name} was removed.`);
     },
   );
 }

@@ -43,8 +43,8 @@ interface SetOptions
 
 const about = `Create a schedule, or replace all settings of the one with this name.
 
-It runs a command, as \`skein run\` does, a TypeScript task, or with --task a
-task of an app. A command finds the time that was meant in $SKEIN_SCHEDULED.
+It runs a command (like \`skein run\`), a TypeScript task, or an app's task
+(--task). A command can read its scheduled time from $SKEIN_SCHEDULED.
 A paused schedule stays paused.`;
 
 /** These options are about one submit, or mean more for a schedule. */
@@ -60,27 +60,27 @@ export function defineSet(set: Command, cli: Cli): void {
   ]);
   set
     .usage("<schedule> [options] (FILE[#export] | -- COMMAND...)")
-    .argument("<schedule>", "its name")
+    .argument("<schedule>", "the schedule's name")
     .argument("[work...]", "a module that defines a task, or a command after --")
-    .option("--cron <text>", "minute, hour, day, month and weekday")
-    .option("--timezone <name>", "the zone of --cron, such as Europe/Berlin (default: UTC)")
-    .option("--every <time>", "an interval that counts from now: 30s, 15m, 1d")
-    .option("--start <time>", 'run no sooner than this: "2027-03-01 09:00"')
-    .option("--end <time>", "run no later than this")
-    .option("--runs <n>", "end after n runs", wholeNumber(1))
+    .option("--cron <text>", "cron expression: minute, hour, day, month and weekday")
+    .option("--timezone <name>", "time zone for --cron, such as Europe/Berlin (default: UTC)")
+    .option("--every <time>", "fixed interval, starting now: 30s, 15m, 1d")
+    .option("--start <time>", 'earliest run time: "2027-03-01 09:00"')
+    .option("--end <time>", "latest run time")
+    .option("--runs <n>", "stop after n runs", wholeNumber(1))
     .option(
       "--missed <what>",
-      "after an outage: run the last (default), or none",
+      "which missed runs to start after an outage: last (default) or none",
       oneOf("last", "none"),
     )
     .option(
       "--overlap <what>",
-      "if the previous run has not ended: follow (default) or replace it, skip this one, or allow both",
+      "if the previous run is unfinished: follow (default) or replace it, skip this one, or allow both",
       oneOf("follow", "replace", "skip", "allow"),
     )
-    .option("--task <name>", "a task of an app, which runs with its current code")
+    .option("--task <name>", "an app's task; each run uses the current code")
     .option("--input <json>", "the input of each run")
-    .option("--gang <n>", "run n copies at once, as one gang", wholeNumber(2, limits.gangMax));
+    .option("--gang <n>", "run n copies concurrently, as a gang", wholeNumber(2, limits.gangMax));
   jsonOption(commandFlags(set));
   for (const option of jobOptions(new Command()).options) {
     if (!notOfSchedules.includes(option.long ?? "")) set.addOption(option);
@@ -108,7 +108,7 @@ export function defineSet(set: Command, cli: Cli): void {
       if (schedule.warning !== undefined) cli.say(`${cli.err.symbols.warn} ${schedule.warning}`);
       if (options.json) return cli.json(schedule);
       if (timing.cron !== undefined && timing.cron !== schedule.cron) {
-        cli.say(`The line is stored as: ${timingText(schedule)}`);
+        cli.say(`The cron expression is stored as: ${timingText(schedule)}`);
       }
       const what = schedule.changed ? "is set" : "is unchanged";
       const text = `${cli.err.symbols.ok} ${name} ${what}. ${nextSentence(schedule, cli)}`;
@@ -121,7 +121,7 @@ export function defineSet(set: Command, cli: Cli): void {
 function timingOf({ cron, timezone, every, missed, overlap }: SetOptions): ScheduleTiming {
   if (cron !== undefined && every === undefined) return { cron, timezone, missed, overlap };
   if (cron !== undefined || every === undefined) {
-    throw usageError("Give either --cron or --every.", "--cron '30 2 * * *', or --every 15m");
+    throw usageError("Specify either --cron or --every.", "--cron '30 2 * * *', or --every 15m");
   }
   if (timezone === undefined) return { every, missed, overlap };
   throw usageError("--timezone requires --cron.", "For a time of day: --cron '30 2 * * *'");
@@ -141,7 +141,10 @@ async function taskOf(
   const [first, ...rest] = words;
   if (options.task !== undefined) {
     if (first !== undefined) {
-      throw usageError("Give either --task, a task module or a command.", "Leave out one of them.");
+      throw usageError(
+        "Specify either --task, a task module or a command.",
+        "Specify only one of them.",
+      );
     }
     checkNoCommandFlags(options, "--task");
     return options.task;
@@ -163,5 +166,5 @@ function checkNoCommandFlags(options: SetOptions, what: string): void {
   const flag = (["in", "dir", "cwd", "env", "name"] as const).find((one) => one in options);
   if (flag === undefined) return;
   const hint = "Pass what the task needs with --input.";
-  throw usageError(`--${flag} is for a command, not for ${what}.`, hint);
+  throw usageError(`--${flag} applies to a command, not to ${what}.`, hint);
 }

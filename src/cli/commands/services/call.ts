@@ -26,8 +26,8 @@ interface CallFlags extends ClusterOptions {
 
 const about = `Call a function or a service once, and print the result.
 
-An input that is not JSON is sent as a string. "-" reads it, or a body, from stdin.
-A request is a GET, or a POST if it has a body. A status from 400 exits with 1.`;
+Non-JSON input is sent as a string. "-" reads the input or body from stdin.
+A request is a GET, or a POST if it has a body. Exits with 1 on status 400 or up.`;
 
 export function defineCall(call: Command, cli: Cli): void {
   described(call, about, [
@@ -41,16 +41,16 @@ export function defineCall(call: Command, cli: Cli): void {
     .usage("[options] <function> [input]\n       skein call [options] <service> </path> [body]")
     .argument("<function|service>")
     .argument("[input]", "the input of a function, or the /path of a request")
-    .argument("[body]", "the body of a request")
-    .option("-X, --method <method>", "the method of a request")
-    .option("-H, --header <field>", "add 'Name: value' to a request; may be repeated", collected)
-    .option("--timeout <time>", "time limit for the whole call: 2s, 1m");
+    .argument("[body]", "request body")
+    .option("-X, --method <method>", "request method")
+    .option("-H, --header <field>", "request header, as 'Name: value'; may be repeated", collected)
+    .option("--timeout <time>", "timeout for the entire call: 2s, 1m");
   clusterOptions(jsonOption(call)).action(
     async (name: string, input: string | undefined, body: string | undefined, flags: CallFlags) => {
       const path = input?.startsWith("/") ? input : undefined;
       if (path === undefined && (body ?? flags.method ?? flags.header) !== undefined) {
         throw usageError(
-          "A function takes one input, and no method or headers.",
+          "A function accepts a single input, without a method or headers.",
           `Quote an input that has spaces. A request needs a path: \`skein call ${name} /PATH\``,
         );
       }
@@ -97,7 +97,7 @@ async function explained(error: unknown, name: string, client: Client): Promise<
   const has =
     service.functions.length > 0 ? `Its functions are ${service.functions.join(", ")}. ` : "";
   const hint = `${has}A request needs a path: \`skein call ${name} /\``;
-  return new SkeinError(error.code, `${name} is a service, and not a function.`, { hint });
+  return new SkeinError(error.code, `${name} is a service, not a function.`, { hint });
 }
 
 async function printResponse(
@@ -133,8 +133,8 @@ async function printResponse(
     }
     // A pipe gets the exact bytes, and a terminal gets its prompt on a new line.
     if (last !== 0x0a && cli.io.stdout.isTTY) cli.print("\n");
-    const to = headers.has("location") ? `, and points to ${headers.get("location")}` : "";
-    if (status >= 300) cli.say(`${name} answered with status ${status}${to}.`);
+    const to = headers.has("location") ? `, redirecting to ${headers.get("location")}` : "";
+    if (status >= 300) cli.say(`${name} responded with status ${status}${to}.`);
   } finally {
     limit?.end();
   }
@@ -151,13 +151,13 @@ function requestOf(body: string | undefined, { header = [], method: given }: Cal
   }
   if (!/^[A-Z-]+$/.test(method) || ["CONNECT", "TRACE", "TRACK"].includes(method)) {
     throw usageError(
-      `--method: a call cannot be a ${method}.`,
+      `--method: ${method} is not supported.`,
       "Use a method such as PUT or DELETE.",
     );
   }
   if (body === undefined) return { method, headers };
   if (method === "GET" || method === "HEAD") {
-    throw usageError(`A ${method} has no body.`, "Leave out the body or --method.");
+    throw usageError(`A ${method} request cannot have a body.`, "Omit the body or --method.");
   }
   if (parses(body) && !headers.has("content-type")) headers.set("content-type", "application/json");
   // The real stdin yields only bytes.

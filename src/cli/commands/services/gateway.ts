@@ -15,21 +15,21 @@ interface GatewayOptions extends ClusterOptions, GatewayFlags {
 }
 
 export function defineGateway(gateway: Command, cli: Cli): void {
-  described(gateway, "Run a gateway, which takes calls and passes each one to a replica.", [
+  described(gateway, "Run a gateway, which routes calls to the replicas of services.", [
     "skein gateway",
     "skein gateway --listen --port 8080 --trust 10.0.0.0/24",
     "skein gateway --listen --port 443 --cert fullchain.pem --key privkey.pem",
   ]);
   jsonOption(gateway, "when ready, print one line of JSON")
     .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
-    .option("--port <port>", "port that takes calls (default: 7480)", wholeNumber(0, 65_535))
+    .option("--port <port>", "port for incoming calls (default: 7480)", wholeNumber(0, 65_535))
     .option("--id <name>", "gateway id (default: its token's name, or the host name)")
     .option(
       "--trust <address>",
-      "address or network of a load balancer in front; may be repeated",
+      "address or network of a trusted load balancer; may be repeated",
       collected,
     );
-  listenOptions(gateway, "by plain HTTP and by TLS");
+  listenOptions(gateway, "over plain HTTP and TLS");
   showOptions(placeOptions(ownedOption(logOptions(gateway)))).action(
     async (options: GatewayOptions) => {
       const url = options.master?.join(",") ?? options.url;

@@ -29,12 +29,12 @@ type Served = { readonly name: string } & (
   | { readonly kind: "command"; readonly argv: readonly string[] }
 );
 
-const about = `Run a web server or functions on the cluster, and wait until they take calls.
+const about = `Run a web server or functions on the cluster, and wait until they are ready.
 
-A module that exports \`fetch\` answers HTTP, and its tasks can be called.
+A module that exports \`fetch\` serves HTTP, and its tasks can be called.
 Any other module, and a command after --, must listen on 127.0.0.1:$PORT.
-Serving a name again deploys its next version, without a failed call.
-Ctrl-C ends only the wait. The service runs until you remove it.`;
+Serving the same name again deploys a new version without downtime.
+Ctrl-C only stops waiting. The service runs until you remove it.`;
 
 export function defineServe(serve: Command, cli: Cli): void {
   described(serve, about, [
@@ -46,13 +46,13 @@ export function defineServe(serve: Command, cli: Cli): void {
   ]);
   serve
     .usage("[options] <file>\n       skein serve --name <name> [options] -- <command...>")
-    .argument("[file...]", "a module, or after -- a program and its arguments")
+    .argument("[file...]", "a module, or a program and its arguments after --")
     .option("--name <name>", "name of the service (default: the name of the file)")
     .option(
       "--dir <dir>",
-      "run the command in a copy of this folder, without .git and Skein's data",
+      "run the command in a copy of this directory, without .git and Skein's data",
     )
-    .option("--npm", "let workers install the packages of --dir, and send no node_modules")
+    .option("--npm", "install the packages of --dir on workers instead of sending node_modules")
     .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax))
     .addOption(new Option("--cache").hideHelp().argParser(refuseCache));
   changeOptions(environmentOptions(serviceOptions(excludeOption(serve)))).action(
@@ -77,13 +77,13 @@ export function defineServe(serve: Command, cli: Cli): void {
 }
 
 function refuseCache(): never {
-  const hint = "Let the service submit a task that has cache: true.";
-  throw usageError("--cache is for tasks, not for a service.", hint);
+  const hint = "Have the service submit a task that has cache: true.";
+  throw usageError("--cache applies to tasks, not to services.", hint);
 }
 
 function refuseMemoryMax(): never {
-  const hint = "Give each replica all that it may use, as in --needs memory=2GiB.";
-  throw usageError("--memory-max is for tasks, not for a service.", hint);
+  const hint = "Reserve each replica's maximum instead, as in --needs memory=2GiB.";
+  throw usageError("--memory-max applies to tasks, not to services.", hint);
 }
 
 function servedOf(
@@ -98,14 +98,17 @@ function servedOf(
     if (argv.length === 0) {
       throw usageError(
         "There is nothing to serve.",
-        "Name a module, or a command after --. To change only settings, use `skein service set`.",
+        "Specify a module, or a command after --. To change only settings, use `skein service set`.",
       );
     }
     if (name !== undefined) return { kind: "command", name, argv };
-    throw usageError("A command needs a --name.", `\`${asCommand(commandLine(argv))}\``);
+    throw usageError(
+      "--name is required when serving a command.",
+      `\`${asCommand(commandLine(argv))}\``,
+    );
   }
   if (argv.length > 0) {
-    const hint = `Leave out ${shellWord(file)}. The name of a command is given with --name.`;
+    const hint = `Omit ${shellWord(file)}. Use --name to name the service.`;
     throw usageError("A service is either a module or a command after --.", hint);
   }
   if (more.length > 0) {
@@ -115,7 +118,7 @@ function servedOf(
   if (!/\.[cm]?[jt]sx?$/.test(file)) {
     throw usageError(
       `${file} is not a JavaScript or TypeScript module.`,
-      `Serve a folder or another language by its command: \`${asCommand("COMMAND")}\``,
+      `To serve a directory or another language, specify a command: \`${asCommand("COMMAND")}\``,
     );
   }
   if (dir !== undefined || exclude !== undefined) {

@@ -23,7 +23,7 @@ interface DryRunOptions extends ChangeOptions {
 const lookMs = 1_000;
 
 export function defineService(service: Command, cli: Cli): void {
-  described(service, "Inspect and manage the services that `skein serve` has started.", [
+  described(service, "Inspect and manage the services started by `skein serve`.", [
     "skein service list",
     "skein service set web --replicas 2..10",
     "skein service rollback web",
@@ -64,7 +64,7 @@ function defineGet(get: Command, cli: Cli): void {
 function defineSet(set: Command, cli: Cli): void {
   const about = `Change the settings of a service.
 
-Replicas and routes change at once. Any other setting deploys a new version.`;
+Replicas and routes change immediately. Any other setting deploys a new version.`;
   described(set, about, [
     "skein service set web --replicas 2..10",
     "skein service set web --route example.com --route www.example.com",
@@ -94,11 +94,13 @@ function defineRestart(restart: Command, cli: Cli): void {
 }
 
 function defineRollback(rollback: Command, cli: Cli): void {
-  const about = `Take back a deploy, or return to the version before the current one.
+  const about = `Abort a deploy in progress, or roll back to the previous version.
 
-Nothing is built or uploaded. The version comes back with its files and settings.`;
+Nothing is built or uploaded. The version is restored with its files and settings.`;
   described(rollback, about, ["skein service rollback web", "skein service rollback web --to 3"]);
-  rollback.argument("<service>").option("--to <version>", "return to this version", versionNumber);
+  rollback
+    .argument("<service>")
+    .option("--to <version>", "roll back to this version", versionNumber);
   changeOptions(dryRunOption(rollback)).action(
     async (name: string, options: DryRunOptions & { readonly to?: number }) => {
       const client = await cli.client(options);
@@ -107,7 +109,7 @@ Nothing is built or uploaded. The version comes back with its files and settings
       const version = options.to ?? service.rollbackTo ?? refuseRollback(service);
       if (!options.dryRun) return followChange(client, { name, change: { version } }, options, cli);
       if (options.json) return cli.json({ dryRun: true, name, version });
-      cli.say(`Would return ${name} to v${version}.`);
+      cli.say(`Would roll back ${name} to v${version}.`);
     },
   );
 }
@@ -117,13 +119,17 @@ function refuseRollback({ name, versions }: ServiceDetailView): never {
     versions.length > 1
       ? `\`skein service get ${name}\` lists its versions. Choose one with --to.`
       : `Deploy another version, or stop it with \`skein service remove ${name}\`.`;
-  throw new SkeinError("conflict", `${name} has no earlier version that has proven itself.`, {
-    hint,
-  });
+  throw new SkeinError(
+    "conflict",
+    `${name} has no earlier version that was deployed successfully.`,
+    {
+      hint,
+    },
+  );
 }
 
 function defineRemove(remove: Command, cli: Cli): void {
-  described(remove, "Stop a service, and forget its versions, settings and secrets.", [
+  described(remove, "Stop a service, and delete its versions, settings and secrets.", [
     "skein service remove web",
   ]);
   changeOptions(dryRunOption(remove.argument("<service>"))).action(
@@ -143,12 +149,12 @@ function defineRemove(remove: Command, cli: Cli): void {
         waitMs: options.detach ? 0 : lookMs,
       });
       while (!done && !options.detach) {
-        cli.progress(`${name} gets no more calls. Waiting for its replicas to stop`);
+        cli.progress(`${name} no longer receives calls. Waiting for its replicas to stop`);
         done = await isGone(client, name, signal);
       }
       cli.progress("");
       if (options.json) return cli.json({ name, done });
-      cli.say(done ? `${cli.err.symbols.ok} ${name} is removed.` : `${name} is being removed.`);
+      cli.say(done ? `${cli.err.symbols.ok} ${name} was removed.` : `${name} is being removed.`);
     },
   );
 }
