@@ -69,7 +69,7 @@ const released = new Promise<void>((resolve) => (release = resolve));
 
 /**
  * Returns only when the whole crowd is in this process at once. The last job to arrive writes the process's id
- * to the file $BENCH_CROWD, and all go on when the benchmark has removed it.
+ * to the file $BENCH_CROWD, and all continue when the benchmark has removed it.
  */
 export async function joinCrowd(): Promise<void> {
   if (++arrived < crowdSize) return released;

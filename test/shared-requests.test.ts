@@ -410,7 +410,7 @@ test("an attempt carries the wait of newer ones until its pass ends, and then an
   const result = child.result();
   await expect.poll(waitedFor, { interval: 1 }).toBe(2);
   expect(passes).toEqual([passes[0], passes[0]]);
-  first.over.abort(new SkeinError("attempt_over", "It has no more runs."));
+  first.over.abort(new SkeinError("attempt_over", "It has ended."));
   await succeed(world, jobs()[0]?.id ?? "", 0);
   await expect.poll(() => new Set(passes).size).toBe(2);
   await world.work(w1, child.id);
@@ -430,7 +430,7 @@ test("a stream that a task has dropped gives its seat back once, when the attemp
   const stream = skein.client.outcomes(id, { follow: true });
   await stream.next();
   expect(freeSeats()).toBe(all - 1);
-  over.abort(new SkeinError("attempt_over", "It has no more runs."));
+  over.abort(new SkeinError("attempt_over", "It has ended."));
   expect(freeSeats()).toBe(all);
   await stream.return();
   expect(freeSeats()).toBe(all);

@@ -18,7 +18,7 @@ export async function secondTenant(rounds: number, backlog: number): Promise<Row
   const placeOf = async (tenant: string, isPaused: boolean) => {
     const ran = notes().length;
     const flood = { task: "turn", input: "first", tenant: "first" };
-    // Some more than the backlog, because the worker goes on meanwhile.
+    // Some more than the backlog, because the worker keeps working in the meantime.
     const lacking = backlog + 200 - (await client.queue("default")).waiting;
     if (lacking > 0) await jobs.enqueueMany(Array.from({ length: lacking }, () => flood));
     await until(() => notes().length > ran + 20);

@@ -20,7 +20,7 @@ const stepper = defineTask({
   },
 });
 
-/** Returns the time at which its code went on after the event. */
+/** Returns the time at which its code resumed after the event. */
 const flow = defineTask({
   name: "flow",
   perSlot: 200,

@@ -24,7 +24,7 @@ const jobsEach: Partial<Record<app.Work, number>> = {
   running: 1 + app.childrenEach,
 };
 
-/** `dir` is a data directory to go on with. It is deleted with the cluster. */
+/** `dir` is an existing data directory to resume from. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
   const { work, atOnce, named, database, env = {} } = setup;
   const schema = newSchema();

@@ -12,7 +12,7 @@ const broken = {
   id: "b2",
   test: `[ $NODE = 20 ] && echo 'no Object.groupBy' && exit 1; ${passes}`,
 };
-const mended = { id: "c3", test: passes };
+const fixed = { id: "c3", test: passes };
 
 const workers = versions.map((node) => ({ labels: { node } }));
 await using cluster = await startTestCluster({ workers, cpus: 1 });
@@ -52,10 +52,10 @@ console.log(`${hangs.id}  cancelled with its cells, because ${broken.id} was pus
 assert.deepEqual(await show(broken, second), ["20"]);
 assert.equal(await skein.kept("release"), undefined);
 
-assert.deepEqual(await show(mended, await push("main", mended)), []);
+assert.deepEqual(await show(fixed, await push("main", fixed)), []);
 const release = await skein.kept<{ id: string; reports: StoredFile[] }>("release");
-assert.equal(release?.id, mended.id);
+assert.equal(release?.id, fixed.id);
 assert.equal(await release.reports[1]?.text(), "12 tests pass on Node 22\n");
 
-await skein.schedule("ci-main", { cron: "0 3 * * *" }, build, mended);
+await skein.schedule("ci-main", { cron: "0 3 * * *" }, build, fixed);
 console.log("main is also built every night at 03:00 UTC");

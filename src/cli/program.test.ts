@@ -40,7 +40,7 @@ describe("a command line that is not understood", () => {
     ["run --time=10 -- ls", "Did you mean --timeout?"],
     ["schedule set nightly --tz CET -- ls", "Did you mean --timezone?"],
     ["run -n 4 -- ls", "use --gang 4"],
-    ["run --needs mem=8G -- ls", "Write memory=8G."],
+    ["run --needs mem=8G -- ls", "Use memory=8G."],
   ])("in the habits of Slurm, as `%s`, submits nothing and names the way", async (line, hint) => {
     await using cluster = await fakeCluster({});
     const { code, stderr } = await cluster.run(line);
@@ -62,7 +62,7 @@ describe("a command line that is not understood", () => {
   });
 
   test.each([
-    ["order", /order is a task of an app.*--filter\s+task:order/s],
+    ["order", /order is an app's task.*--filter\s+task:order/s],
     ["odrer", /these\s+tasks:\s+greet,\s+order.*--filter\s+callerId:odrer/s],
   ])("of why with the name %s points to the jobs of an app", async (name, advice) => {
     await using cluster = await fakeCluster({
@@ -90,7 +90,7 @@ test("job retry does not claim to retry a job whose dependency has cancelled it 
     [`POST /v1/jobs/${old.id}/retry`]: () => ({ ...old, id: "c0de00aa55667788" }),
   });
   const { stderr } = await cluster.run("job retry 4f2a");
-  expect(stderr).toContain("Job c0de00aa, the retry of 4f2a91c0, is cancelled");
+  expect(stderr).toContain("Job c0de00aa, the retry of 4f2a91c0, was cancelled");
 });
 
 describe("help", () => {
@@ -102,7 +102,7 @@ describe("help", () => {
   });
 
   test("knows topics, commands and subcommands", async () => {
-    expect((await run("help exit-codes")).stdout).toContain("no master answers");
+    expect((await run("help exit-codes")).stdout).toContain("no master is reachable");
     expect((await run("help job get")).stdout).toContain("Usage: skein job get");
     expect(await run("help nonsense")).toMatchObject({ code: 2 });
   });
@@ -294,7 +294,7 @@ describe("job cancel and retry", () => {
     expect(cluster.requests.every(({ route }) => route.startsWith("GET"))).toBe(true);
   });
 
-  test("go on after one that fails, and give exit 8", async () => {
+  test("continue after one that fails, and give exit 8", async () => {
     await using cluster = await fakeCluster(routes);
     const ran = await cluster.run("job cancel -", { stdin: "beef\n4f2a\n" });
     expect(ran).toMatchInlineSnapshot(`
@@ -318,7 +318,7 @@ describe("tasks", () => {
       {
         "code": 2,
         "stderr": "error: Job 4f2a91c0 has 1,000 tasks: specify one.
-        fix  Write 4f2a91c0/NUMBER; \`skein task list 4f2a91c0\` shows them.
+        fix  Use 4f2a91c0/NUMBER; \`skein task list 4f2a91c0\` lists the tasks.
       ",
         "stdout": "",
       }
@@ -350,7 +350,7 @@ describe("why", () => {
         { rule: "capacity", text: "has no gpu", workers: ["w1", "w2"] },
         { rule: "labels", text: "lacks zone=eu-1", workers: ["w3"] },
       ],
-      line: { tasks: 0, jobs: 0, text: "Nothing goes before it." },
+      line: { tasks: 0, jobs: 0, text: "Nothing is ahead of it." },
       forecast: null,
       change: [{ text: "Let worker w4 take work again.", command: "skein worker drain w4 --undo" }],
       attempts: [{ attempt: 1, worker: "w2", text: "Its worker was lost: it fell silent." }],
@@ -375,7 +375,7 @@ describe("why", () => {
       ATTEMPT  WORKER  WHAT HAPPENED
             1  w2      Its worker was lost: it fell silent.
 
-      Nothing goes before it.
+      Nothing is ahead of it.
       Let worker w4 take work again.   skein worker drain w4 --undo
       ",
       }
@@ -407,7 +407,7 @@ describe("workers and queues", () => {
       "
     `);
     expect((await cluster.run("worker drain laptop")).stderr).toMatchInlineSnapshot(`
-      "✔ Draining laptop: 2 tasks running, at most 1h. Then it exits.   undo: skein worker drain laptop --undo
+      "✔ Draining laptop: 2 tasks running, at most 1h. It will then exit.   undo: skein worker drain laptop --undo
       "
     `);
     expect((await cluster.run("worker drain laptop -n")).stderr).toMatchInlineSnapshot(`
@@ -498,7 +498,7 @@ describe("where the cluster is", () => {
     expect(code).toBe(7);
     expect(stderr.replace(/for [\d.]+ s/, "for 1 s").replace(new URL(url).host, "HOST"))
       .toMatchInlineSnapshot(`
-        "error: No master answers at HOST: connection refused (tried for 1 s).
+        "error: No master is reachable at HOST: connection refused (tried for 1 s).
           fix  Start one with \`skein up\`, or specify another with --url or SKEIN_URL.
         "
       `);

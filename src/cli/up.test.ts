@@ -64,7 +64,7 @@ describe("a cluster on this machine", () => {
     expect(killed.pids().filter(isAlive)).toEqual([]);
   });
 
-  test("lets running tasks end on Ctrl-C, and goes on where it was", async () => {
+  test("lets running tasks end on Ctrl-C, and resumes where it stopped", async () => {
     await using up = await startUp("c", []);
     const running = start("c", ["run", "--", "sh", "-c", "echo go; sleep 3; echo done"]);
     const ran = ranOf(running);
@@ -95,7 +95,7 @@ describe("a cluster on this machine", () => {
     await using up = await startUp("e", ["--no-restart"]);
     const [worker] = up.ready.pids.workers;
     process.kill(worker?.pid ?? 0, "SIGKILL");
-    await up.says(/The worker \S+ \(pid \d+\) ended: killed by SIGKILL/);
+    await up.says(/The worker \S+ \(pid \d+\) exited: killed by SIGKILL/);
     await up.says(/skein worker --data \S+ --id /);
     const second = await skein("e", ["up", "--data", join(folder, "e"), "--port", "0"]);
     expect(second).toMatchObject({ code: 5 });
@@ -119,7 +119,7 @@ describe("a cluster of three masters", () => {
     const before = await leaderIn();
     const dead = up.ready.masters.find(({ id }) => id === before.id);
     process.kill(dead?.pid ?? 0, "SIGKILL");
-    await up.says(new RegExp(`The master ${before.id} \\(pid \\d+\\) ended: killed by SIGKILL`));
+    await up.says(new RegExp(`The master ${before.id} \\(pid \\d+\\) exited: killed by SIGKILL`));
     await up.says(new RegExp(`skein master --data \\S+ --id ${before.id} --port \\d+`));
     expect(await skein("g", ["run", "--", "echo", "hi"])).toMatchObject({
       code: 0,

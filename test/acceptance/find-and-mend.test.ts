@@ -94,7 +94,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       const page = await dashboard.page();
       await page.goto(`${dashboard.cluster.url}/jobs?filter=queue:flood`);
       await page.getByRole("checkbox", { name: newest.id.slice(0, 8) }).check();
-      await page.getByRole("button", { name: "Choose all 121" }).click();
+      await page.getByRole("button", { name: "Select all 121" }).click();
       await page.getByRole("button", { name: "Cancel all" }).click();
       await page.getByText("Cancel 121 jobs?").waitFor();
       await more();
@@ -118,7 +118,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       const query = encodeURIComponent('label.team="night shift"');
       await page.goto(`${dashboard.cluster.url}/jobs?filter=${query}`);
       await page.getByRole("checkbox", { name: ids[0]?.slice(0, 8) ?? "" }).check();
-      await page.getByRole("button", { name: "Choose all 2" }).click();
+      await page.getByRole("button", { name: "Select all 2" }).click();
       await page.getByRole("button", { name: "Cancel all" }).click();
       await page.getByText("Cancel 2 jobs?").waitFor();
       ids.push(await more());

@@ -63,7 +63,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const page = await dashboard.page();
     const remove = async () => {
       await page.getByRole("button", { name: "Delete", exact: true }).click();
-      await page.getByRole("button", { name: "Delete for good" }).click();
+      await page.getByRole("button", { name: "Delete permanently" }).click();
       await page.waitForURL(/\/jobs$/);
     };
     await page.goto(`${dashboard.cluster.url}/jobs/${jobs.charge}`);

@@ -94,12 +94,12 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["job", `/jobs/${failed}`, "exit code 3"],
     ["stream", `/jobs/${failed}?tab=stream`, "1 attempt"],
     ["grid", `/jobs/${failed}?tab=grid`, "1 task"],
-    ["graph", `/jobs/${failed}?tab=graph`, "waits for no other"],
+    ["graph", `/jobs/${failed}?tab=graph`, "no dependencies"],
     ["tasks", `/jobs/${failed}?tab=tasks`, "Attempt"],
     ["logs", `/jobs/${failed}?tab=logs`, "<b>bold</b> red"],
     ["task", `/jobs/${failed}/0`, "Input and result"],
     ["apps", "/apps", "No worker has loaded an app"],
-    ["services", "/services", "no service yet"],
+    ["services", "/services", "No services yet"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
     ["queues", "/queues", "Job backlog"],
@@ -226,7 +226,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     for (const id of ids) {
       await page.getByRole("checkbox", { name: id.slice(0, 8) }).check();
     }
-    await page.getByText("3 jobs chosen").waitFor();
+    await page.getByText("3 jobs selected").waitFor();
     await page.getByRole("button", { name: "Cancel (3)" }).click();
     await page.getByText("Cancel 3 jobs?").waitFor();
     await page.getByRole("button", { name: "Cancel 3 jobs" }).click();
@@ -320,8 +320,8 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.goto(at("/workers/w3"));
     await page.getByRole("button", { name: "Cordon" }).waitFor();
     worker.kill("SIGTERM");
-    await page.getByRole("button", { name: "Forget" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Forget" }).click();
+    await page.getByRole("button", { name: "Remove" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Remove" }).click();
     await page.waitForURL((url) => url.pathname === "/workers");
     const { items } = await dashboard.client.workers();
     expect(items.map(({ id }) => id).toSorted()).toEqual(["w1", "w2"]);
@@ -380,7 +380,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     const newest = (await submit("second", 220)).at(-1)?.id.slice(0, 8) ?? "";
     await page.getByRole("button", { name: "200+ new" }).waitFor();
     expect(await table.evaluate(middleRow)).toBe(before);
-    await page.getByText("1 job chosen").waitFor();
+    await page.getByText("1 job selected").waitFor();
 
     // A different filter is a different list, so no row counts as new.
     await page.goto(at("/jobs?filter=label.crowd=first"));
@@ -463,7 +463,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.getByRole("button", { name: "Retry 1 job" }).click();
     await page.getByRole("button", { name: "Working …" }).waitFor();
     await page.keyboard.press("Escape");
-    await page.getByRole("region", { name: "Chosen jobs" }).waitFor({ state: "detached" });
+    await page.getByRole("region", { name: "Selected jobs" }).waitFor({ state: "detached" });
     await page
       .getByRole("row")
       .filter({ hasText: failed.slice(0, 8) })

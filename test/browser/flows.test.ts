@@ -39,7 +39,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     ] as const) {
       await go(page, path);
       await page.getByText(shown, { exact: true }).first().waitFor();
-      if (path.endsWith("tasks")) await page.getByLabel("Choose task 3").check();
+      if (path.endsWith("tasks")) await page.getByLabel("Select task 3").check();
       expect([path, await violations(page), await scrollsSideways(page)]).toEqual([
         path,
         [],
@@ -82,10 +82,10 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     const order = async () => (await rowsOf(page).getByRole("link").allInnerTexts()).slice(0, 4);
     await expect.poll(order, patiently).toEqual(["3", "7", "11", "0"]);
     flow.mend();
-    await page.getByLabel("Choose task 7").check();
+    await page.getByLabel("Select task 7").check();
     await click(page, "Retry");
     await page.getByRole("region", { name: "Selected tasks" }).waitFor({ state: "detached" });
-    await page.getByLabel("Choose task 3").check();
+    await page.getByLabel("Select task 3").check();
     await page.getByRole("region", { name: "Selected tasks" }).getByText("Cancel").click();
     await page.getByRole("dialog").getByRole("button", { name: "Cancel 1 task" }).click();
     await click(page, "Retry 1 task");

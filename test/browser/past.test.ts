@@ -126,8 +126,8 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
       for (const [path, shown] of [
         [then("/"), "gallery"],
         [then(`/jobs/${night.waiting}/0`), "paused"],
-        [then("/masters"), "no past"],
-        ["/workers?at=yesterday", "is not a time"],
+        [then("/masters"), "no history"],
+        ["/workers?at=yesterday", "is not a valid time"],
         ["/incidents", "in the last week"],
         [`/incidents/${night.incident}`, "when it began"],
       ] as const) {
@@ -241,7 +241,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     const page = await dashboard.page();
     await go(page, "/events?filter=kind:queue.changed");
     const paused = page.getByRole("row").filter({ hasText: "is paused" });
-    await paused.getByRole("link", { name: "show that moment" }).click();
+    await paused.getByRole("link", { name: "show the cluster at this time" }).click();
     await page.locator(".why-paused").waitFor();
     expect(atOf(page)).toMatch(/^\d+$/);
     await go(page, `/jobs/${night.waiting}/0`);

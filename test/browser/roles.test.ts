@@ -30,13 +30,10 @@ describe.skipIf(chromiumFound === undefined)(
 
     test("the login page says why it refuses a token, and stores none that it takes", async () => {
       const refused = [
-        [
-          await dashboard.token("borealis", "worker"),
-          "the worker borealis, which may not read jobs",
-        ],
+        [await dashboard.token("borealis", "worker"), "worker borealis and cannot read jobs"],
         [await dashboard.token("guest", "admin", true), "This is an invitation"],
         [newToken(undefined), "cluster"],
-        ["my password", "This is not a token"],
+        ["my password", "Invalid token"],
       ] as const;
       const page = await dashboard.stranger({ dark: true, width: 390 });
       await page.goto(dashboard.cluster.url);

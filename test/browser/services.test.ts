@@ -161,7 +161,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await page.getByRole("button", { name: "Scale" }).click();
     await page.getByLabel("At least").fill("2");
     await page.keyboard.press("Enter");
-    await page.getByText("must not be above").waitFor();
+    await page.getByText("must not exceed").waitFor();
     await page.getByLabel("At most", { exact: true }).fill("5");
     await page.keyboard.press("Enter");
     await page.getByText("0/2 (2..5)").waitFor();

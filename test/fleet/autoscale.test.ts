@@ -38,7 +38,7 @@ describe.skipIf(!mayNetwork)("a pool of hosts (needs root and namespaces)", () =
         ["join", "--id", name, "--pool", "gpu", "--cpus", "1", "--amount", "gpu=2"],
         line,
       );
-      await worker.says(/works for/);
+      await worker.says(/worker \S+ joined/);
       return { worker, line };
     };
     const client = atlas.client();

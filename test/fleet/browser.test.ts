@@ -128,7 +128,7 @@ describe.skipIf(!mayRun)(
       network.drop(`tcp sport ${new URL(second).port}`);
       kill(second);
       await Promise.all(pages.map((page, n) => readsAndWrites(page, `silent-${n}`)));
-      await ui.says(new RegExp(`now leads to ${new URL(await leaderNow()).host}`));
+      await ui.says(new RegExp(`is now connected to ${new URL(await leaderNow()).host}`));
       expect([...asked]).toEqual([link.origin]);
 
       for (const name of ["ana", "bo"]) await client.endTokens(name);

@@ -44,8 +44,8 @@ export class Desk {
       await ended;
     };
     onTestFinished(stop);
-    await expect.poll(() => io.text.stderr).toMatch(/works for|error:/);
-    expect(io.text.stderr).toContain("works for");
+    await expect.poll(() => io.text.stderr).toMatch(/worker \S+ joined|error:/);
+    expect(io.text.stderr).toContain(" joined ");
     return { stop, said: io.text.stderr };
   }
 

@@ -29,7 +29,7 @@ export async function createToken(host: Host, name: string, args: readonly strin
 /** Pastes an invitation for workers, and waits until the worker is connected. */
 export async function joinAsWorker(host: Host, line: readonly string[]): Promise<Said> {
   const worker = host.start(line);
-  await worker.says(/works for/);
+  await worker.says(/worker \S+ joined/);
   return worker;
 }
 

@@ -31,7 +31,7 @@ describe("an invitation", () => {
     const token = await one.token("invite ana");
     await desk.says(`join ${other.address} ${token} --debug`, 7, "It is another cluster");
     await desk.says(`join http://${other.address} ${token}`, 7, "It is another cluster");
-    await desk.says(`join ${one.address} ${token}`, 0, "ana may submit");
+    await desk.says(`join ${one.address} ${token}`, 0, "ana can now submit");
     expect(desk.files()).toEqual([`.config/skein/${one.address}.json`]);
     expect(statSync(join(desk.home, ...desk.files())).mode & 0o777).toBe(0o600);
   });
@@ -67,7 +67,7 @@ describe("an invitation", () => {
     await first.ended(0);
     const secret = readFileSync(join(desk.home, ...desk.files()), "utf8").trim();
     expect(relay.seen.text).not.toContain(secret);
-    await desk.says(`join ${cluster.address} ${token}`, 0, "ana may submit");
+    await desk.says(`join ${cluster.address} ${token}`, 0, "ana can now submit");
     expect(readFileSync(join(desk.home, ...desk.files()), "utf8")).toContain(secret);
     expect(await cluster.holders()).toEqual(["ana"]);
   });
@@ -101,8 +101,8 @@ describe("a joined worker", () => {
     expect(first.said).toMatch(/Again: +skein join$/m);
     await first.stop();
     await (await desk.work("join")).stop();
-    await desk.says("join --id w2", 2, "good for that id only");
-    expect((await desk.work(line)).said).toContain("worker w1 works for");
+    await desk.says("join --id w2", 2, "valid only for that id");
+    expect((await desk.work(line)).said).toContain("worker w1 joined");
     expect(await cluster.holders()).toEqual(["w1"]);
   });
 
@@ -135,7 +135,7 @@ describe("a joined worker", () => {
     const first = await desk.work(line);
     const second = await otherUser.work(line);
     expect(second.said).toMatch(
-      /The name (\S+) is taken, so this worker is (\1-\w+)\.[^]*\2 works/,
+      /The name (\S+) is taken, so this worker is (\1-\w+)\.[^]*\2 joined/,
     );
     await first.stop();
     await desk.work(`${line} --data ${desk.home}/third`);
@@ -213,8 +213,8 @@ describe("a person", () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     await desk.says(await cluster.invite("ana"), 0);
     await cluster.stop();
-    await desk.says("leave", 7, /No master answers[^]*--force/);
-    await desk.says("leave --force", 0, /is not revoked[^]*skein token revoke ana/);
+    await desk.says("leave", 7, /No master is reachable[^]*--force/);
+    await desk.says("leave --force", 0, /but not revoked[^]*skein token revoke ana/);
     expect(desk.files()).toEqual([]);
   });
 });

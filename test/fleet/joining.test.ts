@@ -26,7 +26,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     await worker.ended();
     outputs.push(worker);
     worker = borealis.start(args, env);
-    await worker.says(/works for/);
+    await worker.says(/worker \S+ joined/);
   }
 
   beforeAll(async () => {
@@ -91,12 +91,12 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     });
     network.heal();
     expect(blocked.stderr).toContain(
-      `No master answers at ${atlas.address}:7420: no reply in 5 s.`,
+      `No master is reachable at ${atlas.address}:7420: no reply in 5 s.`,
     );
     expect(blocked.stderr).toMatch(/firewall block TCP port 7420.*does not support HTTP proxies/);
     expect(blocked.stderr).not.toContain("hunter2");
     expect(blocked.code).toBe(7);
-    expect((await on(cassini, forAna)).stderr).toContain("ana may submit from here");
+    expect((await on(cassini, forAna)).stderr).toContain("ana can now submit from this machine");
   });
 
   test("a program finds the cluster by name, and SKEIN_JOIN does not reach its tasks", async () => {

@@ -265,7 +265,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
   });
 
   test.each([
-    ["etc://ana:sesame@HOST/skein", "begins with postgres://, etcd://"],
+    ["etc://ana:sesame@HOST/skein", "must begin with postgres://, etcd://"],
     ["etcd://ana:sesame/sesame@HOST/skein", "percent-encoded"],
     ["etcd://ana:sesame@HOST", "no prefix"],
     ["etcds://ana:sesame@HOST/skein?ca=absent.pem", "absent.pem"],

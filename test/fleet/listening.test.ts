@@ -97,7 +97,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
       return [leader, ...items].every((one) => one?.address.startsWith("https://10.77.0.9:"));
     });
     expect(await invite(a)).toContain("10.77.0.9");
-    expect(up.stderr).not.toMatch(/lost a master|does not answer/);
+    expect(up.stderr).not.toMatch(/lost a master|does not answer|is not responding/);
   });
 
   test("invites on a terminal, by IPv6, and is missed by its workers the next day", async () => {
@@ -110,7 +110,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     terminal.stdout?.on("data", (text: Buffer) => (screen += text.toString()));
     await until(() => screen.includes("First job"), 120_000);
     const printed =
-      /within the hour:\s+curl .* 'https:\/\/\[fd77::1\]:7420\/skein\.tgz' .*\s+skein (join) (fd77::1) (skn_\S+)/;
+      /valid for one hour\):\s+curl .* 'https:\/\/\[fd77::1\]:7420\/skein\.tgz' .*\s+skein (join) (fd77::1) (skn_\S+)/;
     expect(screen).toMatch(printed);
     await joinAsWorker(b, printed.exec(screen)?.slice(1) ?? []);
 

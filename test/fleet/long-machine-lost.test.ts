@@ -136,7 +136,7 @@ describe.skipIf(!mayRun)("one of three machines (needs root and namespaces, and 
     await round.finish();
     await servers.bringBack(victim);
     expect(servers.running.get(victim)?.stderr).toContain(
-      `master ${id} stands by. It has a full copy.`,
+      `master ${id} is a standby. It has a full copy.`,
     );
     await survivors[0].skein(["master", "step-down", "--to", id, "--wait"]);
     await workGoesOn();

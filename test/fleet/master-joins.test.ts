@@ -56,7 +56,7 @@ describe.skipIf(!mayRun)("masters that join (needs root and namespaces, and an e
     const files = ["client.pem", "client.key"].map((name) => join(etcdFilesOf(borealis), name));
     for (const file of files) renameSync(file, `${file}.away`);
     const refused = await borealis.skein([...line, "--workers", "0"]);
-    expect(outcomeOf(refused)).toMatch(/client\.pem, .*client\.key.*no new invitation/);
+    expect(outcomeOf(refused)).toMatch(/client\.pem, .*client\.key.*No new invitation/);
     for (const file of files) renameSync(`${file}.away`, file);
     // A try that was killed between two copies has a snapshot and no archive.
     const own = join(borealis.dataDir, "masters", "borealis");
@@ -65,7 +65,7 @@ describe.skipIf(!mayRun)("masters that join (needs root and namespaces, and an e
     borealis.sh(`mkdir -p ${own}; until ${copy}; do sleep 0.1; done`);
 
     const again = borealis.start(["join", "--log-level", "info"], { SKEIN_SNAPSHOT_BATCHES: "20" });
-    await again.says(/master borealis stands by\. It has a full copy\./);
+    await again.says(/master borealis is a standby\. It has a full copy\./);
     expect(readdirSync(own, { recursive: true }).join()).toMatch(
       new RegExp(`payloads/(?!incoming)[^,]*${hash}`),
     );

@@ -80,7 +80,7 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     expect(address).toContain("fd77::1");
     const passed = ["--pass-env", "SKEIN_JOIN", "--pass-env", "SHOWN"];
     const env = { SKEIN_JOIN: `${address} ${token}`, SHOWN: "yes" };
-    await b.start(["join", ...passed], env).says(/works for/);
+    await b.start(["join", ...passed], env).says(/worker \S+ joined/);
     await expectTransfer(a);
     const found = await doctor(b);
     for (const check of ["names", "masters", "large packets"]) expect(found[check]).toMatch(/^ok/);
@@ -113,7 +113,7 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
       const [a, b] = [await network.add("atlas"), await network.add("borealis")];
       await listenOn(a, noWorkers);
       const [ahead, behind] = [clockOffBy("+10y"), clockOffBy("-20y")];
-      await b.start(await invite(a), ahead).says(/works for/);
+      await b.start(await invite(a), ahead).says(/worker \S+ joined/);
       await expectTransfer(a);
       expect((await doctor(b, [], ahead))["own clock"]).toMatch(/^warn: 36\d\dd.* ahead of/);
 

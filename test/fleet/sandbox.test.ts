@@ -100,7 +100,7 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
       const script = [`${home}-bin/skein/dist/cli/main.js`];
       return new Said(words, { ...a.env, HOME: home }, "ignore", launcher, script);
     };
-    await start("other").says(/works for/);
+    await start("other").says(/worker \S+ joined/);
     expect(await foundOn("is=other")).toEqual(["any"]);
     const boxed = () => start("boxed", "--sandbox", "--data", join(home, "boxed"));
     // The host's fake boot id covers a part of /proc, as a container does. The kernel then forbids a sandbox.
@@ -108,7 +108,7 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
     expect(await refused.ended()).toBe(2);
     expect(refused.stderr).toContain("--sandbox cannot work here");
     a.sh("umount /proc/sys/kernel/random/boot_id");
-    await boxed().says(/works for/);
+    await boxed().says(/worker \S+ joined/);
     expect(await foundOn("is=boxed")).toEqual([]);
   });
 });

@@ -61,7 +61,7 @@ describe.skipIf(!mayNetwork)("under systemd's rules (needs root and namespaces)"
     worker = units.worker.start();
     await worker.says(/worker ready/);
     master = units.master.start();
-    await worker.says(/works for/);
+    await worker.says(/worker \S+ joined/);
   });
 
   test("a worker outlives a task that runs out of memory", async () => {

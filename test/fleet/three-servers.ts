@@ -116,7 +116,7 @@ export class ThreeServers {
   /** Pastes a master's invitation, or goes on with `["join"]`, and waits until the master stands by. */
   join(host: Host, line: readonly string[]): Promise<Said> {
     this.#joined.add(host);
-    return this.#run(host, line, /master \S+ (stands by|leads)\./);
+    return this.#run(host, line, /master \S+ is (a standby|the leader)\./);
   }
 
   /** Boots a host after `powerOff` or `loseDisk`, and types what its operator would. */

@@ -113,7 +113,7 @@ test("a joined file may have a byte order mark and CRLF, and a damaged one is na
     text.replace("https", ""),
   ]) {
     writeFileSync(file, damaged);
-    await desk.says("job list --debug", 2, /film.json is damaged[^]*skein invite/);
+    await desk.says("job list --debug", 2, /film.json is corrupt[^]*skein invite/);
   }
   await desk.says(`${await film.invite("ana")} --as film`, 0);
   await desk.says("job list", 0);

@@ -48,7 +48,7 @@ test.skipIf(!installed)(
       expect(await order.text()).toBe("144");
     }
 
-    expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
+    expect((await terminal.ok(line)).stderr).toContain("No changes");
 
     const stored = async () => {
       const { stdout } = await terminal.ok("du -sb --exclude slots .skein");

@@ -237,7 +237,7 @@ test("a state that needs too much memory is refused before it is loaded, and whi
   const moments = await own.moments({ now: () => 0, freeBytes: () => 1_000_000 });
   // If this file were read, it would be found damaged, and not too large.
   flip(own.snapshot(10, "snapshots"));
-  const refusal = { code: "too_large", hint: "Ask another master with --url." };
+  const refusal = { code: "too_large", hint: "Query another master with --url." };
   await expect(moments.at({ index: 12 })).rejects.toThrow(
     /That state needs at least (1\.\d|2\.0) MiB/,
   );

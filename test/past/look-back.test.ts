@@ -78,10 +78,10 @@ test.each([
   ["what-if --since 8h", 3, /history of m1 begins at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(/],
   ["what-if --until 1", 3, /between [\d-]+ [\d:]+ and [\d-]+ [\d:]+, so/],
   ["status --at 99999", 2, /Batch 99999 is in the future/],
-  ["status --at noon", 2, /"noon" is not a moment/],
+  ["status --at noon", 2, /"noon" is not a valid time/],
   ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after that moment/],
   ["job get JOB --at 1 --wait", 2, /--wait cannot be combined with --at/],
-  ["why web --waited", 2, /--waited is about a task/],
+  ["why web --waited", 2, /--waited applies only to tasks/],
 ])("skein %s is refused", async (line, code, said) => {
   const stderr = expect.stringMatching(said);
   expect(await skein(line.replace("JOB", job))).toMatchObject({ code, stdout: "", stderr });
@@ -113,7 +113,7 @@ test("a contradiction comes first, and a silence is named", () => {
     contradiction: "It differs.",
   });
   expect(said).toEqual([
-    "It differs. Ask another master with --url.",
+    "It differs. Query another master with --url.",
     "As of 2026-11-17 03:00:00, after batch 7, which was recorded at 2026-11-16 23:00:00:",
     "Nothing was recorded from 2026-11-16 23:00:00 to 08:00:00. The cluster may have been down.",
   ]);

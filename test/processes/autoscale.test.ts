@@ -164,7 +164,7 @@ describe
         /--add failed for gpu-1: exit code 3[^]*no quota/,
         /could not add gpu-\d/,
       );
-      await fault("hang", "poolScriptMs=2000", /ran for too long/, /could not add gpu-\d/);
+      await fault("hang", "poolScriptMs=2000", /timed out/, /could not add gpu-\d/);
       await until(() => !isAlive(Number(cloud.read("sleeper"))));
       await fault(
         "dud",
@@ -191,7 +191,7 @@ describe
       });
       await until(() => cloud.read("script") !== "");
       const second = cloud.autoscale("0..3");
-      await second.says(/serves pool gpu\. This one waits/);
+      await second.says(/is managing pool gpu\. This one is on standby/);
       // A command takes the first name that it knows to be free, and its checks may end in any order.
       const [dud] = cloud.machines();
       expect((await cloud.client.why(job, 0)).verdict).toContain(

@@ -104,7 +104,7 @@ test("a night without named data fails and deletes nothing, and doctor and resto
   const files = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" });
   renameSync(join(cluster.dir, files.find((name) => name.includes(hash)) ?? ""), model);
   const folder = folderWith(old);
-  const lacks = 'It lacks the data named "model".';
+  const lacks = 'It is missing the data named "model".';
   expect(await night(folder)).toMatchObject({ code: 8, stderr: expect.stringContaining(lacks) });
   expect(filesIn(folder)).toEqual(["newest.incomplete", ...old]);
   const doctor = await skein(cluster, "doctor", "--backup", folder);

@@ -41,7 +41,7 @@ test("every round is shown, and the exit code is that of the member that failed 
   const { code, lines, stderr } = await runGang(2, script, "--attempts", "2", "--backoff", "1ms");
   // There is one more round if a port happens to be taken.
   expect(lines.join(",")).toMatch(/^(0 \| begun,){2,}(1 \| begun,?){2,}$/);
-  expect(stderr).toMatch(/Round \d starts, because rank 1 on w\d ended: exit code 7/);
+  expect(stderr).toMatch(/Round \d is starting, because rank 1 on w\d ended: exit code 7/);
   expect(stderr).toMatch(/failed in rank 1: exit code 7/);
   expect(code).toBe(7);
 });
@@ -61,6 +61,6 @@ test("the weather model goes on from its save after a worker is killed, and equa
   const { attempts } = await own.client.task((await pausedJob()) ?? "", 1);
   await cluster.killWorker(attempts.at(-1)?.worker ?? "");
   const { stdout } = await program;
-  expect(stdout).toContain("The gang went on from step 20");
+  expect(stdout).toContain("The gang resumed from checkpoint 20");
   expect(stdout).toContain("The results are bit-for-bit identical.");
 });

@@ -125,7 +125,7 @@ describe("a script that was written before commands had passes", () => {
 
   test("does not get the task's cluster for a data directory that has none", async () => {
     const said = await inside('SKEIN_DATA="$TMPDIR" skein status 2>&1 || true');
-    expect(said).toContain("No cluster is known here");
+    expect(said).toContain("No cluster found");
   });
 
   test("still starts a cluster of its own, adds a worker, and runs there", async () => {

@@ -50,7 +50,7 @@ withNpm("an Express app is served from its folder (needs the npm registry)", asy
   expect([order.status, await order.json()]).toEqual([201, { ordered: { geese: 2 } }]);
   expect(order.headers.getSetCookie()).toEqual(["a=1; Path=/", "b=2; Path=/"]);
   // The data directory is in the folder, and it has changed since.
-  expect((await terminal.ok(shop.line)).stderr).toContain("Nothing differs. shop v1 is ready");
+  expect((await terminal.ok(shop.line)).stderr).toContain("No changes. shop v1 is ready");
 });
 
 withNpm(

@@ -58,7 +58,7 @@ test("the gateway comes with the first service, and returns after a kill and aft
   const again = await terminal.up("--workers 2");
   const [, next = ""] = await again.prints(/gateway ready +(\S+)/);
   await expect.poll(() => answerAt(next)).toEqual(answer);
-  expect((await terminal.ok("skein service remove api")).stderr).toContain("api is removed");
+  expect((await terminal.ok("skein service remove api")).stderr).toContain("api was removed");
   expect(processesIn(terminal.home).map(describeProcess).join()).not.toContain("server.cjs");
 });
 
@@ -90,7 +90,7 @@ test("with --listen the gateway listens too, and a program goes on calling while
   expect(await call()).toEqual(answer);
 
   process.kill(pids.master, "SIGKILL");
-  await up.prints(/The master .* ended/);
+  await up.prints(/The master .* exited/);
   for (let n = 0; n < 20; n++) expect(await call()).toEqual(answer);
   up.child.kill("SIGINT");
   expect((await up.ended).code).toBe(0);

@@ -25,7 +25,7 @@ test("what-if replays what real workers did, and asking changes nothing", async 
   expect(await client.queue("default")).toMatchObject({ runningMax: 0 });
 
   const { stdout } = await run("what-if", "--queue", "default:running-max=1");
-  expect(stdout).toMatch(/^the last task ended .* later$/m);
+  expect(stdout).toMatch(/^last task finished .* later$/m);
   await expect(run("what-if", "--workers", "-2")).rejects.toMatchObject({
     code: 2,
     stderr: expect.stringContaining("That span had 2 workers"),

@@ -49,7 +49,7 @@ test("of a long log it finds the last line with few requests, and says that it l
   expect(master.asked).toBeLessThan(20);
 });
 
-test("after a burst that it cannot keep up with, it goes on at the newest lines", async () => {
+test("after a burst that it cannot keep up with, it resumes at the newest lines", async () => {
   const times = spread(3, 1_000);
   const master = masterWith(times);
   const first = await readNewest(master.ask, now, undefined);

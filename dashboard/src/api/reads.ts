@@ -47,7 +47,7 @@ export function usePagedRead<Row>(
     queryFn: ({ signal, pageParam }) => read.ask(pageParam, { signal, at }),
     initialPageParam: undefined as string | undefined,
     getNextPageParam: (last: Page<Row>) => last.nextCursor ?? undefined,
-    // The shell mounts a screen anew for each moment, so these are never the rows of another time.
+    // The shell remounts a screen for each moment, so these are never the rows of another time.
     placeholderData: keepPreviousData,
   });
 }

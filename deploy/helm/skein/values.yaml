@@ -38,7 +38,7 @@ workers:
   resources:
     requests: { cpu: 2, memory: 4Gi }
     limits: { memory: 4Gi }
-  # How long tasks may go on after SIGTERM. The pod gets 15 s more.
+  # How long tasks may keep running after SIGTERM. The pod gets 15 s more.
   graceSeconds: 30
 
 # Only services need gateways.

@@ -25,7 +25,7 @@ export const order = defineTask({
     await ctx.invoke("review", mail, { to: paid.customer, text: `How was order ${id}?` });
     return "done";
   },
-  // Runs once if the order is cancelled, or fails for good.
+  // Runs once if the order is cancelled, or fails permanently.
   undo: async ({ id }, ctx, { values }) => {
     if ("receipt" in values) return;
     const payment = values["paid"] as { id: string } | undefined;

@@ -7,7 +7,7 @@ function event(id: string, worker: string): EventView {
   return { id, at: noon, kind: "worker.lost", level: "warn", text: `${worker} is lost.`, worker };
 }
 
-test("events -f goes on from what it has shown, keeps to its worker, and ends well with Ctrl-C", async () => {
+test("events -f continues from what it has shown, keeps to its worker, and ends well with Ctrl-C", async () => {
   const asked: (string | null)[] = [];
   await using cluster = await fakeCluster({
     "GET /v1/events": ({ query }) => {

@@ -124,7 +124,7 @@ describe("masters", () => {
     expect({ code, stdout }).toEqual({ code: 0, stdout: "" });
     expect(stderr.replace(/after .*\./, "after 5 ms.")).toMatchInlineSnapshot(`
       "✔ m1 is handing over to m2.
-      ✔ m2 leads in term 4, after 5 ms.
+      ✔ m2 became leader in term 4, after 5 ms.
       "
     `);
     const sent = cluster.requests.find(({ route }) => route.startsWith("POST"));
@@ -163,7 +163,7 @@ describe("the status of a cluster", () => {
       jobs      1 unfinished, 12 finished
       tasks     3 assigned, 1,200 succeeded
       leader    m1 at http://127.0.0.1:7420, elected 2m ago in term 3
-      masters   m2, m4 stand by; m3 away
+      masters   m2, m4 on standby; m3 unreachable
       version   0.1.0 (node v20.20.2, pid 4711)
       journal   sqlite, 4,711 batches, 1.2 MiB, snapshot at 4,000
       memory    2.2 MiB of state

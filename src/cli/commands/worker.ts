@@ -259,7 +259,7 @@ async function waitDrained(
 ): Promise<Listed> {
   let now = worker;
   let uncopied = 0;
-  // A worker that stays up goes on copying after its deadline.
+  // A worker that stays up keeps copying after its deadline.
   while (now.state === "draining" || now.copying || now.lastCopies === null) {
     uncopied = now.copying?.blobs ?? 0;
     const blobs = now.copying ? ` and ${plural(now.copying.blobs, "blob")}` : "";

@@ -19,7 +19,7 @@ test("a submit whose master dies before its first answer waits for that master",
   const io = fakeIo({ env: { SKEIN_URL: `http://127.0.0.1:${port}`, SKEIN_TOKEN: "secret" } });
   const exit = runCli(["run", "--detach", "--", "true"], io);
   await expect.poll(() => io.text.stderr).not.toBe("");
-  expect(io.text.stderr).toContain("trying again for 30 s");
+  expect(io.text.stderr).toContain("retrying for 30 s");
 
   const back = createServer((_, response) => response.end(JSON.stringify(fakeJob())));
   back.listen(port, "127.0.0.1");
@@ -40,11 +40,13 @@ test("a master is called gone only if it does not run, and one that waits for et
     return stderr;
   };
   const lock = takeFileLock(join(own, "lock"));
-  expect(await said()).toMatch(/Master b runs in .*, but is still starting\.\n/);
+  expect(await said()).toMatch(/Master b is running in .*, but is still starting\.\n/);
   writeFileSync(join(SKEIN_DATA, "journal"), "etcd://ana:hunter2@a:2379/skein");
   expect(await said()).toMatch(/waiting for etcd at etcd:\/\/a:2379\/skein[^]*skein journal move/);
   if (lock.taken) lock.release();
   writeFileSync(join(own, "address"), "http://127.0.0.1:2");
   writeFileSync(join(SKEIN_DATA, "joined-master"), "{}");
-  expect(await said()).toMatch(/connection refused[^]*is gone\. Start again with `skein join`/);
+  expect(await said()).toMatch(
+    /connection refused[^]*is no longer running\. Restart with `skein join`/,
+  );
 });

@@ -45,7 +45,9 @@ test("an answer that is cut is an error of its body", async () => {
 
 test("a master that falls silent is given up, before its answer and inside it", async () => {
   const mute = await serve(() => {});
-  await expect(httpTransport({ ...mute, silenceMs: 50 })).rejects.toThrow("no byte for 50 ms");
+  await expect(httpTransport({ ...mute, silenceMs: 50 })).rejects.toThrow(
+    "no data received for 50 ms",
+  );
   const stuck = await serve((_, answer) => void answer.write("begins"));
   const answer = await httpTransport({ ...stuck, silenceMs: 50 });
   await expect(answer.text()).rejects.toThrow();

@@ -32,7 +32,7 @@ export interface Child {
   readonly pid: number;
   readonly ready: Promise<Ready>;
   readonly lives: boolean;
-  /** True once the child has reported that it is leaving for good. */
+  /** True once the child has reported that it is leaving permanently. */
   readonly hasLeft: boolean;
   readonly unfinished?: Unfinished | undefined;
   /** Never rejects. */

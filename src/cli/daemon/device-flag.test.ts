@@ -14,8 +14,8 @@ test("--device may be repeated, and names may be paths and ids", () => {
 });
 
 test.each([
-  ["lacks a kind or names", ["gpu"]],
-  ["lacks a kind or names", ["gpu="]],
+  ["is missing a kind or device names", ["gpu"]],
+  ["is missing a kind or device names", ["gpu="]],
   ['"" cannot be a kind', ["=0"]],
   ['"cpu" cannot be a kind', ["cpu=0,1"]],
   ['"" cannot be the name', ["gpu=0,"]],

@@ -11,9 +11,9 @@ test("`skein up` hands its workers the options that it was given", () => {
 
 test.each([
   [{ prepareEnv: ["KEY=secret"] }, /^--prepare-env expects one name, without a value\.$/],
-  [{ prepareEnv: ["SKEIN_TOKEN"] }, /cannot be only for builds/],
-  [{ prepareEnv: ["A"], passEnv: ["A"] }, /cannot be only for builds/],
-  [{ environmentsMax: "0" }, /no environment fits/],
+  [{ prepareEnv: ["SKEIN_TOKEN"] }, /cannot be restricted to builds/],
+  [{ prepareEnv: ["A"], passEnv: ["A"] }, /cannot be restricted to builds/],
+  [{ environmentsMax: "0" }, /must be greater than 0/],
   [{ environmentsMax: "much" }, /--environments-max/],
 ])("%j is refused", (flags, why) => {
   expect(() => prepareOf(flags)).toThrow(why);

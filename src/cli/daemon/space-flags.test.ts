@@ -15,8 +15,8 @@ test.each([
   ["20", "is not a size"],
   ["7d", "is not a size"],
   ["-1GiB", "is not a size"],
-  ["0", "is too little"],
-  ["63MiB", "is too little"],
+  ["0", "is too small"],
+  ["63MiB", "is too small"],
 ])("--history %s is refused while the line is parsed", (size, why) => {
   expect(() => parse("--history", size)).toThrow(why);
 });
@@ -26,11 +26,11 @@ test("the archive's size reaches a master too, unless it is no size or too littl
   expect(spaceWords(flags)).toEqual(["--history", "1GiB", "--archive", "50GiB"]);
   expect(spaceBytes(flags).archiveBytes).toBe(50 * 2 ** 30);
   expect(() => parse("--archive", "30d")).toThrow("is not a size");
-  expect(() => parse("--archive", "15MiB")).toThrow("--archive: 15MiB is too little");
+  expect(() => parse("--archive", "15MiB")).toThrow("--archive: 15MiB is too small");
 });
 
 test("the database's room comes from its option or its variable, and must be a size", () => {
-  expect(() => parse("--database-max", "1MiB")).toThrow("--database-max: 1MiB is too little");
+  expect(() => parse("--database-max", "1MiB")).toThrow("--database-max: 1MiB is too small");
   const env = { SKEIN_DATABASE_MAX: "2GB" };
   expect(spaceBytes({}, env).databaseBytes).toBe(2e9);
   expect(spaceBytes(parse("--database-max", "3GB"), env).databaseBytes).toBe(3e9);

@@ -14,9 +14,9 @@ test("the option wins over the variable, and AWS's variables alone open no bucke
 });
 
 test.each([
-  ["The keys of the bucket are missing", { store }, {}],
+  ["The bucket's access keys are missing", { store }, {}],
   ["Only one of SKEIN_STORE_ACCESS_KEY", { store }, { ...aws, SKEIN_STORE_ACCESS_KEY: "id" }],
-  ["--store-grace needs a bucket", { storeGrace: "1d" }, {}],
+  ["--store-grace requires a bucket", { storeGrace: "1d" }, {}],
   ["5m is too short", { store, storeGrace: "5m" }, aws],
   ["does not name a bucket", { store: "" }, aws],
 ])("a mistake is named: %s", async (text, flags, env) => {

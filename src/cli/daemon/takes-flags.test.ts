@@ -10,6 +10,6 @@ test("a worker without these options says nothing, so that older masters accept 
 });
 
 test("a list in one option and an empty range are refused", () => {
-  expect(() => takesOf({ queue: ["a,b"] })).toThrow("cannot be the name of a queue");
-  expect(() => takesOf({ priorityMin: 2, priorityMax: 1 })).toThrow("would take no job");
+  expect(() => takesOf({ queue: ["a,b"] })).toThrow("is not a valid queue name");
+  expect(() => takesOf({ priorityMin: 2, priorityMax: 1 })).toThrow("would accept no jobs");
 });

@@ -26,9 +26,9 @@ test("the sandbox finds the client key in a journal's URL, whatever its password
 test("a damaged key or token is refused by its variable's name", () => {
   const key = newKey();
   expect(givenKey({ SKEIN_KEY: key })).toBe(key);
-  expect(() => givenKey({ SKEIN_KEY: key.slice(0, 90) })).toThrow(/^SKEIN_KEY does not hold/);
+  expect(() => givenKey({ SKEIN_KEY: key.slice(0, 90) })).toThrow(/^SKEIN_KEY does not contain/);
   const env = { SKEIN_WORKER_TOKEN: "skn_cut" };
-  expect(() => sharedToken("worker", env)).toThrow(/^SKEIN_WORKER_TOKEN does not hold/);
+  expect(() => sharedToken("worker", env)).toThrow(/^SKEIN_WORKER_TOKEN does not contain/);
 });
 
 test("a child gets no secret, and a sandbox learns which files to hide", () => {

@@ -113,7 +113,7 @@ export class JobFiles {
   async *#tasks(job: string, reading: Reading) {
     const isShared = this.root === this.#folder;
     const claims = isShared && new NameClaims((a, b) => isOneNameIn(this.root, a, b));
-    // A retry numbers its tasks anew, so by itself it would overwrite the files of other tasks.
+    // A retry renumbers its tasks, so on its own it would overwrite the files of other tasks.
     const lineage = await lineageOf(this.#client, job, { signal: reading.signal }).catch(
       (error: unknown) => {
         if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
@@ -141,7 +141,7 @@ export class JobFiles {
     }
   }
 
-  /** Unlike a job's handle, this need not wait for the end, and goes on after a result that is gone. */
+  /** Unlike a job's handle, this need not wait for the end, and continues past a result that is gone. */
   async *#outcomes(job: string, reading: Reading): AsyncGenerator<Outcome<unknown>> {
     for await (const event of this.#client.outcomes(job, reading)) {
       if (event.kind === "end") continue;

@@ -197,7 +197,7 @@ test("eight puts run at a time, a waiting one can be aborted, and streams do not
   expect(store.stored.size).toBe(51);
 });
 
-test.each(["SDK", "CLI"])("a download by the %s goes on where it was cut off", async (kind) => {
+test.each(["SDK", "CLI"])("a download by the %s resumes where it was cut off", async (kind) => {
   const { skein, store } = await start(kind);
   const file = await skein.put(large);
   let cut: ServerResponse | undefined;

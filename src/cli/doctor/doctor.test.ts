@@ -136,7 +136,7 @@ const rows: readonly Row[] = [
     "a cgroup with less than a cpu",
     local.checkCpu({ ...wide, cgroupCpus: 0.5 }),
     "warn",
-    "0.5 of the machine's 8 cpus are available here, a worker offers 1",
+    "0.5 of the machine's 8 cpus are available here, but a worker offers 1",
   ],
   ["a system with an init", local.checkInit("systemd"), "ok", "process 1 is systemd"],
   [
@@ -191,15 +191,15 @@ const rows: readonly Row[] = [
     "warn",
     "HTTP_PROXY is used for masters",
   ],
-  ["masters that answer", cluster.checkReach([reached]), "ok", "1 master answers within 3 ms"],
+  ["masters that answer", cluster.checkReach([reached]), "ok", "1 master responds within 3 ms"],
   [
     "a master that does not",
     cluster.checkReach([reached, silent]),
     "warn",
-    "1 master of 2 not reached from here",
+    "1 of 2 masters unreachable from here",
   ],
   ["no master", cluster.checkReach([silent]), "bad", "no master is reachable from here"],
-  ["a leader", reported.checkLeader(fakeStatus()), "ok", "m1 leads in term 1"],
+  ["a leader", reported.checkLeader(fakeStatus()), "ok", "m1 is the leader in term 1"],
   ["no leader", reported.checkLeader({ leader: null }), "bad", "no leader"],
   [
     "standbys",
@@ -211,7 +211,7 @@ const rows: readonly Row[] = [
     "a standby that is away",
     reported.checkStandbys(twoMasters({ state: "away" })),
     "warn",
-    "m2 is away",
+    "m2 is unreachable",
   ],
   [
     "clocks together",
@@ -372,7 +372,7 @@ describe("this machine", () => {
   test("is all that is looked at while no cluster is known", async () => {
     const ran = await run("doctor", { env: { SKEIN_DATA: dir } });
     expect(ran).toMatchObject({ code: 0, stderr: "" });
-    expect(ran.stdout).toContain("This machine only: No cluster is known here");
+    expect(ran.stdout).toContain("This machine only: No cluster found");
     expect(ran.stdout).not.toMatch(/^\S+ +leader/m);
     await writeFile(join(dir, "token"), "secret");
     await chmod(join(dir, "token"), 0o644);
@@ -423,8 +423,8 @@ describe("a cluster", () => {
         .replace(/within .*/, "within …")
         .replace(/^\w+ +own clock[^]*?(?=^ok)/m, ""),
     ).toMatchInlineSnapshot(`
-      "ok    masters             1 master answers within …
-      ok    leader              m1 leads in term 1
+      "ok    masters             1 master responds within …
+      ok    leader              m1 is the leader in term 1
       ok    standbys            Nothing is lost when it dies.
       ok    masters' clocks     only one clock is known
       ok    versions            all are 0.8.0
@@ -432,7 +432,7 @@ describe("a cluster", () => {
       ok    worker connections  reachable in both directions
       ok    archive             2 batches behind
       ?     backup              age unknown: the cluster does not track backups
-                                do   skein doctor --backup FILE-OR-FOLDER checks yours.
+                                do   skein doctor --backup FILE-OR-DIR checks yours.
       ok    cluster             the masters report no problems
       "
     `);
@@ -447,12 +447,12 @@ describe("a cluster", () => {
     expect(stdout).toMatch(/^1 problem/);
     expect(/^bad[^]*?(?=^ok)/m.exec(stdout)?.[0]).toMatchInlineSnapshot(`
       "bad   leader  no leader
-                    why  No work is scheduled until a leader is elected, which normally
-                         takes seconds.
+                    why  No work is scheduled until a leader is elected, which
+                         normally takes seconds.
                     do   Check the masters' logs. \`skein master list\` shows which are
                          running.
       ?     backup  age unknown: the cluster does not track backups
-                    do   skein doctor --backup FILE-OR-FOLDER checks yours.
+                    do   skein doctor --backup FILE-OR-DIR checks yours.
       "
     `);
     const shown = ofCluster(stdout).split("\n");

@@ -61,7 +61,7 @@ const report: ReportView = {
       command: "skein job retry 4f2a9c01",
     },
   ],
-  harm: ["212 attempts failed. 9 tasks of job 4f2a9c01 (render) failed for good."],
+  harm: ["212 attempts failed. 9 tasks of job 4f2a9c01 (render) failed permanently."],
   proof: [
     "w3 failed 212 of 215 attempts. Other workers failed 0 of 1,160 attempts of the same tasks.",
   ],

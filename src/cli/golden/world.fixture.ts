@@ -195,9 +195,9 @@ const whys: Readonly<Record<string, WhyView>> = {
       { rule: "size", text: "needs 1 gpu, has 0 gpu in all", workers: ["laptop", "w2"] },
       { rule: "state", text: 'takes nothing new: "driver upgrade"', workers: ["gpu-1"] },
     ],
-    line: { tasks: 0, jobs: 0, text: "Nothing goes before it." },
+    line: { tasks: 0, jobs: 0, text: "Nothing is ahead of it." },
     forecast: { ms: null, text: "When it may start cannot be told: no worker can run it now." },
-    change: [{ text: "Let gpu-1 take work again.", command: "skein worker uncordon gpu-1" }],
+    change: [{ text: "Let gpu-1 accept tasks again.", command: "skein worker uncordon gpu-1" }],
     attempts: [],
   },
 };

@@ -136,7 +136,7 @@ describe("inputs", () => {
     expect((await all(["-"], { piped: "1\n0.12345678901234567890123\n" })).list).toHaveLength(2);
     expect(told).toEqual([expect.stringMatching(/^Line 2 of stdin: .* is rounded to 0.1234/)]);
     for (const digits of ["1e400", "1e-400", "12345678901234567.89"]) {
-      await expect(all(["-"], { piped: digits })).rejects.toThrow(`cannot hold ${digits}`);
+      await expect(all(["-"], { piped: digits })).rejects.toThrow(`cannot represent ${digits}`);
     }
   });
 

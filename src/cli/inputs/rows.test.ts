@@ -177,7 +177,7 @@ describe("rows of a table", () => {
       return `${message} ${hint}`;
     };
     expect(await refusal("a,x;b\n1,2;3\n")).toMatch(/comma or by semicolon.* --separator ','/);
-    expect(await refusal("a,b\n1,2\n3\n")).toMatch(/Line 3 of bad.csv has 1 cell.*names 2/);
+    expect(await refusal("a,b\n1,2\n3\n")).toMatch(/Line 3 of bad.csv has 1 cell.*header has 2/);
     expect(await refusal("a,b\n1,2\n3,4,5\n")).toMatch(/Line 3 of bad.csv has 3 cells/);
     expect(await refusal("People,,\na,b,c\n1,2,3\n")).toMatch(/Line 2 .*titles above/);
     expect(await refusal("People\na;b\n1;2\n")).toMatch(/Line 2 .*titles above/);
@@ -216,7 +216,7 @@ describe("rows of JSON", () => {
 
   test("name a comma too many, and a list inside an object", async () => {
     await expect(saved("comma.json", '[\n{"a":1},\n]')).rejects.toThrow(
-      'comma.json is not valid JSON: there is a trailing comma in line 2, after "[\\n{\\"a\\":1}"',
+      'comma.json is not valid JSON: there is a trailing comma on line 2, after "[\\n{\\"a\\":1}"',
     );
     await expect(saved("lines.ndjson", '{"a":1},\n')).rejects.toThrow(/there is a trailing comma/);
     await expect(saved("inner.json", '{\n"items": [1]}')).rejects.toThrow(/its "items" is a list/);

@@ -136,9 +136,9 @@ test("a worker is cordoned, given work again, and removed", async () => {
     "DELETE /v1/workers/w1": () => ({ id: "w1", done: true }),
   });
   const said = async (args: string) => (await cluster.run(args)).stderr;
-  expect(await said("worker cordon w1 --reason upgrade")).toBe("✔ Worker w1 takes no new tasks.\n");
+  expect(await said("worker cordon w1 --reason upgrade")).toBe("✔ Worker w1 is cordoned.\n");
   expect(JSON.parse(cluster.requests[0]?.body ?? "")).toEqual({ reason: "upgrade" });
-  expect(await said("worker uncordon w1")).toBe("✔ Worker w1 takes work again.\n");
+  expect(await said("worker uncordon w1")).toBe("✔ Worker w1 is accepting tasks again.\n");
   expect(JSON.parse(cluster.requests[1]?.body ?? "")).toEqual({ undo: true });
   expect(await said("worker remove w1")).toBe("✔ Worker w1 was removed.\n");
   expect(await said("worker remove w1 -n")).toContain("Would remove it: worker w1 is active");

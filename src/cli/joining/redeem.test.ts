@@ -22,7 +22,7 @@ test("a master's interrupted join does not overwrite a cluster that began in its
   const env = { HOME: dir, SKEIN_DATA: dir };
   const { stderr } = await run(`join ${cluster.url} ${invitation}`, { env });
   expect(readFileSync(join(dir, "token"), "utf8")).toBe("ours");
-  expect(stderr).toContain("holds the data of another cluster");
+  expect(stderr).toContain("contains another cluster's data");
   // Only this directory has the secret that took the invitation's last use.
-  expect(stderr).not.toContain("still good");
+  expect(stderr).not.toContain("still valid");
 });

@@ -29,7 +29,7 @@ export function joinedBy({ token, id, dataDir, env }: Offer): Joined | undefined
   );
 }
 
-/** Returns what `skein join [ADDRESS]` goes on with. */
+/** Returns the saved membership that `skein join [ADDRESS]` resumes. */
 export async function resume(
   address: string | undefined,
   { dataDir, env }: Place,

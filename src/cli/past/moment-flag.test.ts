@@ -69,7 +69,7 @@ test("the future is refused", () => {
 
 test("a time that the clocks skipped is refused, and does not mean the day before", () => {
   for (const text of ["02:30", "2026-03-29 02:30"]) {
-    expect(() => read(text, "2026-03-29T09:00+02:00")).toThrow("the clocks were put forward");
+    expect(() => read(text, "2026-03-29T09:00+02:00")).toThrow("the clocks moved forward");
   }
   expect(read("02:30", "2026-03-29T01:00+01:00")).toBe(iso("2026-03-28T02:30+01:00"));
 });
@@ -81,6 +81,6 @@ test("a bare time that happened twice means the more recent one", () => {
 
 test("a time with a date that happened twice is refused, with both ways to write it", () => {
   const hint =
-    "Write 2026-10-25T02:30:00+02:00 for the first, or 2026-10-25T02:30:00+01:00 for the second.";
+    "Use 2026-10-25T02:30:00+02:00 for the first occurrence, or 2026-10-25T02:30:00+01:00 for the second.";
   expect(() => read("2026-10-25 02:30")).toThrow(expect.objectContaining({ hint }));
 });

@@ -72,7 +72,9 @@ describe("the page", () => {
 
   test("tells how it ended, what failed, what was slow, and who worked", () => {
     const text = page.replaceAll(/<[^>]*>/g, " ").replaceAll(/\s+/g, " ");
-    expect(text).toContain("3 of 1,000 failed. Most often: RangeError: frame 18 is outside 1..17.");
+    expect(text).toContain(
+      "3 of 1,000 failed. Most common error: RangeError: frame 18 is outside 1..17.",
+    );
     expect(text).toContain("21 % idle: 2 stragglers on w3, w5");
     expect(text).toContain("2 × RangeError: frame 18 is outside 1..17 at render (render.ts:12:9)");
     expect(text).toContain("Its logs: skein logs 4f2a91c0/17 --attempt 1");

@@ -60,7 +60,7 @@ test("a terminal shows what a deploy waits for, and Ctrl-C ends only the wait", 
   await expect.poll(() => io.text.stderr).toContain(web.verdict);
   io.interrupt();
   expect(await ended).toBe(130);
-  expect(io.text.stderr).toMatch(/deploy of web v5 goes on.*skein service rollback web/s);
+  expect(io.text.stderr).toMatch(/deploy of web v5 continues.*skein service rollback web/s);
   const changes = cluster.requests.filter(({ query }) => !query.has("for"));
   expect(changes).toMatchObject([{ route: patch, body: '{"restart":true}' }]);
 });

@@ -41,7 +41,7 @@ test("a unit runs as its author, lets the worker drain, and restarts it", async 
     RestartSec=500ms StartLimitIntervalSec=0 OOMPolicy=continue MemoryMax=90% TasksMax=90%`;
   expect(lines).toEqual(expect.arrayContaining(wanted.split(/\s+/)));
   expect(lines).toContain("RestartPreventExitStatus=2 4");
-  expect(stderr).toContain("has not joined in /srv/skein");
+  expect(stderr).toContain("has not joined a cluster with the data directory /srv/skein");
 });
 
 test("the stop timeout covers the grace that `join` remembers, unless the unit gives another", async () => {
@@ -95,7 +95,7 @@ test("secrets in the environment stay out of the unit, and the user is told", as
   const env = { SKEIN_TOKEN: secret, LICENSE: secret, SKEIN_URL: "10.0.0.5" };
   const { stdout, stderr, lines } = await systemd("worker --pass-env LICENSE", env);
   expect(stdout + stderr).not.toContain(secret);
-  expect(stderr).toContain("leaves out SKEIN_TOKEN, LICENSE");
+  expect(stderr).toContain("omits SKEIN_TOKEN, LICENSE");
   expect(lines).toContain("Environment=SKEIN_URL=10.0.0.5");
 });
 
@@ -109,8 +109,8 @@ test.each([
   ["join --label sandbox=on", "Use --sandbox"],
   ["up --hide /etc", "Add --sandbox"],
   ["worker list", "is not a service"],
-  [`join 10.0.0.5 ${secret}`, "cannot hold a token"],
-  [`worker --label ${secret}`, "cannot hold a token"],
+  [`join 10.0.0.5 ${secret}`, "cannot contain a token"],
+  [`worker --label ${secret}`, "cannot contain a token"],
   ["master --journal etcd://root:ssssssss@a:2379/skein", "URL with a password"],
   ["master --journal postgres://a/db?password=ssssssss", "URL with a password"],
   ["master --journal postgres://a/db?sslrootcert=ca.pem", "relative path"],

@@ -6,7 +6,7 @@ const line = (text: string): LogLineView => {
   return { id: `0.1.${text.length}`, task: 0, attempt: 1, at: noon, stream: "stdout", text };
 };
 
-test("who follows a job's log goes on by cursor until late lines have come, and shows a line once", async () => {
+test("who follows a job's log continues by cursor until late lines have come, and shows a line once", async () => {
   const { id } = fakeJob();
   const pages = [[line("a")], [line("bb")], [line("a"), line("ccc")], [line("dddd")]];
   let given = 0;
@@ -24,7 +24,7 @@ test("who follows a job's log goes on by cursor until late lines have come, and 
   expect(given).toBe(pages.length);
 });
 
-test("who follows a job's log for some lines only is told so when they have come, though the job goes on", async () => {
+test("who follows a job's log for some lines only is told so when they have come, though the job continues", async () => {
   const { id } = fakeJob();
   const items = [line("a"), line("bb"), line("ccc")];
   await using cluster = await fakeCluster({

@@ -37,11 +37,11 @@ test("a table leaves out what it has no room for, and says so", () => {
   const columns = [
     { title: "ID", cell: () => "1" },
     { title: "WHERE", cell: () => "a place with a long name", spare: true },
-    { title: "WHY", cell: () => "one sentence that goes on below itself", prose: true },
+    { title: "WHY", cell: () => "one sentence that extends below itself", prose: true },
   ];
   expect(table(columns, [0], { ...plain, width: 40 })).toBe(
-    "ID  WHY\n1   one sentence that goes on below\n    itself\n" +
-      "Not shown: WHERE. A wider terminal has room for it.\n",
+    "ID  WHY\n1   one sentence that extends below\n    itself\n" +
+      "Not shown: WHERE. Widen the terminal to see it.\n",
   );
   expect(table(columns, [0], plain)).toContain("a place with a long name");
 });

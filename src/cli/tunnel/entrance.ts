@@ -1,7 +1,7 @@
 // Decides where a browser enters the cluster, and opens a tunnel if it needs one.
 //
 // - A browser does not trust the cluster's own certificate. So it gets a tunnel to masters elsewhere, and also
-//   on a master's own machine if it may have to go on at another master.
+//   on a master's own machine if it may have to fail over to another master.
 // - A lone master on this machine, a cluster that does not listen, and a proxy need no tunnel.
 
 import { createClient, type Client } from "../../client/index.ts";

@@ -45,10 +45,12 @@ test("with several masters on this machine, the tunnel follows the leader and sa
   await expect.poll(listed).toContain("standing by");
   await using ui = await openUi(here);
   expect((await run("master step-down", { env: here })).code).toBe(0);
-  await expect.poll(() => ui.io.text.stderr).toContain(`now leads to ${new URL(second.url).host}`);
+  await expect
+    .poll(() => ui.io.text.stderr)
+    .toContain(`is now connected to ${new URL(second.url).host}`);
   await expect.poll(() => ui.get("/v1/masters?strong=true")).toHaveProperty("items");
   await Promise.all([first, second].map(stop));
-  await expect.poll(() => ui.io.text.stderr).toContain("No master of this cluster answers");
+  await expect.poll(() => ui.io.text.stderr).toContain("No master is reachable");
 });
 
 test("a port that is taken and a worker's token are refused in words", async () => {

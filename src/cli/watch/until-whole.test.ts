@@ -43,17 +43,17 @@ test.each<[string, Sight | undefined, Sight]>([
     sight(undefined, [{ ...w1, incarnation: "b" }]),
   ],
   ["another term begins", sight(undefined, undefined, 2), sight(undefined, undefined, 2)],
-])("the time begins anew when %s", (_, then, later) => {
+])("the timer restarts when %s", (_, then, later) => {
   expect(watch((second) => (second < 3 ? sight() : second === 3 ? then : later))).toBe(7);
 });
 
-test("the time begins anew after no leader has answered", () => {
+test("the timer restarts after no leader has answered", () => {
   expect(watch((second) => (second === 3 ? undefined : sight()))).toBe(8);
 });
 
 test("a master that the leader has forgotten meanwhile is still missing", () => {
   const away = sight([m1, { ...m2, state: "away" }]);
-  expect(watch((second) => (second < 10 ? away : sight([m1])))).toBe("Master m2 is away.");
+  expect(watch((second) => (second < 10 ? away : sight([m1])))).toBe("Master m2 is unreachable.");
 });
 
 test("a standby under load may lack the newest batches, but not older ones", () => {

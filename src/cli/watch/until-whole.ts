@@ -30,10 +30,10 @@ export interface Sight {
 }
 
 const lookMs = 250;
-/** After this time, a leader that hangs is looked for anew. */
+/** After this time without a response, the leader is looked up again. */
 const answerMs = 10_000;
-/** Waiting mends these errors. A wrong token, for example, stays wrong. */
-const passing = new Set(["unreachable", "not_leading", "stalled", "overloaded"]);
+/** These errors are transient. An invalid token, for example, is not. */
+const transient = new Set(["unreachable", "not_leading", "stalled", "overloaded"]);
 
 /** @throws SkeinError `wait_expired`, which names what is missing */
 export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> {
@@ -83,7 +83,7 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
 }
 
 function isPassing(error: unknown): error is SkeinError {
-  return error instanceof SkeinError && passing.has(error.code);
+  return error instanceof SkeinError && transient.has(error.code);
 }
 
 /** Each master gets a client of its own, so that one that hangs does not hide the others. */

@@ -113,7 +113,7 @@ describe("the picture of a cluster", () => {
     expect(lines.length).toBeLessThanOrEqual(23);
     expect(text(lines, small)).toMatchInlineSnapshot(`
       "✖ The journal is 91 % full.
-        m1 answers, term 1, batch 42
+        via m1, term 1, batch 42
 
       done                                       ▁▁▂▃█  12/s
       waiting                                    ▁█▇▅▃  30, the oldest 1.2 s
@@ -176,7 +176,7 @@ describe("the picture of a cluster", () => {
     expect(shown).toMatch(/^[\n\u0020-\u007e]*$/);
     expect(shown).toMatchInlineSnapshot(`
       "ok Healthy: 1 worker, nothing waits.
-        m1 answers, term 1, batch 42
+        via m1, term 1, batch 42
 
       done                                       __.-#  12/s
       waiting                                    _#*=-  30, the oldest 1.2 s
@@ -211,7 +211,7 @@ describe("the picture of a job", () => {
       done                                                  ▁▃█▆▅  6.2/s
       errors   3 x frame 17 is bad\\u001b[2J  skein logs 4f2a91c0/17
 
-      a mark is a task
+      one mark per task
       ████████████████████████████████████████████████████████████✖▶▶▶▶···············
       ····················
 
@@ -364,7 +364,7 @@ describe("skein watch", () => {
     expect(io.text.stdout).toContain("batch 1");
   });
 
-  test("goes on over trouble that passes, and says how old the picture is", async () => {
+  test("survives transient errors, and says how old the picture is", async () => {
     let ill = false;
     await using other = await cluster({
       "GET /v1/overview": () =>
@@ -378,7 +378,7 @@ describe("skein watch", () => {
       .toMatch(/No master is reachable: this view is .* old\./);
     ill = false;
     const lastFrame = () => second.io.text.stdout.split("\u001b[H").at(-1);
-    await expect.poll(lastFrame).not.toContain("No master answers");
+    await expect.poll(lastFrame).not.toContain("No master is reachable");
     expect(lastFrame()).toContain("Healthy");
     second.io.interrupt();
     expect(await second.ended).toBe(0);

@@ -60,7 +60,7 @@ test.each([
   ["run --cache --gang 2 --in missing -- true", "not for a gang"],
   ["run --cache-age soon -- true", "--cache-age"],
   ["enqueue mail --cache", "not for a named task"],
-  ["serve --name web --cache -- true", "not for a service"],
+  ["serve --name web --cache -- true", "not to services"],
 ])("`skein %s` is refused", async (line, words) => {
   const { code, stderr } = await terminal.type(`skein ${line}`);
   expect(stderr).toContain(words);

@@ -36,7 +36,7 @@ test("a version keeps its environment, and serves on when the build of the next 
   const url = await serving;
   const page = async () => (await fetch(url)).text();
   expect(await page()).toBe("built built");
-  expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
+  expect((await terminal.ok(line)).stderr).toContain("No changes");
 
   await terminal.ok("skein service set web --env OTHER=given");
   await expect.poll(page).toBe("built given");

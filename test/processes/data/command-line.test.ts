@@ -214,7 +214,7 @@ test.each([
   "map --input - -- cat {.}.json",
 ])("a command that fails for want of a local file is told so once: %s", async (line) => {
   const { stderr } = await attempt(line, "package.a\npackage.b\n");
-  expect(stderr.match(/empty folder.*package\.json/g)).toHaveLength(1);
+  expect(stderr.match(/empty directory.*package\.json/g)).toHaveLength(1);
 });
 
 test.each(["why", "task get"])("skein %s names the local file that was not sent", async (verb) => {
@@ -223,9 +223,9 @@ test.each(["why", "task get"])("skein %s names the local file that was not sent"
     await attempt(`job get ${job} --wait`);
     return skein(`${verb} ${job}`);
   };
-  expect(await explain("")).toMatch(/empty folder.*package\.json/);
+  expect(await explain("")).toMatch(/empty directory.*package\.json/);
   for (const flags of ["--in package.json", "--cwd ."])
-    expect(await explain(flags)).not.toContain("empty folder");
+    expect(await explain(flags)).not.toContain("empty directory");
 });
 
 test("an output that its owner may not read still comes home", async () => {

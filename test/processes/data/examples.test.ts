@@ -57,7 +57,7 @@ describe.each(seeds)("while a worker is killed (seed %i)", { timeout: 240_000 },
     const lines = await withKill(seed, 12, (cluster) =>
       example(cluster, "dataset.ts", `${samples}/images`, ...names),
     );
-    expect(lines).toEqual(numbers.map((n) => `${n}.pgm is most like ${n + 100}.pgm`));
+    expect(lines).toEqual(numbers.map((n) => `${n}.pgm is most similar to ${n + 100}.pgm`));
   });
 
   test("the shuffle returns each of ten million rows once, in order", async () => {

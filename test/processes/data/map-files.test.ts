@@ -179,13 +179,13 @@ test("--detach prints the command that waits, and that fetches only what differs
   const script = `until [ -e ${at("go")} ]; do sleep 0.02; done; printf {} > {out}/{}`;
   const map = await skein(`map -d --input 1..2 --out '${at("my files")}' -- sh -c '${script}'`);
   const get = resumeIn(map.stderr);
-  expect((await skein(get.replace(/ -f$/, ""))).stderr).toContain("has not ended");
+  expect((await skein(get.replace(/ -f$/, ""))).stderr).toContain("has not finished");
   const following = skein(`${get} --json`);
   fs.writeFileSync(at("go"), "");
   expect(JSON.parse((await following).stdout).files).toHaveLength(2);
   const { ino } = fs.statSync(at("my files/1"));
   fs.writeFileSync(at("my files/2"), "x");
-  expect((await skein(get)).stderr).toContain("1 file was there already");
+  expect((await skein(get)).stderr).toContain("1 file was already present");
   expect(textsIn(at("my files"))).toEqual({ 1: "1", 2: "2" });
   expect(fs.statSync(at("my files/1")).ino).toBe(ino);
 });
@@ -252,13 +252,13 @@ test("bad input is refused before a job exists", async () => {
   const map = `map --input ${at("a")}`;
   for (const [line, words] of [
     [`${map} --out ${at()} --cwd ${at()} -- cp {} {out}`, "{out} cannot be combined with --cwd"],
-    [`${map} --send --cwd ${at()} -- cat`, "inputs stay paths"],
+    [`${map} --send --cwd ${at()} -- cat`, "passes inputs as paths"],
     [`${map} --input ${at("none")} --out ${at()} -- cat`, "there is no file"],
-    [`${map} --out ${at("a")} -- cat`, "is not a folder"],
-    [`${map} --send --in ${at("other/a")} -- cat`, "--in need the same place"],
-    [`${map} --send --dir ${at("other")} -- cat`, "--dir need the same place"],
-    ["map --input 1..2 --send -- cat", "names no file"],
-    ["data get genome.fa -f", "whole job"],
+    [`${map} --out ${at("a")} -- cat`, "is not a directory"],
+    [`${map} --send --in ${at("other/a")} -- cat`, "--in have the same path"],
+    [`${map} --send --dir ${at("other")} -- cat`, "--dir have the same path"],
+    ["map --input 1..2 --send -- cat", "does not refer to any files"],
+    ["data get genome.fa -f", "entire job"],
   ] as const)
     expect((await skein(line, 2)).stderr).toContain(words);
   expect(await newestJob()).toBe(before);

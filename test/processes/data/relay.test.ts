@@ -138,7 +138,7 @@ describe("on several machines", () => {
     expect((await submit(client, done, {}, 60_000)).state).toBe("succeeded");
     const file = join(cluster.dir, "one.backup");
     expect(await skeinSays(cluster, "backup", file, "--ended-max", "99KB")).toContain(
-      "leaves out 1 blob of ended jobs",
+      "omits 1 blob of finished jobs",
     );
     const dir = mkdtempSync(join(tmpdir(), "skein-"));
     await skeinSays(cluster, "restore", file, "--data", dir);

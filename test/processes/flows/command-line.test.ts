@@ -78,7 +78,7 @@ test.each(["run", "map --input 1..1"])(
 
 test("a map says that a child of its task asks", async () => {
   const waiting = start("map --input 1..1", "skein run --name step --on-failure ask -- false");
-  await expect.poll(() => waiting.said.stderr).toContain("(step) waits for you");
+  await expect.poll(() => waiting.said.stderr).toContain("(step) needs attention");
   const [step] = await jobs("task:step");
   await start(`task cancel ${step?.id}`).code;
   expect(await waiting.code).toBe(1);
@@ -100,6 +100,8 @@ test.each(["run", "map --input 1..2"])(
 
     expect(await start(`${how} ${name} --overlap replace`, "true").code).toBe(0);
     expect(await earlier.code).toBe(1);
-    expect(earlier.said.stderr).toMatch(/because a newer job with its name took its place\.\n$/);
+    expect(earlier.said.stderr).toMatch(
+      /because a newer job with the same unique name replaced it\.\n$/,
+    );
   },
 );

@@ -84,7 +84,7 @@ function goesOn({ until, stopped }: Pick<IncidentView, "until" | "stopped">): bo
   return until === null && stopped === undefined;
 }
 
-/** The Overview's pointer to the newest incident that goes on. */
+/** The Overview's pointer to the newest ongoing incident. */
 export function OngoingIncident() {
   const [newest, ...others] = useIncidents().data?.items.filter(goesOn) ?? [];
   if (!newest) return null;

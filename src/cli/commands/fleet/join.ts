@@ -1,4 +1,4 @@
-// skein join [ADDRESS] [TOKEN]: joins a cluster, or goes on with the one that this machine has joined.
+// skein join [ADDRESS] [TOKEN]: joins a cluster, or rejoins the one that this machine has joined.
 
 import { InvalidArgumentError, type Command } from "commander";
 import { readJoinedMaster, type JoinedMaster } from "../../../lib/joined-master.ts";

@@ -70,7 +70,7 @@ async function runDrill(options: DrillOptions, cli: Cli, tell: (check: Check) =>
 }
 
 function checkText({ kept, text, promisedMs }: Check, { out }: Cli): string {
-  const promise = promisedMs === null ? "" : ` Promised: ${duration(promisedMs)}.`;
+  const promise = promisedMs === null ? "" : ` Limit: ${duration(promisedMs)}.`;
   const lines = wrapped(text + promise, out.width - 2);
   return `${kept ? out.symbols.ok : out.symbols.fail} ${lines.join("\n  ")}\n`;
 }

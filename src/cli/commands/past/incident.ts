@@ -78,7 +78,7 @@ function local(sentence: string, today: number): string {
   return withLocalTimes(sentence, today);
 }
 
-/** Each finding has a row with its own times, because one may be over while another goes on. */
+/** Each finding has a row with its own times, because one may be over while another is ongoing. */
 function listPage(incidents: readonly IncidentView[], { out, io }: Cli): string {
   const now = io.now();
   const rows = incidents.flatMap(({ id, findings }) => {
