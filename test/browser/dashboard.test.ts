@@ -279,11 +279,11 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.goto(at(`/workers/${other}`));
     const table = page.getByRole("table", { name: "Recent attempts" });
     await table.getByRole("row").nth(1).waitFor();
-    await page.getByRole("button", { name: "Cordon" }).click();
+    await page.getByRole("button", { name: "Cordon", exact: true }).click();
     await page.getByRole("button", { name: "Uncordon" }).waitFor();
     expect((await dashboard.client.worker(other)).state).toBe("cordoned");
     await page.getByRole("button", { name: "Uncordon" }).click();
-    await page.getByRole("button", { name: "Cordon" }).waitFor();
+    await page.getByRole("button", { name: "Cordon", exact: true }).waitFor();
     expect((await dashboard.client.worker(other)).state).toBe("active");
   });
 
@@ -318,7 +318,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await dashboard.cluster.workersActive(3);
     const page = await dashboard.page();
     await page.goto(at("/workers/w3"));
-    await page.getByRole("button", { name: "Cordon" }).waitFor();
+    await page.getByRole("button", { name: "Cordon", exact: true }).waitFor();
     worker.kill("SIGTERM");
     await page.getByRole("button", { name: "Remove" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Remove" }).click();

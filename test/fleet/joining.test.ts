@@ -134,7 +134,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ zone: "b" });
     await restartWorker(["join", "--label", "rack=7"]);
-    expect(worker.stderr).toContain("earlier ones: --label zone=b");
+    expect(worker.stderr).toContain("replace all of the worker's saved options: --label zone=b");
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ rack: "7" });
     expect(await labels()).not.toHaveProperty("zone");

@@ -160,7 +160,9 @@ describe("status --wait", () => {
     standby?.resume();
     cluster.worker("w1").kill("SIGCONT");
     expect(code, wait.stderr).toBe(6);
-    expect(wait.stderr).toMatch(new RegExp(`why[^]*${standby?.id} is (away|behind)[^]*w1 is`));
+    expect(wait.stderr).toMatch(
+      new RegExp(`why[^]*${standby?.id} is (unreachable|behind)[^]*w1 is`),
+    );
   });
 
   test("outlasts the restart of every master and worker, as in an upgrade", async () => {

@@ -8,9 +8,9 @@ const page = { items: [{ amounts: { cpu: 1_000, cores: 4_000 } }], total: 1, nex
 const client = { workers: async () => page } as unknown as Client;
 
 test.each([
-  ["cpus", "Write cpu=2."],
-  ["GPUs", "Write gpu=2."],
-  ["mem", "Write memory=2."],
+  ["cpus", "Use cpu=2."],
+  ["GPUs", "Use gpu=2."],
+  ["mem", "Use memory=2."],
 ])("the amount %s is refused with the name that works", async (name, advice) => {
   const hint: unknown = expect.stringContaining(advice);
   await expect(checkAmountNames({ needs: { [name]: "2" } }, client)).rejects.toMatchObject({

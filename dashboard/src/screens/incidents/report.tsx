@@ -61,7 +61,7 @@ function Report(props: {
           ) : null}
           <span className="grow" />
           <button type="button" onClick={() => void refetch({ cancelRefetch: false })}>
-            {isFetching ? "Reading …" : "Refresh"}
+            {isFetching ? "Loading …" : "Refresh"}
           </button>
         </div>
       </header>
