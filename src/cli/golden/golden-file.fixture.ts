@@ -53,7 +53,7 @@ function scrubbed(text: string): string {
     .replace(/127\.0\.0\.1:\d{5}/g, "127.0.0.1:17420")
     .replace(/\.localhost:\d{5}/g, ".localhost:17420")
     .replace(/skn_[\w-]{43}/g, `skn_${"x".repeat(43)}`)
-    .replace(/tried for [\d.]+ s/g, "tried for 1.0 s")
+    .replace(/tried for [\d.]+/g, "tried for 1.0")
     .replace(/within [\d.]+ m?s/g, "within 2 ms")
     .replace(/in [\d.]+ m?s \([\d,]+\/s\)/g, "in 0.1 s (30/s)")
     .replace(/"pid":\d+/g, '"pid":4711')

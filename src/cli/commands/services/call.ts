@@ -27,7 +27,7 @@ interface CallFlags extends ClusterOptions {
 const about = `Call a function or a service once, and print the result.
 
 Non-JSON input is sent as a string. "-" reads the input or body from stdin.
-A request is a GET, or a POST if it has a body. Exits with 1 on status 400 or up.`;
+A request is a GET, or a POST if it has a body. A 4xx or 5xx status exits with 1.`;
 
 export function defineCall(call: Command, cli: Cli): void {
   described(call, about, [
