@@ -81,7 +81,7 @@ test.each([
   ["status --at noon", 2, /"noon" is not a valid time/],
   ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after that moment/],
   ["job get JOB --at 1 --wait", 2, /--wait cannot be combined with --at/],
-  ["why web --waited", 2, /--waited applies only to tasks/],
+  ["why web --waited", 2, /--waited requires a task/],
 ])("skein %s is refused", async (line, code, said) => {
   const stderr = expect.stringMatching(said);
   expect(await skein(line.replace("JOB", job))).toMatchObject({ code, stdout: "", stderr });

@@ -40,8 +40,7 @@ export function defineWhy(why: Command, cli: Cli): void {
     const { signal } = cli.io;
     const service = parseServiceName(text);
     if (service) {
-      if (options.waited)
-        throw usageError("--waited applies only to tasks.", "Specify one, such as 4f2a/17.");
+      if (options.waited) throw usageError("--waited requires a task.", "For example: 4f2a/17.");
       const { showServiceWhy } = await import("../services/service-why.ts");
       return showServiceWhy(client, service, options, cli).catch(async (error: unknown) => {
         if (!(error instanceof SkeinError) || error.code !== "unknown_service") throw error;

@@ -45,10 +45,7 @@ export function serviceOptions(command: Command): Command {
     option("--health </path>", "health check path, which must return 2xx"),
     option("--stop-first", "stop the old version before the new one starts"),
     option("--no-stop-first", "start the new version first (the initial setting)"),
-    option(
-      "--needs <k=v...>",
-      "resources to reserve: cpu=2, memory=4GiB, gpu=1, or custom",
-    ).argParser(pairs),
+    option("--needs <k=v...>", "resources: cpu=2, memory=4GiB, gpu=1, custom").argParser(pairs),
     option("--require <k=v...>", "required worker labels").argParser(pairs),
     option("--prefer <k=v...>", "preferred worker labels").argParser(pairs),
   ];

@@ -53,10 +53,7 @@ export function jobOptions(command: Command): Command {
       option("--priority <n>", "-1000 to 1000, higher first").argParser(wholeNumber(-1_000, 1_000)),
     )
     .addOption(
-      option(
-        "--needs <k=v...>",
-        "resources to reserve: cpu=2, memory=4GiB, gpu=1, or custom",
-      ).argParser(pairs),
+      option("--needs <k=v...>", "resources: cpu=2, memory=4GiB, gpu=1, custom").argParser(pairs),
     )
     .addOption(
       option("--per-slot <n>", "run n tasks of a function in one process").argParser(
@@ -80,19 +77,9 @@ export function jobOptions(command: Command): Command {
         wholeNumber(1, 1_000),
       ),
     )
-    .addOption(option("--backoff <time>", "delay before the first retry (default: 1s)"))
-    .addOption(
-      option(
-        "--backoff-max <time>",
-        "maximum retry delay, reached by doubling (default: 1m, or --backoff)",
-      ),
-    )
-    .addOption(
-      option(
-        "--memory-max <size>",
-        "if a task runs out of memory, double its memory up to this limit",
-      ),
-    )
+    .addOption(option("--backoff <time>", "first retry delay, which then doubles (default: 1s)"))
+    .addOption(option("--backoff-max <time>", "maximum retry delay (default: 1m, or --backoff)"))
+    .addOption(option("--memory-max <size>", "on out-of-memory, double the memory up to this size"))
     .addOption(option("--timeout <time>", "time limit for one attempt: 90s, 10m"))
     .addOption(option("--idle-timeout <time>", "time limit without output or progress"))
     .addOption(option("--silence <time>", "former name of --idle-timeout").hideHelp())
@@ -100,7 +87,7 @@ export function jobOptions(command: Command): Command {
     .addOption(option("--delay <time>", "delay before the job can start"))
     .addOption(option("--after <job>", "start only after that job succeeds").argParser(collected))
     .addOption(
-      option("--after-end <job>", "start after that job finishes, whatever its outcome").argParser(
+      option("--after-end <job>", "start after that job finishes, on any outcome").argParser(
         collected,
       ),
     )
