@@ -56,7 +56,7 @@ export function total(numbers: readonly number[]): number {
 
 export function checkResult(work: Work, n: number, result: unknown): void {
   const right = isFlow(work) ? total(childrenOf(n)) : n;
-  if (result !== right) throw new Error(`job ${n} gave ${String(result)}, not ${right}`);
+  if (result !== right) throw new Error(`job ${n} returned ${String(result)}, not ${right}`);
 }
 
 export function checkLog(n: number, log: string): void {
@@ -69,7 +69,7 @@ const released = new Promise<void>((resolve) => (release = resolve));
 
 /**
  * Returns only when the whole crowd is in this process at once. The last job to arrive writes the process's id
- * to the file $BENCH_CROWD, and all go on when the benchmark has removed it.
+ * to the file $BENCH_CROWD, and all continue when the benchmark has removed it.
  */
 export async function joinCrowd(): Promise<void> {
   if (++arrived < crowdSize) return released;
