@@ -28,7 +28,7 @@ export function Incidents() {
       {!error && !data ? <Loading what="incidents" /> : null}
       {data?.partial === undefined ? null : <p className="partial">{localTimes(data.partial)}</p>}
       {data?.items.length === 0 ? (
-        <Empty why="No incident was recorded. One begins with a trouble that lasts, a lost worker, or a lost leader." />
+        <Empty why="No incidents recorded. An incident begins with a persistent problem, a lost worker or a lost leader." />
       ) : null}
       {data?.items.length ? (
         <ol className="card incidents" aria-label="Incidents">
@@ -84,14 +84,14 @@ function goesOn({ until, stopped }: Pick<IncidentView, "until" | "stopped">): bo
   return until === null && stopped === undefined;
 }
 
-/** The Overview's pointer to the newest incident that goes on. */
+/** The Overview's pointer to the newest ongoing incident. */
 export function OngoingIncident() {
   const [newest, ...others] = useIncidents().data?.items.filter(goesOn) ?? [];
   if (!newest) return null;
   const { text } = newest.findings.find(goesOn) ?? newest;
   return (
     <p className="ongoing">
-      <b>An incident has gone on since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}
+      <b>An incident has been ongoing since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}
       <Link to="/incidents/$incident" params={{ incident: newest.id }}>
         Read the report
       </Link>
