@@ -5,7 +5,7 @@ import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
 import { backoffMaxDefaultMs, failureModes, overlaps } from "./model.ts";
-import { plainNames, type FieldName } from "./policy/job-fields.ts";
+import { plainNames, type FieldName } from "./model/job-fields.ts";
 
 export const rateSchema = z.strictObject({
   count: z.int().min(1).max(limits.rateCountMax),

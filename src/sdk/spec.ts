@@ -1,8 +1,9 @@
 // Builds a job spec from a task definition and submit options. Defaults are left for the master to fill in.
 
+import type { NamedJobOptions } from "../client/named/types.ts";
 import type { JobSpecInput } from "../protocol/job-spec.ts";
-import type { Dependency } from "../protocol/model.ts";
-import { fieldNames, plainNames } from "../protocol/policy/job-fields.ts";
+import type { Dependency, Overlap } from "../protocol/model.ts";
+import { fieldNames, plainNames } from "../protocol/model/job-fields.ts";
 import { withOlderNames } from "../protocol/policy/older-names.ts";
 import {
   checkMemoryMax,
@@ -12,14 +13,14 @@ import {
   plainOptions,
   policySpec,
 } from "../protocol/policy/policy-spec.ts";
-import type { PlainOptions, TaskPolicy } from "../protocol/policy/policy.ts";
+import type { TaskPolicy } from "../protocol/policy/policy.ts";
 import type { Task } from "./task.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 import type { PolicySpec } from "../protocol/policy/policy-spec.ts";
 import { checkCache } from "../protocol/compute/cache.ts";
 
 /** The options of one submit. Policy options override the definition's, field by field. */
-export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PlainOptions {
+export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   /**
    * An idempotency key. For 24 hours, the same key and inputs return the same job, and different inputs are
    * refused. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
@@ -36,6 +37,19 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu>, PlainOptio
   readonly after?:
     | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]
     | undefined;
+  /** Your jobs with this name run one at a time. */
+  readonly unique?: string | undefined;
+  /**
+   * What happens while an earlier job with the same `unique` name has not ended. With "follow" (the default),
+   * the new job waits, and replaces one that has not begun. "replace" cancels the earlier job. "skip" submits
+   * nothing, and returns the earlier job with `isNew: false`.
+   */
+  readonly overlap?: Overlap | undefined;
+  /**
+   * Whose work this is, such as a customer's id. The tenants of one queue and priority take turns, so one with
+   * many jobs does not hold up the others. A child inherits the tenant of its parent.
+   */
+  readonly tenant?: string | undefined;
   /** Inside a task: the job is not its child, so it goes on if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
   /** The older name of `detached`. */
@@ -112,7 +126,8 @@ const submitNames = [
   "delay",
   "after",
   "signal",
-  ...plainNames,
+  // An enqueue must offer these options too.
+  ...(plainNames satisfies (keyof NamedJobOptions)[]),
   "detached",
   // Only `map` uses this option.
   "onJob",

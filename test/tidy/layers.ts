@@ -65,7 +65,6 @@ const coreMayUse = [
   "apps/undos",
   "compute/memory-max",
   "compute/tools",
-  "policy/job-fields",
 ];
 
 export const checkLayers: Rule = (sources) =>

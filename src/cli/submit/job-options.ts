@@ -5,8 +5,8 @@ import { parseRate } from "../../protocol/data/rate.ts";
 import { limits } from "../../protocol/limits.ts";
 import { overlaps } from "../../protocol/model.ts";
 import { eitherName } from "../../protocol/policy/older-names.ts";
-import type { FieldName } from "../../protocol/policy/job-fields.ts";
-import type { PlainOptions, TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
+import type { FieldName } from "../../protocol/model/job-fields.ts";
+import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import { amountOf, parseDuration, type Cores } from "../../protocol/policy/units.ts";
 import { meantAmount, ownPrefix } from "./amount-names.ts";
@@ -14,7 +14,7 @@ import { environmentOf, type EnvironmentFlags } from "./environment-options.ts";
 import { usageError } from "../text/errors.ts";
 import { collected, oneOf, orOlder, pairs, wholeNumber } from "../invocation/options.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
-import { ms, plainOptions } from "../../protocol/policy/policy-spec.ts";
+import { ms, plainOptions, type PlainOptions } from "../../protocol/policy/policy-spec.ts";
 
 export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly queue?: string;

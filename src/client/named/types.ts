@@ -1,7 +1,7 @@
 // What a program gives and gets when it enqueues jobs by name, in `skein/producer` and in the SDK alike.
 
-import type { JobState } from "../../protocol/model.ts";
-import type { PlainOptions, TaskPolicy } from "../../protocol/policy/policy.ts";
+import type { JobState, Overlap } from "../../protocol/model.ts";
+import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import type { Cores, Duration } from "../../protocol/policy/units.ts";
 import type { JobView } from "../../protocol/views.ts";
 
@@ -14,8 +14,7 @@ export interface NamedCallOptions {
 }
 
 /** The settings of a named job. They go before those of its task's definition. */
-export interface NamedJobOptions
-  extends Omit<TaskPolicy<Cores>, "gang" | "environment" | "cache">, PlainOptions {
+export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "environment" | "cache"> {
   /**
    * Your id for the job, which means "once": while a job of this task has it, a repeat returns that job.
    * It is random by default.
@@ -27,8 +26,14 @@ export interface NamedJobOptions
   readonly delay?: Duration | undefined;
   /** The W3C trace context that the job's spans continue. */
   readonly traceparent?: string | undefined;
+  /** The tenants of a queue take turns. */
+  readonly tenant?: string | undefined;
   /** Lists can filter by them, and the task finds them in `ctx.labels`. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
+  /** Your jobs with this name run one at a time. */
+  readonly unique?: string | undefined;
+  /** What happens while an earlier job with the same `unique` name has not ended, as in a submit. */
+  readonly overlap?: Overlap | undefined;
   /** The `jobId` of each job that must succeed first. With `on: "ended"`, any end of it will do. */
   readonly after?:
     | readonly (string | { readonly id: string; readonly on?: "ended" | undefined })[]

@@ -2,7 +2,7 @@
 // (kind-table.ts), and measures how long its tasks run. Users never meet the word.
 
 import type { JobSpec, Labels } from "../../protocol/model.ts";
-import { fieldNames } from "../../protocol/policy/job-fields.ts";
+import { fieldNames } from "../../protocol/model/job-fields.ts";
 import type { Job, JobSettings, Kind } from "../state.ts";
 import { rareNames, type RareFields } from "./rare-fields.ts";
 
@@ -20,9 +20,12 @@ export function commonOf(spec: JobSpec): JobSettings {
   const concurrency = spec.concurrency && { ...spec.concurrency, key: "" };
   // Every spec has these own fields, so the kind has placeholders for them.
   const placeholders = { concurrency, after: nothing, parent: null, retryOf: null };
-  const kept = Object.entries(spec).filter(([name]) => !ownNames.has(name) || name in placeholders);
-  // Object.fromEntries loses the key types.
-  return Object.assign(Object.fromEntries(kept) as JobSettings, placeholders);
+  const common: Record<string, unknown> = {};
+  for (const name of Object.keys(spec)) {
+    if (!ownNames.has(name) || name in placeholders) common[name] = spec[name as keyof JobSpec];
+  }
+  // The casts only restore the key types.
+  return Object.assign(common as JobSettings, placeholders);
 }
 
 /**

@@ -1,7 +1,7 @@
 // The own fields that most jobs lack. A job that has none uses its kind's settings as they are.
 
 import type { JobSpec } from "../../protocol/model.ts";
-import { fieldNames, type NameInScope } from "../../protocol/policy/job-fields.ts";
+import { fieldNames, type NameInScope } from "../../protocol/model/job-fields.ts";
 
 export interface RareFields extends Partial<Pick<JobSpec, RareName>> {
   /** The name of the concurrency key. Its limit and rate belong to the kind. */

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { JobSpec } from "../../protocol/model.ts";
-import { fieldNames, jobFields } from "../../protocol/policy/job-fields.ts";
+import { fieldNames, jobFields } from "../../protocol/model/job-fields.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import type { Entry } from "../entry.ts";
 import { openTurn } from "../machine.ts";

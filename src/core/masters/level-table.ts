@@ -1,11 +1,11 @@
 // The feature level of each entry (L11). Masters of different versions share a journal during an upgrade, and an
 // entry that one of them cannot read halts it. So `emit` asserts this table, and the levels of a spec's fields in
-// src/protocol/policy/job-fields.ts.
+// src/protocol/model/job-fields.ts.
 //
 // The compiler demands a row for each new kind and version. A new row gets the newest level, and a row never changes.
 
 import type { TokenRole } from "../../protocol/model/cluster.ts";
-import { fieldNames, jobFields } from "../../protocol/policy/job-fields.ts";
+import { fieldNames, jobFields } from "../../protocol/model/job-fields.ts";
 import type { Entry, EntryKind } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { rareNames, type RareFields } from "../jobs/rare-fields.ts";

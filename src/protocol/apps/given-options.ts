@@ -4,7 +4,7 @@ import { z } from "zod";
 import { labels, milliseconds, name } from "../fields.ts";
 import { amountsSchema, jobSpecSchema, plainShape, retryFields } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { FieldName } from "../policy/job-fields.ts";
+import type { FieldName } from "../model/job-fields.ts";
 
 const { shape } = jobSpecSchema;
 const { tenant, ...otherPlain } = plainShape;

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { name } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { FieldName } from "../policy/job-fields.ts";
+import type { FieldName } from "../model/job-fields.ts";
 
 /** It may be the name of a package, such as @acme/shop. */
 const label = z.string().regex(/^[!-~]{1,214}$/, "1 to 214 ASCII characters, without spaces");

@@ -4,9 +4,9 @@ import { parseRate } from "../data/rate.ts";
 import { SkeinError } from "../errors.ts";
 import type { JobSpecInput } from "../job-spec.ts";
 import { limits } from "../limits.ts";
-import type { Concurrency, Labels } from "../model.ts";
-import { plainNames } from "./job-fields.ts";
-import type { PlainOptions, TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
+import type { Concurrency, JobSpec, Labels } from "../model.ts";
+import { plainNames, type FieldName } from "../model/job-fields.ts";
+import type { TaskConcurrency, TaskNeeds, TaskPolicy } from "./policy.ts";
 import { type Cores, parseCores, parseDuration, parseMemoryMiB, type Duration } from "./units.ts";
 import { memoryMaxFault } from "../compute/memory-max.ts";
 import { checkCache } from "../compute/cache.ts";
@@ -17,6 +17,8 @@ type Options = Policy & {
   readonly labels?: Labels | undefined;
   readonly delay?: Duration | undefined;
 };
+
+export type PlainOptions = Pick<JobSpec, FieldName<"plain">>;
 
 export type PolicySpec = {
   -readonly [Key in Exclude<keyof JobSpecInput, "task" | "code">]?: JobSpecInput[Key];

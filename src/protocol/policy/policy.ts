@@ -1,6 +1,5 @@
 // The settings of a task as users write them, in a definition, a submit or the JSON of an enqueue.
 
-import type { Overlap } from "../model.ts";
 import type { Duration, Size } from "./units.ts";
 
 /** The resources that one attempt uses, and the workers that may run it. Skein takes `TaskNeeds<Cores>`. */
@@ -124,21 +123,4 @@ export interface TaskPolicy<Cpu = number> {
    * Defaults to 1. Commands and gangs cannot have it.
    */
   readonly perSlot?: number | undefined;
-}
-
-/** The options that a submit and an enqueue pass to the job unchanged. */
-export interface PlainOptions {
-  /** Your jobs with this name run one at a time. */
-  readonly unique?: string | undefined;
-  /**
-   * What happens while an earlier job with the same `unique` name has not ended. With "follow" (the default), the
-   * new job waits, and replaces one that has not begun. "replace" cancels the earlier job. "skip" creates no job and
-   * returns the earlier one, with `isNew: false` from a submit and `skipped: true` from an enqueue.
-   */
-  readonly overlap?: Overlap | undefined;
-  /**
-   * Whose work this is, such as a customer's id. The tenants of one queue and priority are served round-robin, so
-   * one with many jobs does not starve the others. A child inherits the tenant of its parent.
-   */
-  readonly tenant?: string | undefined;
 }

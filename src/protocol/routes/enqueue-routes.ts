@@ -6,7 +6,7 @@ import { callerPath, jobRef, labels, name } from "../fields.ts";
 import { jobSpecSchema, plainShape } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import { jobStates } from "../model.ts";
-import type { FieldName } from "../policy/job-fields.ts";
+import type { FieldName } from "../model/job-fields.ts";
 import type { Route } from "../route.ts";
 import { waitQuery } from "./time-queries.ts";
 import { jobSchema } from "../views.ts";

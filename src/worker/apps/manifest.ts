@@ -7,7 +7,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model/apps.ts";
-import { policyNames } from "../../protocol/policy/job-fields.ts";
+import { policyNames } from "../../protocol/model/job-fields.ts";
 import { withOlderNames } from "../../protocol/policy/older-names.ts";
 import {
   checkFitsNamed,

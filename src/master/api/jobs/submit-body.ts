@@ -19,7 +19,7 @@ import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sharedNeeds } from "../../../protocol/sharing.ts";
 import { splitSpec } from "../../../protocol/own-fields.ts";
-import { ownOptionNames } from "../../../protocol/policy/job-fields.ts";
+import { ownOptionNames } from "../../../protocol/model/job-fields.ts";
 import { isObject, parseBody, parseJson } from "../http/validation.ts";
 import { namedSpecSchema } from "../../../protocol/apps/given-options.ts";
 import { computeNeeds, hashLayers } from "./environment.ts";

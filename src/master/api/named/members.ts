@@ -15,7 +15,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { namePattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
-import { fieldNames, ownOptionNames } from "../../../protocol/policy/job-fields.ts";
+import { fieldNames, ownOptionNames } from "../../../protocol/model/job-fields.ts";
 import { withOlderNames } from "../../../protocol/policy/older-names.ts";
 import type { TaskPolicy } from "../../../protocol/policy/policy.ts";
 import { checkNames, checkFitsNamed, givenSpec } from "../../../protocol/policy/policy-spec.ts";
