@@ -34,7 +34,7 @@ export async function applyLayout(
       await step();
     } catch (error) {
       if (!(error instanceof SkeinError)) throw error;
-      folder.note(`${quoted(name)} was left out. ${error.message}`);
+      folder.note(`${quoted(name)} was skipped. ${error.message}`);
     }
   };
   const names = new Map<string, string | undefined>();
@@ -86,7 +86,7 @@ function targetAmong(
 
 async function makeLink(root: string, name: string, target: string): Promise<void> {
   if (!staysInside(name, target))
-    throw new SkeinError("invalid", `It is a link to ${quoted(target)}, outside the folder.`);
+    throw new SkeinError("invalid", `It is a link to ${quoted(target)}, outside the directory.`);
   const path = await pathBelow(root, name);
   checkReplaceable(path, whatIsAt(path), false);
   mkdirSync(dirname(path), { recursive: true });
@@ -98,10 +98,10 @@ async function makeLink(root: string, name: string, target: string): Promise<voi
     rmSync(draft, { force: true });
     // Some file systems, such as those of memory cards, have no links.
     const { code } = cause as NodeJS.ErrnoException;
-    throw new SkeinError("invalid", `The link cannot be made here (${code}).`, { cause });
+    throw new SkeinError("invalid", `The link cannot be created here (${code}).`, { cause });
   }
 }
 
 export function renamedText(wanted: string, name: string): string {
-  return `${quoted(wanted)} was saved as ${quoted(name)}, because another file has its name.`;
+  return `${quoted(wanted)} was saved as ${quoted(name)}, because another file has the same name.`;
 }

@@ -25,20 +25,20 @@ export function bundleHint(error: unknown, bundle: string): string | undefined {
   const isStarting = /at (?:__require|__init|ModuleJob)/.test(caller);
   const name = frames.map(bundledPackageAt).find((one) => one !== undefined && !loaders.test(one));
   if (name !== undefined && (isKnown || isStarting)) {
-    return `The package ${name} seems to need native code or files of its own, which a bundle lacks. ${installHint(name)}`;
+    return `The package ${name} appears to need native code or data files, which cannot be bundled. ${installHint(name)}`;
   }
   if (isModule) {
-    return 'Workers get only what a module imports with `import`. List other packages in package.json as "skein": { "install": […] }, or under "external" if each worker has them.';
+    return 'Workers receive only what a module imports with `import`. List other packages in package.json as "skein": { "install": […] }, or under "external" if each worker has them.';
   }
   return isBeside ? filesHint : undefined;
 }
 
 export function installHint(name: string): string {
-  return `Write "skein": { "install": ["${name}"] } in package.json, and workers install it. If they have it already, use skein.external.`;
+  return `Add "skein": { "install": ["${name}"] } to package.json so that workers install it. If it is already installed on them, use skein.external.`;
 }
 
 export const filesHint =
-  'Files beside a module travel with it only if package.json lists them, as in "skein": { "files": ["templates"] }.';
+  'Files next to a module are sent with it only if package.json lists them, as in "skein": { "files": ["templates"] }.';
 
 /** A package that is installed, and not bundled, has its frames in files that exist. */
 function bundledPackageAt(frame: string): string | undefined {

@@ -10,7 +10,7 @@ const nameBytesMax = 1_024;
 export function checkFileName(name: unknown): string {
   if (typeof name === "string" && isFileName(name) && isUsable(name)) return name;
   const shown = JSON.stringify(String(name).slice(0, 100));
-  throw new SkeinError("invalid", `${shown} cannot be the name of a file.`, {
+  throw new SkeinError("invalid", `${shown} is not a valid file name.`, {
     hint: `Use a name of at most ${partBytesMax} bytes, or a relative path without "..", such as out/a.bam.`,
   });
 }

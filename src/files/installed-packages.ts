@@ -32,7 +32,7 @@ export interface Installed {
 export function manifestIn(folder: string): Manifest {
   const file = join(folder, "package.json");
   if (!statSync(file, { throwIfNoEntry: false })?.isFile()) return {};
-  return readJson(file, "Correct it, and save it as UTF-8.");
+  return readJson(file, "Fix it, and save it as UTF-8.");
 }
 
 /** Like npm, it accepts a byte order mark. @throws SkeinError `invalid` */
@@ -42,7 +42,7 @@ export function readJson(file: string, hint: string): object {
     return JSON.parse(text) ?? {};
   } catch {
     // The parser's message quotes the text, which may hold a password.
-    throw new SkeinError("invalid", `${file} cannot be read as JSON.`, { hint });
+    throw new SkeinError("invalid", `${file} is not valid JSON.`, { hint });
   }
 }
 

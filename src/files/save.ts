@@ -122,8 +122,8 @@ function asFinal(cause: unknown): never {
 
 export function checkReplaceable(path: string, old: Stats | undefined, isFolder: boolean): void {
   if (!old || old.isDirectory() === isFolder) return;
-  const is = old.isDirectory() ? "folder" : old.isSymbolicLink() ? "link" : "file";
-  const message = `A ${isFolder ? "folder" : "file"} cannot be saved as ${path}, which is a ${is}.`;
+  const is = old.isDirectory() ? "directory" : old.isSymbolicLink() ? "link" : "file";
+  const message = `A ${isFolder ? "directory" : "file"} cannot be saved as ${path}, which is a ${is}.`;
   throw new SkeinError("conflict", message, { hint: "Choose another path." });
 }
 

@@ -88,7 +88,7 @@ function find(given: unknown, options: SourceOptions): Found | Promise<Found> {
   }
   const what = given instanceof Promise ? "a promise. Await it" : "this value";
   throw new SkeinError("invalid", `put cannot store ${what}.`, {
-    hint: 'Give { path: "…" }, text, bytes, a Blob, or an async iterable of bytes.',
+    hint: 'Pass { path: "…" }, a string, bytes, a Blob, or an async iterable of bytes.',
   });
 }
 
@@ -113,7 +113,7 @@ async function findAt(given: string, options: SourceOptions): Promise<Found> {
   const path = resolve(given);
   const name = basename(path) || "root";
   const stats = await stat(path, { bigint: true }).catch((cause: NodeJS.ErrnoException) => {
-    const why = cause.code === "ENOENT" ? "there is no such file or folder" : cause.message;
+    const why = cause.code === "ENOENT" ? "no such file or directory" : cause.message;
     throw new SkeinError("invalid", `${given} cannot be read: ${why}.`, {
       cause,
       hint: "Check the path and its permissions.",
@@ -165,7 +165,7 @@ async function* readUnchanged(path: string, before: BigIntStats, shown: string) 
 
 export function sourceChanged(name: string): SkeinError {
   return new SkeinError("conflict", `${name} changed while it was being read.`, {
-    hint: "Put it again when nothing writes to it, or put a copy.",
+    hint: "Retry when nothing is writing to it, or put a copy.",
   });
 }
 
@@ -175,7 +175,7 @@ async function* checked(read: () => Chunks, name: string) {
   try {
     for await (const chunk of read()) {
       const bytes = bytesOf(chunk);
-      if (!bytes) throw new TypeError(`it gave a value of type ${typeof chunk} instead of bytes`);
+      if (!bytes) throw new TypeError(`it yielded a value of type ${typeof chunk} instead of bytes`);
       size += bytes.length;
       for (let at = 0; at < bytes.length; at += chunkBytes)
         yield bytes.subarray(at, at + chunkBytes);
@@ -187,7 +187,7 @@ async function* checked(read: () => Chunks, name: string) {
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("invalid", `Reading ${name} failed after ${size} bytes: ${why}`, {
       cause,
-      hint: "Nothing was stored. Correct the source, and put it again.",
+      hint: "Nothing was stored. Fix the source and retry.",
     });
   }
 }
@@ -196,8 +196,8 @@ function hintFor(error: TarError): string {
   const environment = pythonEnvironmentOf(error);
   if (environment === undefined) return error.hint;
   return (
-    `${quoted(environment)} is a Python virtual environment, which works only where it was made. ` +
-    "Leave it out, and let the worker install the packages, as `uv run job.py` does (docs/commands.md#python)."
+    `${quoted(environment)} is a Python virtual environment, which works only where it was created. ` +
+    "Exclude it, and let the worker install the packages, as `uv run job.py` does (docs/commands.md#python)."
   );
 }
 

@@ -89,7 +89,7 @@ export class StoredFile {
   async path(): Promise<string> {
     if (this.#access.path) return this.#access.path(this);
     throw new SkeinError("usage", `${this.name} has a local path only inside a task.`, {
-      hint: "In a program, download it with file.save(path).",
+      hint: "Outside a task, download it with file.save(path).",
     });
   }
 }
@@ -175,7 +175,7 @@ export class FileSlice implements AsyncIterable<Uint8Array> {
   /** Node has these limits. Checking them first saves a useless download. */
   #checkFits(bytesMax: number, what: string): void {
     if (this.size <= bytesMax) return;
-    const message = `${this.size} bytes of ${this.#file.name} do not fit into one ${what}.`;
+    const message = `${this.size} bytes of ${this.#file.name} do not fit in a single ${what}.`;
     throw new SkeinError("too_large", message, { hint: "Use stream(), slice() or save()." });
   }
 }

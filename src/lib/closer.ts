@@ -30,6 +30,6 @@ export class Closer implements AsyncDisposable {
         errors.push(error);
       }
     }
-    if (errors.length > 0) throw new AggregateError(errors, "not everything could be closed");
+    if (errors.length > 0) throw new AggregateError(errors, "failed to close some resources");
   }
 }

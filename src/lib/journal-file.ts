@@ -7,7 +7,7 @@ import { writeWholeSync } from "./files/whole-file.ts";
 
 /** The advice for a master whose etcd does not answer. */
 export const withoutMajority =
-  "Start a majority of etcd's members. If the other machines are gone for good, see `skein journal move --help`.";
+  "Start a majority of the etcd members. If the other machines are permanently lost, see `skein journal move --help`.";
 
 export function journalFile(dataDir: string): string {
   return join(dataDir, "journal");

@@ -73,7 +73,7 @@ export class ThreadCaller<Methods, Failure, Notice = never> implements AsyncDisp
     thread.on("error", (error) => this.#die(error));
     this.#exited = new Promise((resolve) => {
       thread.once("exit", (code) => {
-        this.#die(new Error(`the thread ended with code ${code}`));
+        this.#die(new Error(`the thread exited with code ${code}`));
         resolve();
       });
     });
@@ -143,7 +143,7 @@ export class ThreadCaller<Methods, Failure, Notice = never> implements AsyncDisp
 }
 
 function timedOut(method: string, limitMs: number): Error {
-  return new Error(`the thread did not answer "${method}" within ${limitMs} ms`);
+  return new Error(`the thread did not respond to "${method}" within ${limitMs} ms`);
 }
 
 /** The thread's side. Handles the parent's calls until the thread is terminated. */

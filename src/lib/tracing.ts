@@ -85,7 +85,7 @@ export function startExport(service: string, log: Log, env: Environment = proces
   try {
     return load(service, env);
   } catch (error) {
-    log.warn("traces cannot be sent", { error });
+    log.warn("failed to export traces", { error });
     return nothing;
   }
 }
@@ -99,20 +99,20 @@ export function canExport(
   if (!wantsExport(env)) return false;
   const kind = env["OTEL_TRACES_EXPORTER"] ?? "";
   if (kind !== "" && kind !== "otlp") {
-    log.warn(`traces are not sent: OTEL_TRACES_EXPORTER is "${kind}", only otlp is supported`);
+    log.warn(`trace export disabled: OTEL_TRACES_EXPORTER is "${kind}", only otlp is supported`);
     return false;
   }
   const protocols = ["OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"] as const;
   const protocol = protocols.find((name) => (env[name] ?? "") !== "");
   if (protocol !== undefined && env[protocol] === "grpc") {
-    const hint = "Name the collector's port for HTTP, usually 4318, and unset the protocol.";
-    log.warn(`traces are not sent: ${protocol} is "grpc", only HTTP is supported`, { hint });
+    const hint = "Specify the collector's HTTP port, usually 4318, and unset the protocol.";
+    log.warn(`trace export disabled: ${protocol} is "grpc", only HTTP is supported`, { hint });
     return false;
   }
   const missing = [sdk, exporter].filter((name) => !isThere(name, resolve));
   if (missing.length === 0) return true;
-  const hint = `npm install ${missing.join(" ")} beside skein, or unset OTEL_*`;
-  log.warn(`traces are not sent: ${missing.join(" and ")} not installed`, { hint });
+  const hint = `npm install ${missing.join(" ")} alongside skein, or unset OTEL_*`;
+  log.warn(`trace export disabled: ${missing.join(" and ")} not installed`, { hint });
   return false;
 }
 

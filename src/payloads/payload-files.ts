@@ -42,7 +42,7 @@ export async function makePlaces(dir: string): Promise<Places> {
 /** Returns the size of every stored payload by hash. Sets aside and logs files with a wrong name or size. */
 export async function scanPlaces(places: Places, log: Log): Promise<Map<PayloadHash, number>> {
   for (const name of readdirSync(places.incoming)) {
-    log.info("removed a payload that was not finished before the last stop", { name });
+    log.info("removed an incomplete payload left by the last shutdown", { name });
     rmSync(join(places.incoming, name), { force: true });
   }
   const sizes = new Map<PayloadHash, number>();
@@ -61,14 +61,14 @@ export async function scanPlaces(places: Places, log: Log): Promise<Map<PayloadH
 }
 
 export function payloadFile(places: Places, hash: PayloadHash, size: number): string {
-  if (!hashPattern.test(hash)) throw new TypeError("not the hash of a payload");
+  if (!hashPattern.test(hash)) throw new TypeError("invalid payload hash");
   return join(places.dir, hash.slice(0, 2), `${hash}.${size}`);
 }
 
 export async function setAside(places: Places, file: string, why: string, log: Log): Promise<void> {
   const name = `${file.slice(file.lastIndexOf("/") + 1)}.${process.pid}.${Date.now()}`;
   await rename(file, join(places.damaged, name));
-  log.error("a stored payload is damaged; it is set aside and counts as missing", {
+  log.error("corrupt payload quarantined; treating it as missing", {
     file,
     why,
     moved: join(places.damaged, name),
@@ -90,11 +90,11 @@ export async function checkPayloadSpace(
   });
   const free = Math.max(0, bavail * bsize - limits.diskReserveBytes);
   if (bytes <= free) return;
-  const message = `Payload ${hash} has ${sizeText(bytes)}, and the disk has room for ${sizeText(free)}`;
+  const message = `Payload ${hash} is ${sizeText(bytes)}, but the disk has only ${sizeText(free)} available`;
   throw new SkeinError("journal_full", message, { hint: roomHint, retryAfter: 5 });
 }
 
-const roomHint = "Free space on the master's disk, then send it again.";
+const roomHint = "Free up space on the master's disk, then retry.";
 
 /** Converts a file system error to a SkeinError. */
 export function diskError(cause: unknown, what: string): SkeinError {
@@ -109,7 +109,7 @@ export function diskError(cause: unknown, what: string): SkeinError {
   const why = asError(cause).message;
   return new SkeinError("internal", `${what}: ${why}`, {
     cause,
-    hint: "Look at the master's disk and its log.",
+    hint: "Check the master's disk and its log.",
   });
 }
 

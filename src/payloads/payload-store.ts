@@ -128,7 +128,7 @@ class DiskStore implements PayloadStore {
     { maxBytes, bytes = 0 }: PutOptions,
   ): Promise<number> {
     if (!hashPattern.test(hash)) {
-      throw new SkeinError("bad_request", "A payload is named by 64 lower-case hex digits");
+      throw new SkeinError("bad_request", "A payload hash must be 64 lower-case hex digits");
     }
     if (!this.has(hash)) await checkPayloadSpace(this.#places.incoming, hash, bytes);
     if (!(source instanceof Uint8Array)) return this.#receive(hash, source, maxBytes);
@@ -157,7 +157,7 @@ class DiskStore implements PayloadStore {
       if (draft && this.has(hash)) draft = await draft.discard();
       if (!draft) return this.#drained(hash, received);
       const actual = draft.digest();
-      if (actual !== hash) throw differs(hash, `they have ${actual}`);
+      if (actual !== hash) throw differs(hash, `their hash is ${actual}`);
       await draft.finish();
       const { path } = draft;
       await this.#alone(hash, () => this.#keep(hash, path, received));
@@ -204,11 +204,11 @@ class DiskStore implements PayloadStore {
   #drained(hash: PayloadHash, received: number): number {
     const size = this.#sizes.get(hash);
     if (size === undefined) {
-      throw new SkeinError("internal", `Payload ${hash} was freed while it was sent again`, {
-        hint: "Send it again.",
+      throw new SkeinError("internal", `Payload ${hash} was freed while it was being uploaded again`, {
+        hint: "Retry the upload.",
       });
     }
-    if (size !== received) throw differs(hash, `it has ${size} bytes, ${received} were sent`);
+    if (size !== received) throw differs(hash, `expected ${size} bytes, but received ${received}`);
     return size;
   }
 
@@ -345,7 +345,7 @@ class DiskStore implements PayloadStore {
 
   async #missed(hash: PayloadHash, size: number): Promise<void> {
     if (!this.has(hash) || existsSync(payloadFile(this.#places, hash, size))) return;
-    this.#log.error("a stored payload is gone from the disk; it counts as missing", { hash });
+    this.#log.error("payload missing from disk", { hash });
     this.#forget(hash, size);
   }
 
@@ -391,7 +391,7 @@ class Draft {
     this.#chunkBytes = 0;
     await this.#writing;
     this.#writing = this.#handle.appendFile(bytes).catch((cause: unknown) => {
-      throw diskError(cause, "A payload cannot be stored");
+      throw diskError(cause, "Failed to store a payload");
     });
     // The next flush or `finish` throws the error.
     this.#writing.catch(() => {});
@@ -409,7 +409,7 @@ class Draft {
       this.#closed = true;
       await this.#handle.close();
     } catch (cause) {
-      throw diskError(cause, "A payload cannot be stored");
+      throw diskError(cause, "Failed to store a payload");
     }
   }
 
@@ -435,5 +435,5 @@ function tooLarge(hash: PayloadHash, maxBytes: number): SkeinError {
 }
 
 function differs(hash: PayloadHash, why: string): SkeinError {
-  return new SkeinError("payload_differs", `The bytes sent are not payload ${hash}: ${why}`);
+  return new SkeinError("payload_differs", `The uploaded bytes do not match payload ${hash}: ${why}`);
 }

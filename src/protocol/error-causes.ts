@@ -10,28 +10,28 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bad_line:
     "Each line of inputs must be one JSON value. Empty lines and line breaks inside a value are not allowed.",
   unauthorized:
-    "Every request needs a token, even on loopback. This one had no token, a token that has ended, or the token of another cluster. A master writes its token to its data directory, where programs of the same user find it.",
+    "Every request needs a token, even on loopback. The token was missing, revoked or expired, or belongs to another cluster. A master writes its token to its data directory, where programs run by the same user can read it.",
   forbidden:
-    "The token is valid, but every token has a role, and this role may not make this request. A submitter may change only the jobs of its own name, and a worker's token is good only for that worker.",
+    "The token is valid, but its role does not permit this request. A submitter may change only its own jobs, and a worker's token is valid only for that worker.",
   forbidden_origin:
-    "A browser sent this request from a page other than the dashboard. Masters refuse such requests so that a website cannot submit work to your cluster.",
+    "A browser sent this request from a page other than the dashboard. Masters reject such requests so that a website cannot submit work to your cluster.",
   not_found:
     "No job, task, worker, or queue has this id. It may have been removed: jobs leave the archive when their retention ends.",
   archive_gone:
-    "The job has ended and was retired to this master's archive, which has since been lost or replaced. A retry also gets this if an invoked child that it needs was deleted.",
+    "The job has finished and was moved to this master's archive, which has since been lost or replaced. A retry also returns this error if an invoked child that it needs was deleted.",
   history_gone:
-    "A moment is rebuilt from a snapshot and all batches after it. This master has deleted some of them, never had them, or cannot read them. `--history` sets how much a master keeps.",
-  ambiguous: "You can shorten an id to its first digits only if they match a single job.",
+    "A past state is rebuilt from a snapshot and the batches after it. This master has deleted some of them, never had them, or cannot read them. `--history` sets how much history a master retains.",
+  ambiguous: "An id can be abbreviated to a prefix only if the prefix matches a single job.",
   key_reused:
-    "A key makes a request take effect once, however often it is sent. This key was used for a different request within the last 24 hours.",
+    "An idempotency key ensures that a request takes effect only once. This key was used for a different request within the last 24 hours.",
   key_expired:
-    "Only a client's recent keys are remembered. This key is so old that the master cannot tell whether its request was carried out.",
+    "Only a client's recent keys are retained. This key is too old for the master to determine whether its request was applied.",
   conflict:
-    "The object exists but is in the wrong state. For example, an unfinished job cannot be retried, and a live worker cannot be forgotten.",
+    "The object exists but is in the wrong state. For example, an unfinished job cannot be retried, and a live worker cannot be removed.",
   count_differs:
-    "A bulk change states how many jobs it expects its filter to match. A different number match now, so nothing was changed.",
+    "A bulk change specifies how many jobs its filter should match. The actual count differs, so nothing was changed.",
   job_closed:
-    "The job accepts no more inputs, because its client closed it or was silent for too long.",
+    "The job accepts no more inputs, because its client closed it or was inactive for too long.",
   part_differs:
     "The inputs of an open job are sent in numbered parts. A part with this number and different content is already stored.",
   part_gap:
@@ -39,69 +39,69 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   payload_missing:
     "Large inputs and code are stored separately and referenced by hash. This payload was never uploaded, or was removed because no job needed it.",
   payload_differs:
-    "Payloads are stored under their SHA-256. These bytes have a different hash: either they were damaged in transit, or the wrong hash was given.",
+    "Payloads are stored under their SHA-256. These bytes have a different hash: either they were damaged in transit, or the wrong hash was specified.",
   too_large:
     "A line, part, payload, job, or bulk change exceeds its limit. See docs/reference/limits.md for all limits.",
   unsupported_media: "This route does not accept the content type of the request body.",
   wrong_host:
-    "The request names a host that this master does not recognize as its own. This check keeps web pages from reaching it through their own domain name.",
+    "The Host header is not one of this master's addresses. This check prevents DNS rebinding attacks from web pages.",
   invalid:
     "The request is well formed, but a field, a filter, or a combination of them is not allowed.",
   unknown_queue:
     "Masters started with --strict-queues accept jobs only for existing queues. Without that flag, a queue is created by its first job.",
   unknown_dependency: "The job depends on another job that does not exist or was removed.",
   request_poisonous:
-    "A master failed while processing this exact request. To prevent repeated failures, it refuses the same bytes for a minute. This is a bug in Skein.",
+    "A master failed while processing this exact request. To prevent repeated failures, it rejects identical requests for a minute. This is a bug in Skein.",
   overloaded:
-    "Too much is waiting for the journal or the disk, or a limit on viewers or jobs has been reached. Work that was already accepted is not affected.",
+    "Too many writes are queued for the journal or the disk, or a limit on viewers or jobs has been reached. Work that was already accepted is not affected.",
   queue_full:
     "The queue has reached its limit of waiting tasks (`skein queue set NAME --queued-max N`).",
   internal:
-    "Something happened that should be impossible. Search the master's log for the request id to find the cause.",
+    "The master hit an unexpected error. Search the master's log for the request id to find the cause.",
   data_unusable:
-    "A journal, archive, or backup is damaged, belongs to another cluster, or was written by a newer version. Skein stops rather than guess.",
+    "A journal, archive, or backup is corrupt, belongs to another cluster, or was written by a newer version. Skein stops to avoid further damage.",
   not_leading:
-    "Standbys serve reads, but only the leader accepts changes. Right now another master leads, or none does.",
+    "Standbys serve reads, but only the leader accepts changes. Either another master is the leader, or there is currently no leader.",
   stalled:
-    "The journal has not accepted or confirmed anything for a while. Its disk or engine is hanging, PostgreSQL is away, or etcd has lost its majority. A retry also gets this while a cancelled attempt has not stopped.",
+    "The journal has stopped acknowledging writes. Its disk or engine is unresponsive, PostgreSQL is unreachable, or etcd has lost quorum. A retry also returns this error while a cancelled attempt is still running.",
   outcome_unknown:
     "The connection to the journal was lost during the write, so the request may or may not be stored. Resending it with the same key is safe, because it takes effect only once.",
   journal_full:
-    "At 80% of the disk or the engine's quota, new work is refused so that there is room for the results of running tasks.",
+    "At 80% of the disk or the engine's quota, new work is rejected to reserve space for the results of running tasks.",
   no_room:
-    "Workers keep files and large values, and each must fit on one worker. A worker's room is the free space of its disk, less a reserve, or what --data-max leaves.",
+    "Files and large values are stored on workers, and each must fit on a single worker. A worker's capacity is its free disk space minus a reserve, or the space remaining under --data-max.",
   unreachable:
-    "No address is known, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is in the way.",
+    "No address is configured, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is blocking the connection.",
   other_cluster:
     "A token contains the fingerprint of its cluster's key, and is sent only to the owner of that key. This address belongs to another cluster or program, a proxy decrypts the connection, or the cluster has a new key.",
   not_yet:
-    "The request needs a journal entry that one of the masters cannot read. A leader writes only what all masters can read.",
+    "The request needs a journal entry that one of the masters cannot read. The leader writes only entries that all masters can read.",
   worker_away:
     "The requested data is on the disk of a disconnected worker, and no master has a copy yet.",
-  wait_expired: "The work is taking longer than you asked to wait. It has not been cancelled.",
+  wait_expired: "The work did not finish within the requested timeout. It has not been cancelled.",
   attempt_over:
     "A task submitted a job, or waited for one, after it was cancelled or its worker was declared lost.",
   cannot_wait:
-    "A task may wait only for its own children. No child may need a device, a license or a concurrency key while a task above it keeps one. The members of a gang may not wait.",
+    "A task may wait only for its own children. No child may need a device, a license or a concurrency key that one of its ancestors is using. The members of a gang may not wait.",
   replay_diverged:
-    "A `catch` looked for a class or a field that the recorded error of a step lacks, and then did not make the calls that it had made in the first run.",
+    "A `catch` block checked for a class or field that the step's recorded error lacks, and then skipped calls that it had made in the original run.",
   too_deep:
-    "A task submitted a child below the greatest depth, usually by a recursion without end.",
+    "A task submitted a child beyond the maximum nesting depth, usually because of unbounded recursion.",
   unknown_service:
     "No service has this name, route, or function. It may have been removed, or its first version may not have started yet.",
   start_failed:
-    "The first replica of the version was not ready in time, its replicas ended three times, or no worker had room for it. The version before it, if there is one, keeps running.",
+    "The version's first replica did not become ready in time, its replicas exited three times, or no worker had capacity for it. The previous version, if any, keeps running.",
   service_full:
-    "Every replica has as many calls as its concurrency allows, and the line of waiting calls is full or did not move for 10 seconds. The call has not reached a replica.",
+    "Every replica is at its concurrency limit, and the queue of waiting calls is full or has not advanced for 10 seconds. The call did not reach a replica.",
   service_down:
-    "No replica became ready while the call waited. The call has not reached a replica.",
+    "No replica became ready while the call waited. The call did not reach a replica.",
   call_broken:
-    "The connection to the replica broke before a response began. The replica may have carried the call out, so a gateway sends it again only if that is safe, and only once.",
+    "The connection to the replica was lost before the response started. The replica may have executed the call, so a gateway retries it only if that is safe, and only once.",
   call_timeout:
-    "The replica got the whole request, but no response began within the service's timeout. The call may still have been carried out.",
+    "The replica received the entire request, but did not start responding within the service's timeout. The call may still have been executed.",
   protocol_version: "The versions of the two sides are too far apart for them to communicate.",
   foreign_journal:
-    "Workers and masters remember the id of their cluster, and this cluster has a different id. It may have been recreated or restored from a backup.",
+    "Workers and masters record their cluster's id, and this cluster has a different one. It may have been recreated or restored from a backup.",
   older_copy:
     "The data directory was replaced with an earlier copy. A client or worker that has seen newer data gets this error, because the work that it waits for or reports is unknown to this cluster.",
   worker_id_in_use:
@@ -109,13 +109,13 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   inside_task:
     "Workers also load the module that defines a task. If its top level connected to a cluster, every task would do so.",
   app_failed:
-    "A worker loads the module of --app in a slot before it registers. The module is missing, threw or exited while loading, exports no task or too many, or has a setting that is not valid.",
+    "A worker loads the --app module in a slot before it registers. The module is missing, threw or exited while loading, exports no tasks or too many, or has an invalid setting.",
   bundle_failed:
     "The module and its imports are bundled into one file before they are sent. An import was not found, the code has an error, or the module threw while loading.",
   unknown_task:
-    "Workers look up a task by name among the exports of its module, and then among the other tasks that its top level defines or imports. A child must be in the bundle of its parent. A job by name needs the current version of an app, or one with a worker, that has the name.",
+    "Workers look up a task by name among the exports of its module, and then among the other tasks that its top level defines or imports. A child must be in its parent's bundle. For a named job, the task must exist in an app's current version or in a version that a worker is running.",
   bad_input:
     "The input does not match the task's input schema, or it cannot be serialized as JSON.",
-  task_failed: "You asked for results, but a task has none because its last attempt failed.",
-  usage: "Skein does not understand the command line or an environment variable.",
+  task_failed: "Results were requested, but a task has no result because its last attempt failed.",
+  usage: "The command line or an environment variable is invalid.",
 };

@@ -47,8 +47,8 @@ export const listQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
   z.strictObject(shape, {
     error: (issue) =>
       issue.code === "unrecognized_keys"
-        ? `there is no parameter ${issue.keys.join(", ")} here; there are ${Object.keys(shape).join(", ")}, ` +
-          "and a list is narrowed by ?filter=NAME:VALUE"
+        ? `unknown parameter ${issue.keys.join(", ")}; valid parameters are ${Object.keys(shape).join(", ")}, ` +
+          "and lists are filtered with ?filter=NAME:VALUE"
         : undefined,
   });
 

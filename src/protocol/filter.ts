@@ -73,7 +73,7 @@ function parseTerm(resource: FilterResource, reader: FilterReader, now: number):
   const kind = kindOf(resource, field, isLabel) ?? unknownField(resource, field, reader, start);
   if (kind.kind === "time") {
     if (sign !== ">" && sign !== "<") {
-      throw bad(`${field} is a time`, `Write ${field}>2h or ${field}<2026-11-21T00:00:00Z.`);
+      throw bad(`${field} is a time`, `Use ${field}>2h or ${field}<2026-11-21T00:00:00Z.`);
     }
     const at = momentOf(field, reader.value(), now);
     reader.endTerm();
@@ -82,10 +82,10 @@ function parseTerm(resource: FilterResource, reader: FilterReader, now: number):
   const wanted = isLabel ? "=" : ":";
   const example = isLabel ? `${labelPrefix}team=film` : `${field}:${exampleOf(kind)}`;
   if (isLabel && field === labelPrefix)
-    throw bad("the label's name is missing", `Write ${example}.`);
+    throw bad("the label name is missing", `Use ${example}.`);
   if (sign !== wanted) {
     const why = sign === "" ? "has no value" : `takes "${wanted}", not "${sign}"`;
-    throw bad(`${JSON.stringify(field)} ${why}`, `Write ${example}.`);
+    throw bad(`${JSON.stringify(field)} ${why}`, `Use ${example}.`);
   }
   const values = reader.values(field);
   if (kind.kind === "word") for (const value of values) checkWord(field, kind.words, value);
@@ -109,12 +109,12 @@ function unknownField(
   const names = known.map((name) => (name === "label" ? `${labelPrefix}NAME` : name)).join(", ");
   if (field === "") {
     const rest = JSON.stringify(text.slice(start, start + 40));
-    throw bad(`${rest} does not begin with a field`, `Fields here: ${names}.`);
+    throw bad(`${rest} does not start with a field name`, `Valid fields: ${names}.`);
   }
   const near = nearest(field, known);
   const meant = near === "label" ? `${labelPrefix}NAME=` : near;
   const guess = meant === undefined ? "" : `Did you mean ${meant}? `;
-  throw bad(`there is no field ${JSON.stringify(field)} here`, `${guess}Fields here: ${names}.`);
+  throw bad(`unknown field ${JSON.stringify(field)}`, `${guess}Valid fields: ${names}.`);
 }
 
 function exampleOf(kind: FieldKind): string {
@@ -125,8 +125,8 @@ function checkWord(field: string, words: readonly string[], value: string): void
   if (words.includes(value)) return;
   const near = nearest(value, words);
   const guess = near === undefined ? "" : `Did you mean ${near}? `;
-  const hint = `${guess}${field} is one of ${words.join(", ")}.`;
-  throw bad(`there is no ${field} ${JSON.stringify(value)}`, hint);
+  const hint = `${guess}${field} must be one of ${words.join(", ")}.`;
+  throw bad(`unknown ${field} ${JSON.stringify(value)}`, hint);
 }
 
 // ── reading ──────────────────────────────────────────────────────────────────────────────
@@ -190,7 +190,7 @@ class FilterReader {
     if (!this.startsWith('"')) {
       const bare = this.#match(/[^\s,"]+/y);
       if (bare !== "") return bare;
-      throw bad("a value is missing", 'Write NAME:VALUE; for an empty value, NAME:"".');
+      throw bad("a value is missing", 'Use NAME:VALUE; for an empty value, NAME:"".');
     }
     const quoted = this.#match(/"(?:[^"\\]|\\.)*"/sy);
     try {
@@ -201,13 +201,13 @@ class FilterReader {
     }
     throw bad(
       "a quoted value is not a valid JSON string",
-      'Write "…" with \\" and \\\\ for " and \\.',
+      'Use "…", with \\" and \\\\ for " and \\.',
     );
   }
 
   #stray(): SkeinError {
     const rest = JSON.stringify(this.text.slice(this.at, this.at + 20));
-    return bad(`${rest} follows a value`, "Put a space between terms, and quotes around a value.");
+    return bad(`unexpected ${rest} after a value`, "Separate terms with spaces, and quote values that contain special characters.");
   }
 
   /** Consumes and returns the match of a sticky pattern, or "" if there is none. */
@@ -223,7 +223,7 @@ function momentOf(field: string, value: string, now: number): number {
   const at = timeAgo(value, now) ?? exactTime(value) ?? midnightOf(value);
   if (at !== undefined) return at;
   const hint =
-    "Write 90s, 2h, 7d or 1h30m (that long ago), or a time with its zone: 2026-11-21T00:00:00Z.";
+    "Use a duration such as 90s, 2h, 7d or 1h30m (meaning that long ago), or a time with a zone: 2026-11-21T00:00:00Z.";
   throw bad(`${field}: ${JSON.stringify(value)} is neither a duration nor a time`, hint);
 }
 

@@ -25,12 +25,12 @@ export const workerIdPattern = new RegExp(`${namePattern.source}|^:drill-[0-9a-f
 
 /** Says why a value cannot be kept under this name. Most names of files are allowed, with spaces and accents. */
 export function dataNameProblem(name: string): string | undefined {
-  if (name.length === 0 || name.length > 255) return "A name has 1 to 255 characters.";
+  if (name.length === 0 || name.length > 255) return "A name must have 1 to 255 characters.";
   if (/[\p{Cc}\p{Cs}\p{Bidi_Control}]/u.test(name))
     return "A name cannot contain control characters.";
   if (/[/\\]|^\.\.?$/.test(name)) return `The name "${name}" could be mistaken for a path.`;
   if (jobPrefixPattern.test(name))
-    return `The name "${name}" could be the beginning of a job's id.`;
+    return `The name "${name}" could be mistaken for a job id prefix.`;
   return undefined;
 }
 

@@ -97,7 +97,7 @@ const retrySchema = z
     backoffMs: milliseconds.default(1_000),
     backoffMaxMs: milliseconds.optional().meta({
       default: backoffMaxDefaultMs,
-      description: "The longest backoff. If it is left out, it is at least backoffMs.",
+      description: "The maximum backoff. If omitted, it is at least backoffMs.",
     }),
     finalErrors: retryFields.finalErrors.default([]),
     memoryMax: retryFields.memoryMax,
@@ -165,12 +165,12 @@ export const jobSpecSchema = z.strictObject({
   parent: z.string().nullable().default(null).meta({
     deprecated: true,
     description:
-      "Free text that Skein only stores. The filter `parent:` does not read it. Use a label.",
+      "Free text that Skein stores but does not use. The `parent:` filter ignores it. Use a label instead.",
   }),
   /** @deprecated Its only effect is that tasks are not sent ahead. Use a label. */
   group: name.nullable().default(null).meta({
     deprecated: true,
-    description: "Its only effect is that tasks are not sent ahead. Use a label.",
+    description: "Its only effect is that tasks are not sent to workers ahead of time. Use a label instead.",
   }),
   /** Stores one copy of large results instead of two. */
   scratch: z.boolean().optional(),
@@ -181,7 +181,7 @@ export const jobSpecSchema = z.strictObject({
   /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
   /** Up to this many attempts of a function run at once in one process, which `needs` then describes. */
-  perSlot: z.int().min(2, "at least 2; leave it out for 1").max(limits.perSlotMax).optional(),
+  perSlot: z.int().min(2, "at least 2; omit it for 1").max(limits.perSlotMax).optional(),
   /** The tenants of one queue and priority take turns. A child inherits the tenant of its parent. */
   tenant: z.string().min(1).max(255).optional(),
   /** The layers that a worker prepares, once, before it runs a task. */

@@ -19,11 +19,11 @@ export function splitLines(
   let offset = 0;
   for (let i = 0; i < count; i++) {
     const end = bytes.indexOf(newline, offset);
-    if (end < 0) throw new RangeError(`${count} lines were announced, but ${i} were found`);
+    if (end < 0) throw new RangeError(`expected ${count} lines, but found ${i}`);
     offset = end + 1;
     offsets[i + 1] = offset;
   }
-  if (offset !== bytes.length) throw new RangeError(`more than the ${count} announced lines`);
+  if (offset !== bytes.length) throw new RangeError(`more than the ${count} expected lines`);
   return offsets;
 }
 

@@ -100,7 +100,7 @@ export function soundPieces(body: Uint8Array, crc32: Crc32, countMax = Infinity)
     length += pieceBytes(piece);
     if (pieces.push(piece) === countMax) return { pieces, length };
   }
-  return { pieces, length, ...(length < body.length && { fault: "it ends within a piece" }) };
+  return { pieces, length, ...(length < body.length && { fault: "the last piece is truncated" }) };
 }
 
 /** Decodes pieces up to the first that is incomplete. */
@@ -165,8 +165,8 @@ function faultOf({ flags, job, from, at, crc, bytes }: LogPiece, crc32: Crc32): 
   if (!jobIdPattern.test(job)) return "a piece has an invalid job id";
   const endMax = (flags & pieceFlags.rolls) === 0 ? positionMax : Number.MAX_SAFE_INTEGER;
   const sane = Number.isSafeInteger(from) && from >= 0 && from + bytes.length <= endMax;
-  if (!sane || !Number.isFinite(at)) return "a piece has an impossible position or time";
-  return crc32(bytes) === crc ? undefined : "the CRC of a piece does not match its bytes";
+  if (!sane || !Number.isFinite(at)) return "a piece has an invalid position or time";
+  return crc32(bytes) === crc ? undefined : "a piece has a CRC mismatch";
 }
 
 /** An upper bound for the positions of a log that does not roll, with room for time marks and record headers. */

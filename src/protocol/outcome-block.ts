@@ -119,7 +119,7 @@ export function decodeOutcomes(block: Uint8Array): OutcomeColumns {
     offsets[i + 1] = offset;
   }
   const bytes = reader.bytes(offset);
-  if (reader.left > 0) throw new RangeError("a block has bytes after its end");
+  if (reader.left > 0) throw new RangeError("a block has trailing bytes");
   return { count, tasks, attempts, codes, micros, logs, offsets, bytes };
 }
 

@@ -58,7 +58,7 @@ const flag = z
   .enum(["true", "false"])
   .transform((word) => word === "true")
   .optional();
-const ownJobs = "A submitter may change only the jobs of its own name.";
+const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);
 const workerPath = z.object({ worker: workerId });
 const jobPath = z.object({ job: jobRef });
@@ -153,7 +153,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job",
     may: may.view,
-    summary: "One job; ?wait=MS waits up to that long for it to end",
+    summary: "One job; ?wait=MS waits up to that long for it to finish",
     params: jobPath,
     query: z.object({ wait: waitQuery.optional() }),
     answer: jobSchema,
@@ -175,7 +175,7 @@ export const routes = {
     only: ownJobs,
     status: 201,
     summary:
-      "Create a new job from the inputs whose tasks did not succeed; if the job has not ended, retry its held tasks",
+      "Create a new job from the inputs whose tasks did not succeed; if the job is unfinished, retry its held tasks",
     params: jobPath,
     body: z.strictObject(namedRetryFields).default({}),
     answer: jobSchema,
@@ -194,7 +194,7 @@ export const routes = {
     path: "/v1/jobs:retry",
     may: may.submit,
     only: ownJobs,
-    summary: "Retry all jobs that match a filter and ended without success, or have held tasks",
+    summary: "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
     // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
     body: z.strictObject({
       ...bulkBody,
@@ -226,7 +226,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/attempts",
     may: may.view,
-    summary: "Attempts of a job: active ones, then finished ones, newest first",
+    summary: "A job's attempts: active ones, then finished ones, newest first",
     params: jobPath,
     query: listQuery(pageQuery),
     answer: uncountedPage(listedAttemptSchema),
@@ -236,7 +236,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/outcomes",
     may: may.view,
-    summary: "Outcomes in the order recorded, from a position",
+    summary: "Outcomes in the order recorded, starting at a given position",
     params: jobPath,
     query: z.object({ after: z.string().optional(), follow: z.enum(["0", "1"]).default("0") }),
     gives: [outcomeStreamType, "application/x-ndjson"],
@@ -260,7 +260,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/tasks",
     may: may.view,
-    summary: "Tasks of a job; from=N begins at task N",
+    summary: "A job's tasks; from=N starts at task N",
     params: jobPath,
     query: listQuery({
       ...pageQuery,
@@ -288,7 +288,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/image",
     may: may.view,
-    summary: "The first image in the result of a task that has ended; 204 if it has none",
+    summary: "The first image in a finished task's result; 204 if there is none",
     params: taskPath,
     gives: ["image/png", "image/jpeg", "image/gif", "image/webp"],
   },
@@ -315,7 +315,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/logs",
     may: may.view,
-    summary: "What an attempt printed",
+    summary: "An attempt's output",
     params: taskPath,
     query: z.object({
       attempt: z.coerce.number().int().min(1).optional(),
@@ -336,7 +336,7 @@ export const routes = {
     method: "GET",
     path: "/v1/jobs/:job/logs",
     may: may.view,
-    summary: "Lines that the attempts of a job printed, merged by time",
+    summary: "The output lines of a job's attempts, merged by time",
     params: jobPath,
     query: z.object({
       ...pageQuery,
@@ -380,7 +380,7 @@ export const routes = {
     method: "GET",
     path: "/v1/workers/:worker",
     may: [...may.view, "worker"],
-    only: "A worker may read only itself.",
+    only: "A worker may read only its own record.",
     summary: "One worker",
     params: workerPath,
     answer: workerDetailSchema,
@@ -389,7 +389,7 @@ export const routes = {
     method: "GET",
     path: "/v1/workers/:worker/attempts",
     may: may.view,
-    summary: "Attempts of a worker: active ones, then finished ones, newest first",
+    summary: "A worker's attempts: active ones, then finished ones, newest first",
     params: workerPath,
     query: listQuery(pageQuery),
     answer: uncountedPage(listedAttemptSchema),
@@ -398,7 +398,7 @@ export const routes = {
     method: "POST",
     path: "/v1/workers/:worker/cordon",
     may: may.operate,
-    summary: "Stop giving a worker new tasks until this is undone",
+    summary: "Stop assigning new tasks to a worker until it is uncordoned",
     params: workerPath,
     body: z
       .strictObject({
@@ -412,7 +412,7 @@ export const routes = {
     method: "DELETE",
     path: "/v1/workers/:worker",
     may: may.operate,
-    summary: "Forget a worker that is lost or gone",
+    summary: "Remove a worker that is lost or has left",
     params: workerPath,
     /** Without `force`, a worker that may have the last copy of a needed blob is refused. */
     query: z.object({ force: flag }),
@@ -423,7 +423,7 @@ export const routes = {
     path: "/v1/workers/:worker/drain",
     may: [...may.operate, "worker"],
     only: "A worker may drain only itself, and cannot undo a drain.",
-    summary: "Let a worker finish its tasks and give it no new ones",
+    summary: "Let a worker finish its tasks without assigning it new ones",
     params: workerPath,
     body: z
       .strictObject({
@@ -439,14 +439,14 @@ export const routes = {
     method: "GET",
     path: "/v1/masters",
     may: [...may.view, "gateway"],
-    summary: "Masters as the responding master sees them; the leader has the fullest view",
+    summary: "Masters as seen by the responding master; the leader has the most complete view",
     answer: mastersSchema,
   },
   stepDown: {
     method: "POST",
     path: "/v1/masters/step-down",
     may: may.operate,
-    summary: "Make the leader hand over to a standby",
+    summary: "Transfer leadership to a standby",
     body: z
       .strictObject({
         /** The successor. By default, the first standby to campaign takes over. */

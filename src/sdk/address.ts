@@ -6,13 +6,13 @@ import { tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 export const portDefault = 7420;
-const hint = "Write it as HOST, HOST:PORT, [IPv6]:PORT or a URL.";
+const hint = "Use the form HOST, HOST:PORT, [IPv6]:PORT or a URL.";
 
 /** @throws SkeinError `usage` */
 export function urlOfAddress(address: string): string {
   // A token is a valid host name, so it would otherwise be sent to a name server.
   if (new RegExp(`${tokenPrefix}[\\w-]{16}`).test(address)) {
-    throw new SkeinError("usage", "A token was given in place of an address.", { hint });
+    throw new SkeinError("usage", "A token was passed instead of an address.", { hint });
   }
   const text = address.includes("://") ? address : `https://${withPort(address)}`;
   if (/^https?:/i.test(text) && URL.canParse(text)) return new URL(text).origin;

@@ -70,7 +70,7 @@ async function byName(
     const names = personFiles(env).map(clusterName).join(", ");
     throw new SkeinError(
       "unauthorized",
-      `${named} is not among the clusters joined here: ${names}.`,
+      `${named} is not one of the clusters that this machine has joined: ${names}.`,
       {
         hint: "Use one of these names, or set SKEIN_TOKEN. If a cluster has moved: `skein join NEW-ADDRESS`.",
       },
@@ -98,8 +98,8 @@ async function byDefault(
 
 function severalJoined(files: readonly string[]): SkeinError {
   const names = files.map(clusterName);
-  return new SkeinError("usage", `Several clusters are joined here: ${names.join(", ")}.`, {
-    hint: `Name one with --url or SKEIN_URL, as in --url ${names[0]}.`,
+  return new SkeinError("usage", `This machine has joined several clusters: ${names.join(", ")}.`, {
+    hint: `Select one with --url or SKEIN_URL, as in --url ${names[0]}.`,
   });
 }
 

@@ -112,7 +112,7 @@ interface AppSlot {
 
 function connectInApp(slot: AppSlot, options: ConnectOptions): Promise<Skein> {
   if (!slot.loading) return slot.connect(options);
-  throw new SkeinError("inside_task", "connect() was called while a worker loaded the app.", {
+  throw new SkeinError("inside_task", "connect() was called while a worker was loading the app.", {
     hint: "Call it inside a task's run, or use createProducer, which does nothing until its first call.",
   });
 }
@@ -127,9 +127,9 @@ function allowOwnCluster(options: ConnectOptions, env: Environment): (reason: st
   if (options.temporary === false) {
     throw new SkeinError(
       "unreachable",
-      "connect() has no address, and may not start a temporary cluster.",
+      "connect() has no address, and is not allowed to start a temporary cluster.",
       {
-        hint: "Set SKEIN_URL, or pass the option url.",
+        hint: "Set SKEIN_URL, or pass the url option.",
       },
     );
   }
@@ -182,7 +182,7 @@ function guarded(transport: Transport, laptop: Laptop): Transport {
     } catch (cause) {
       const why = laptop.ended();
       if (why === undefined) throw cause;
-      throw new SkeinError("unreachable", `The laptop cluster has ended: ${why}`, { cause });
+      throw new SkeinError("unreachable", `The laptop cluster exited: ${why}`, { cause });
     }
   };
 }

@@ -172,7 +172,7 @@ function withCoresAsNumber(policy: TaskPolicy<Cores>): TaskPolicy {
 function checkName(name: string): string {
   if (typeof name === "string" && namePattern.test(name)) return name;
   throw new SkeinError("invalid", `${JSON.stringify(name)} is not a valid task name.`, {
-    hint: "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.",
+    hint: "Use up to 128 letters, digits and _ . : @ # -, starting with a letter or digit.",
   });
 }
 

@@ -15,7 +15,7 @@ function checkUndo({ kind, name, policy }: Task<never, unknown>, undo: unknown):
   if (fault) throw new SkeinError("invalid", `${name}: ${fault.message}`, { hint: fault.hint });
   if (typeof undo === "function") return;
   throw new SkeinError("invalid", `${name}: undo is not a function.`, {
-    hint: "Write undo: async (input, ctx, { values, keyOf }) => { … }.",
+    hint: "Use undo: async (input, ctx, { values, keyOf }) => { … }.",
   });
 }
 
@@ -24,7 +24,7 @@ function checkErrors(task: string, errors: unknown): void {
   if (isList && new Set(errors.map(({ name }) => name)).size === new Set(errors).size) return;
   throw new SkeinError(
     "invalid",
-    `The errors of ${task} must be a list of classes with different names.`,
-    { hint: "Write errors: [CardError]. A recorded error finds its class by the name." },
+    `The errors option of ${task} must be a list of classes with distinct names.`,
+    { hint: "Use errors: [CardError]. A recorded error is matched to its class by name." },
   );
 }

@@ -27,7 +27,7 @@ export function connect(options: unknown = {}): unknown {
   }
   throw new SkeinError(
     "inside_task",
-    "connect() was called while a task's module was loaded on a worker.",
+    "connect() was called while a task's module was loading on a worker.",
   );
 }
 

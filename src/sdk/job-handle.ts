@@ -362,7 +362,7 @@ export class TaskHandle<out Output> {
     // Read to the end of the stream, which follows immediately, so that the connection can be reused.
     for await (const outcome of this.job.outcomes(options)) found ??= outcome;
     if (found) return found;
-    throw new SkeinError("internal", `Job ${this.id} ended without an outcome.`);
+    throw new SkeinError("internal", `Job ${this.id} finished without an outcome.`);
   }
 
   /** Waits for the task to end, and returns its job. @throws SkeinError `wait_expired` after `timeout` */

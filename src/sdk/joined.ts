@@ -56,8 +56,8 @@ export function clusterName(file: string): string {
 export function readJoined(file: string): Joined {
   const joined = parseJoined(file, readFileSync(file, "utf8"));
   if (joined) return joined;
-  throw new SkeinError("usage", `${file} is damaged: it does not hold an address and a token.`, {
-    hint: "Delete the file, and join again with a new line from `skein invite`.",
+  throw new SkeinError("usage", `${file} is corrupt: it does not contain an address and a token.`, {
+    hint: "Delete the file, and join again with a new join command from `skein invite`.",
   });
 }
 

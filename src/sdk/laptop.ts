@@ -84,7 +84,7 @@ export async function startLaptop(options: LaptopOptions = {}): Promise<Laptop> 
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("unreachable", `The laptop cluster did not start: ${why}${stderr()}`, {
       cause,
-      hint: "Try `skein up` by hand, or set SKEIN_URL to use a running cluster.",
+      hint: "Run `skein up` manually, or set SKEIN_URL to use a running cluster.",
     });
   }
 }
@@ -119,7 +119,7 @@ function cliFile(): string {
   const files = places.map((place) => fileURLToPath(new URL(place, import.meta.url)));
   const file = files.find((candidate) => existsSync(candidate));
   if (file !== undefined) return file;
-  throw new SkeinError("unreachable", `There is no skein CLI at ${files.join(" or ")}.`, {
+  throw new SkeinError("unreachable", `The skein CLI was not found at ${files.join(" or ")}.`, {
     hint: "Build it with `npm run build`, or set SKEIN_URL to use a running cluster.",
   });
 }
@@ -138,7 +138,7 @@ function watch(child: ChildProcess) {
       resolve();
     });
     child.once("exit", (code, signal) => {
-      how ??= signal ? `ended by ${signal}` : `exit code ${code}`;
+      how ??= signal ? `killed by ${signal}` : `exit code ${code}`;
       resolve();
     });
   });
@@ -156,7 +156,7 @@ async function readyLine(
   exited: Promise<void>,
   signal: AbortSignal | undefined,
 ): Promise<Ready> {
-  if (!child.stdout) throw new Error("its output is not readable");
+  if (!child.stdout) throw new Error("its output could not be parsed");
   const limit = AbortSignal.timeout(readyMs);
   const over = signal ? AbortSignal.any([signal, limit]) : limit;
   const lines = createInterface({ input: child.stdout, signal: over });
@@ -168,7 +168,7 @@ async function readyLine(
   over.addEventListener("abort", () => {
     found.reject(signal?.aborted ? signal.reason : new Error(`not ready after ${readyMs} ms`));
   });
-  void exited.then(() => found.reject(new Error("it ended before it was ready")));
+  void exited.then(() => found.reject(new Error("it exited before it was ready")));
   try {
     return await found.promise;
   } finally {

@@ -59,7 +59,7 @@ export function dialerFor(token: string, dataDir: string): Dialer {
 export function checkTokenIsWhole(token: string, masters: readonly string[]): void {
   const isDamaged = token.includes(tokenPrefix) && !parseToken(token);
   if (!isDamaged || !masters.some((url) => url.startsWith("https:"))) return;
-  throw new SkeinError("unauthorized", "The token was not copied correctly, so it was not sent.", {
+  throw new SkeinError("unauthorized", "The token is malformed, so it was not sent.", {
     hint: `Copy it again, without quotes: ${tokenPrefix} and 43 more characters.`,
   });
 }
@@ -123,7 +123,7 @@ export function secretVariable(env: Environment, name: string): string | undefin
     fault = `cannot be read (${(error as NodeJS.ErrnoException).code})`;
   }
   // The path is not shown, because it may be the secret itself, set in the wrong variable.
-  throw new SkeinError("usage", `The file that ${name}_FILE names ${fault}.`, {
-    hint: `Name a file that holds the value and that this user may read, or set ${name} instead.`,
+  throw new SkeinError("usage", `The file specified by ${name}_FILE ${fault}.`, {
+    hint: `Specify a readable file that contains the value, or set ${name} instead.`,
   });
 }

@@ -21,8 +21,8 @@ export function noticeOwnCluster(
   let isSaid = asked.temporary === true;
   const what =
     asked.dataDir === undefined
-      ? "a temporary cluster. Its jobs are deleted when this program ends"
-      : `a cluster in ${asked.dataDir}. Its jobs run only while this program does`;
+      ? "a temporary cluster. Its jobs are deleted when this program exits"
+      : `a cluster in ${asked.dataDir}. Its jobs run only while this program is running`;
   const say = (reason: string) => {
     if (isSaid) return;
     isSaid = true;
@@ -36,9 +36,9 @@ export function noticeOwnCluster(
 }
 
 function reasonToDoubt({ url, token }: Asked, env: Environment): string | undefined {
-  if (url !== undefined) return "The option url is empty";
+  if (url !== undefined) return "The url option is empty";
   if (env["SKEIN_URL"] !== undefined) return "SKEIN_URL is empty";
-  if (token) return "A token was given";
+  if (token) return "A token was passed";
   if (env["SKEIN_TOKEN"] || env["SKEIN_TOKEN_FILE"]) return "SKEIN_TOKEN is set";
   return env["NODE_ENV"] === "production" ? "NODE_ENV is production" : undefined;
 }

@@ -69,12 +69,12 @@ export function notReached(
   const slow = errors.find(isSilence);
   const cause = asError(slow ?? errors[0]);
   const [why, advice] = explain(cause, urls[0]);
-  const message = `No master answers at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
+  const message = `No master is reachable at ${urls.map(({ host }) => host).join(", ")}: ${why}.`;
   if (slow) return new SkeinError("unreachable", message, { cause, hint: slowMasterHint });
   // Only the variable's name is shown, because its value may contain a password.
   const variable = Object.keys(env).find((name) => /^(https?|all)_proxy$/i.test(name) && env[name]);
   const proxy = variable
-    ? ` ${variable} is set, but Skein does not support HTTP proxies yet: it needs a direct connection.`
+    ? ` ${variable} is set, but Skein does not support HTTP proxies yet: it requires a direct connection.`
     : "";
   return new SkeinError("unreachable", message, { cause, hint: advice + moved + proxy });
 }
@@ -85,23 +85,23 @@ function explain(
 ): [string, string] {
   const host = url?.hostname.replace(/^\[|\]$/g, "") ?? "";
   const isHere = host === "localhost" || isLoopback(host);
-  const firewall = isHere ? "" : `Does a firewall block TCP port ${url?.port || "443"}?`;
+  const firewall = isHere ? "" : `Is a firewall blocking TCP port ${url?.port || "443"}?`;
   switch (code) {
     case "ECONNREFUSED":
-      return ["connection refused", `Does a master run there, with --listen? ${firewall}`.trim()];
+      return ["connection refused", `Is a master running there with --listen? ${firewall}`.trim()];
     case "ENOTFOUND":
     case "EAI_AGAIN":
-      return ["the host name cannot be looked up", "Check its spelling, or use the IP address."];
+      return ["the host name cannot be resolved", "Check its spelling, or use the IP address."];
     case "EHOSTUNREACH":
     case "ENETUNREACH":
       return [
-        "no route to that host",
-        `Is it on, and in a network that this machine reaches? ${firewall}`,
+        "no route to host",
+        `Is the host up and reachable from this machine? ${firewall}`,
       ];
     default:
       return [
         message || code,
-        firewall || "The master on this machine may be overloaded. Try again.",
+        firewall || "The master on this machine may be overloaded. Retry later.",
       ];
   }
 }

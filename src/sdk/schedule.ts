@@ -79,16 +79,16 @@ export async function setSchedule(
   ]);
   const wrong = notRepeated.find((option) => options[option] !== undefined);
   if (wrong !== undefined) {
-    throw new SkeinError("invalid", `A schedule cannot have the option ${wrong}.`, {
-      hint: "Leave it out. To run jobs in order, schedule a task that submits them.",
+    throw new SkeinError("invalid", `A schedule does not accept the option ${wrong}.`, {
+      hint: "Remove it. To run jobs in order, schedule a task that submits them.",
     });
   }
   if (
     gangSize !== undefined &&
     !(Number.isInteger(gangSize) && gangSize >= 2 && gangSize <= limits.gangMax)
   ) {
-    throw new SkeinError("invalid", `A gang has 2 to ${limits.gangMax} tasks, not ${gangSize}.`, {
-      hint: "Change gangSize, or leave it out.",
+    throw new SkeinError("invalid", `A gang must have 2 to ${limits.gangMax} tasks, not ${gangSize}.`, {
+      hint: "Change or remove gangSize.",
     });
   }
   const { signal } = options;

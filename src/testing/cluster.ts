@@ -85,7 +85,7 @@ export async function startTestCluster(options: TestClusterOptions = {}): Promis
     workers.push(opening.use(worker));
     // Until then the master would refuse the app's names.
     const exit = app && (await Promise.race([registered.promise, worker.closed]));
-    if (exit) throw appFailed(`The master refused the app: ${exit.reason}`, "Correct the app.");
+    if (exit) throw appFailed(`The master rejected the app: ${exit.reason}`, "Fix the app.");
   }
   const skein = opening.use(await connect({ url: master.url, token: master.token }));
   const gateway = opening.use(

@@ -115,14 +115,14 @@ function isGiven([, value]: readonly [string, unknown]): boolean {
 }
 
 function noCluster(): never {
-  throw new SkeinError("usage", "This context has no cluster, so it has no ctx.skein.", {
-    hint: "Give it one: fakeTaskContext({ skein: cluster.skein }), with a cluster from startTestCluster().",
+  throw new SkeinError("usage", "This context has no cluster, so ctx.skein is unavailable.", {
+    hint: "Pass one: fakeTaskContext({ skein: cluster.skein }), with a cluster from startTestCluster().",
   });
 }
 
 async function noChildren(): Promise<never> {
   throw new SkeinError("usage", "This context has no cluster, so it cannot invoke a child.", {
-    hint: "Test the task with runTask, or give the context an invoke of your own.",
+    hint: "Test the task with runTask, or pass your own invoke to the context.",
   });
 }
 

@@ -56,9 +56,9 @@ export class MemoryFlow {
     const [failure] = this.#failedUndos;
     if (failure) throw failure;
     if (this.#cancelAt === undefined || this.cancelled.aborted) return;
-    const message = `The task has ended without reaching ${JSON.stringify(this.#cancelAt)}, so it was not cancelled.`;
+    const message = `The task finished without reaching ${JSON.stringify(this.#cancelAt)}, so it was not cancelled.`;
     throw new SkeinError("usage", message, {
-      hint: "Give cancelAt the name of a step, wait or invoke that this input leads to.",
+      hint: "Set cancelAt to the name of a step, wait or invoke that this input reaches.",
     });
   }
 }

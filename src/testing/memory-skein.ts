@@ -9,7 +9,7 @@ import type { Skein } from "../sdk/index.ts";
 
 export function memorySkein(enqueued: JobToEnqueue[]): Skein {
   const jobs = new NamedJobs(async ({ path, body = "" }) => {
-    if (path !== "/v1/enqueue") throw noCluster("look at or change a job");
+    if (path !== "/v1/enqueue") throw noCluster("read or change a job");
     // `NamedJobs` wrote it, and gave each job an id.
     const sent = JSON.parse(body) as { jobs: JobToEnqueue[] };
     const items = sent.jobs.map((job) => {

@@ -114,7 +114,7 @@ async function runWith(
 ): Promise<RanTask<unknown>> {
   if (!task.run) {
     throw new SkeinError("usage", `${task.name} is a command, which runTask cannot run.`, {
-      hint: "Use startTestCluster(). For a child, give a stand-in in `children`.",
+      hint: "Use startTestCluster(). For a child, pass a stub in `children`.",
     });
   }
   const json = encodeValue(input ?? null);

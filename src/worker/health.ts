@@ -120,7 +120,7 @@ export class Health implements Executor {
       this.#doubts = 0;
       this.#trials = 0;
       if (before === undefined) return;
-      log.info("this worker can start work again");
+      log.info("worker recovered; accepting tasks again");
     } else {
       const waitMs = Math.min(trialMs.max, trialMs.first * this.#trials);
       this.#timer = clock.after(waitMs, () => {
@@ -128,7 +128,7 @@ export class Health implements Executor {
         this.#try();
       });
       if (before === this.#ailing) return;
-      log.warn("this worker cannot start tasks and returns them until it recovers", { reason });
+      log.warn("worker cannot start tasks; returning them until it recovers", { reason });
     }
     onChange(this.#ailing !== undefined);
   }
@@ -140,12 +140,12 @@ const ailmentCharsMax = 200;
 export function ailmentOf(reason: string): string {
   const [, node] = /spawn (\/.*) ENOENT/.exec(reason) ?? [];
   if (node !== undefined)
-    return `${node} is gone; start the worker again with the Node that is there`;
+    return `${node} no longer exists; restart the worker with the installed Node`;
   if (/ENOSPC|EDQUOT/.test(reason)) return "its disk is full, or has no inodes left";
   if (/EROFS/.test(reason)) return "its disk is read-only";
-  if (/EMFILE|ENFILE/.test(reason)) return "no more files can be opened there (ulimit -n)";
+  if (/EMFILE|ENFILE/.test(reason)) return "it has reached the open file limit (ulimit -n)";
   if (/EAGAIN|ENOMEM|pthread_create|Resource temporarily unavailable/.test(reason)) {
-    return "no more processes can be started there (ulimit -u, or memory)";
+    return "it cannot start more processes (ulimit -u, or memory)";
   }
   const [first = ""] = reason.split("\n", 1);
   return first.replace(/\/slots\/-?\d+-[0-9a-f]+\S*/, "/slots").slice(0, ailmentCharsMax);

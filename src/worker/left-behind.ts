@@ -48,7 +48,7 @@ export async function deliverLeftBehind(options: LeftBehindOptions): Promise<voi
       turn.release();
     }
   } catch (error) {
-    log.warn("could not check the folders of other workers in this directory", { error });
+    log.warn("failed to check for data left by other workers in this directory", { error });
   }
 }
 
@@ -69,7 +69,7 @@ async function lookAfter(id: string, dir: string, options: LeftBehindOptions): P
     lock.release();
   }
   if (reports === 0 || !start) return;
-  log.info("delivering outcomes that another worker of this directory left", { worker: id });
+  log.info("delivering outcomes left by another worker in this directory", { worker: id });
   const worker = await start(id, dir);
   worker.drain(deliverMs);
   await worker.closed;

@@ -84,7 +84,7 @@ export class Lives implements RunningWorker {
         if (this.#isLeaving) this.#life.stop(); // drained or stopped during the restart
       }
     } catch (error) {
-      this.#o.log.error("the worker could not restart", { error });
+      this.#o.log.error("worker failed to restart", { error });
       return { code: 1, reason: `it could not restart: ${String(error)}` };
     } finally {
       await this.#o.lock[Symbol.asyncDispose]();
@@ -108,5 +108,5 @@ async function setAside({ outcomes, asideDir, log }: LivesOptions): Promise<void
       if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
     }
   }
-  log.info("outcomes that the cluster does not know were set aside", { folder });
+  log.info("quarantined outcomes that are unknown to the cluster", { folder });
 }

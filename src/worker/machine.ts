@@ -23,8 +23,8 @@ export function detectAmounts(said: Amounts = {}, capacity?: Capacity): Amounts 
 /** Orphaned processes remain zombies until process 1 reaps them, and Node does not reap them. */
 export function warnWithoutInit(log: Log, first = firstProgram()): void {
   if (first !== "node") return;
-  const whose = process.pid === 1 ? "this worker is process 1" : "process 1 is node";
-  log.warn(`${whose}: orphaned processes will pile up as zombies; start the container with --init`);
+  const whose = process.pid === 1 ? "this worker is PID 1" : "PID 1 is node";
+  log.warn(`${whose}: orphaned processes will accumulate as zombies; start the container with --init`);
 }
 
 /** Polls the free disk space so that `free` is cheap. */

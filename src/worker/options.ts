@@ -66,7 +66,7 @@ export interface WorkerOptions extends DataOptions, PrepareOptions {
   readonly ofDrill?: boolean;
 }
 
-const nameRule = "Letters, digits and _ . : @ # -, at most 128.";
+const nameRule = "Use up to 128 letters, digits and _ . : @ # -.";
 
 /** @throws SkeinError `usage` */
 export function checkOptions(options: WorkerOptions): void {
@@ -74,8 +74,8 @@ export function checkOptions(options: WorkerOptions): void {
   const wrong = masters.find((url) => originOf(url) === undefined);
   if (wrong !== undefined || masters.length === 0) {
     const message =
-      wrong === undefined ? "A worker needs a master" : `${wrong} is not a valid address`;
-    throw new SkeinError("usage", message, { hint: "Name masters as http://host:7420." });
+      wrong === undefined ? "A worker requires a master address" : `${wrong} is not a valid address`;
+    throw new SkeinError("usage", message, { hint: "Specify masters as http://host:7420." });
   }
   // Only a drill may use names that begin with a colon.
   if (!options.ofDrill) checkOffer(options);
@@ -89,7 +89,7 @@ export function checkAdvertise(address: string | undefined): void {
   const isValid = isIP(address) === 6 || (host && Number(port) >= 1 && Number(port) <= 65_535);
   if (isValid && !["0.0.0.0", "::", "[::]"].includes(host ?? address)) return;
   throw new SkeinError("usage", `${JSON.stringify(address)} is not a valid address to advertise.`, {
-    hint: "Write the address by which other machines reach this one, as host or host:port.",
+    hint: "Specify the address at which other machines reach this one, as host or host:port.",
   });
 }
 
@@ -110,13 +110,13 @@ export function checkOffer(offer: Offer): void {
   if (fault) throw new SkeinError("usage", fault, { hint: devicesHint });
   if (offer.sandbox) checkSandbox(offer.sandbox);
   else if (labels[sandboxLabel.name] === sandboxLabel.value) {
-    const message = "The label sandbox=on promises a sandbox, and this worker has none.";
+    const message = "The label sandbox=on is set, but this worker has no sandbox.";
     throw new SkeinError("usage", message, { hint: "Use --sandbox, which sets the label." });
   }
   const names = Object.keys(labelsOf(offer)).length;
   if (names > limits.labelsMax) {
-    const message = `A worker has at most ${limits.labelsMax} labels, not ${names}.`;
-    throw new SkeinError("usage", message, { hint: "Remove some. Skein's own labels count too." });
+    const message = `A worker can have at most ${limits.labelsMax} labels, not ${names}.`;
+    throw new SkeinError("usage", message, { hint: "Remove some. Built-in labels count too." });
   }
   const long = Object.entries(labels).find(([, value]) => value.length > limits.labelCharsMax);
   if (!long) return;
@@ -140,6 +140,6 @@ export function labelsOf({ labels, sandbox, toolsPath, prepare }: Offer): Labels
 
 function checkName(what: string, name: string): void {
   if (namePattern.test(name)) return;
-  const message = `${JSON.stringify(name)} cannot be the ${what} of a worker.`;
+  const message = `${JSON.stringify(name)} is not a valid worker ${what}.`;
   throw new SkeinError("usage", message, { hint: nameRule });
 }

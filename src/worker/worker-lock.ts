@@ -26,18 +26,18 @@ export async function lockDataDir(
 ): Promise<AsyncDisposable> {
   const foreign = foreignFiles(dataDir, ownPaths);
   if (foreign) {
-    const message = `Files of this worker belong to another user, and this one may not write them: ${foreign.names}.`;
+    const message = `Some of this worker's files belong to another user and are not writable: ${foreign.names}.`;
     throw new SkeinError("data_unusable", message, {
-      hint: `Give them to this user: ${foreign.todo}. Somebody has run Skein there as another user, maybe as root.`,
+      hint: `Change their owner: ${foreign.todo}. Skein was run there as another user, possibly root.`,
     });
   }
   const file = join(dataDir, "worker.lock");
   makePrivateDir(dataDir);
   const lock = await waitForFileLock(file, patience);
   if (!lock.taken) {
-    const message = `A worker works in ${dataDir} already: ${lock.by}`;
+    const message = `Another worker is already using ${dataDir}: ${lock.by}`;
     throw new SkeinError("worker_id_in_use", message, {
-      hint: "Give this worker a data directory of its own, or stop the other one.",
+      hint: "Use a separate data directory for this worker, or stop the other one.",
     });
   }
   if (!existsSync(file)) {

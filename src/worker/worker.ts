@@ -55,7 +55,7 @@ const lastOutputMs = 2_000;
 /** Masters of an older protocol take the registration, and ignore its manifest. */
 const appsProtocol = 5;
 const appIgnored =
-  "the leader is too old for apps, so no job reaches this app; upgrade the masters";
+  "the leader is too old to support apps, so this app receives no jobs; upgrade the masters";
 
 /** Resolves once the worker starts connecting. Rejects if the data directory already has a worker, or the app fails. */
 export async function startWorker(options: WorkerOptions): Promise<RunningWorker> {
@@ -63,7 +63,7 @@ export async function startWorker(options: WorkerOptions): Promise<RunningWorker
   for (const name of options.prepareEnv ?? []) buildOnlyNames.add(name);
   const { dataDir, log } = options;
   const onWait = (by: string): void =>
-    log.warn("waiting for an earlier worker of this directory, which is ending", { by });
+    log.warn("waiting for the previous worker in this directory to exit", { by });
   const lock = await lockDataDir(dataDir, { onWait });
   const loader = options.app && new AppLoader(options.app, options);
   const begin = async () =>
@@ -283,8 +283,8 @@ class WorkerProcess implements Life {
     const isFull = this.#data.blobs.stopsTasks;
     if (isFull === this.#isDiskFull) return;
     this.#isDiskFull = isFull;
-    if (isFull) this.#o.log.warn("the disk is nearly full, so this worker starts no tasks");
-    else this.#o.log.info("the disk has room for tasks again");
+    if (isFull) this.#o.log.warn("disk nearly full; not starting tasks");
+    else this.#o.log.info("disk space recovered; starting tasks again");
     this.#sayAiling();
   }
 
@@ -356,7 +356,7 @@ class WorkerProcess implements Life {
     try {
       this.#bundles.removeUnused(this.agent.attempts.bundles, this.#retentionClock.wall());
     } catch (error) {
-      this.#o.log.warn("old bundles could not be removed; trying again in an hour", { error });
+      this.#o.log.warn("failed to remove old bundles; retrying in an hour", { error });
     }
     systemClock.after(bundleCleanupMs, () => this.#removeBundles());
   }
@@ -434,7 +434,7 @@ class WorkerProcess implements Life {
   }
 
   drain(deadlineMs = 0): void {
-    this.agent.leave("told to leave", deadlineMs);
+    this.agent.leave("drain requested", deadlineMs);
   }
 
   stop(): void {
@@ -453,9 +453,9 @@ class WorkerProcess implements Life {
   async #close(exit: WorkerExit): Promise<void> {
     const { log } = this.#o;
     const { reason } = exit;
-    if (this.restarts) log.warn("this worker is stopping its tasks and restarting", { reason });
+    if (this.restarts) log.warn("stopping tasks and restarting the worker", { reason });
     else log[exit.code === 0 ? "info" : "error"]("the worker is exiting", { reason });
-    this.#ending.abort(new Error("the worker ends"));
+    this.#ending.abort(new Error("the worker is shutting down"));
     this.#shipper.keepMasters();
     this.#sessions.expectClosing();
     this.#machine.stop();

@@ -45,9 +45,9 @@ const checkEndpoint = "Check the endpoint in --store, the network and the provid
 const remedies: readonly (readonly [RegExp, StoreUnavailable["kind"], string])[] = [
   [/NoSuchBucket/, "refused", "Create the bucket, or correct its name in --store."],
   [/AccessKey|Signature|Token|^401/, "refused", `Correct ${keyVariables}.`],
-  [/Skewed/, "refused", "Set this machine's clock."],
-  [/Region|HeaderMalformed|^30/, "refused", "Give the bucket's own region or endpoint in --store."],
-  [/Quota|StorageFull|^507/, "full", "Raise the bucket's quota, or give it more room."],
+  [/Skewed/, "refused", "Synchronize this machine's clock."],
+  [/Region|HeaderMalformed|^30/, "refused", "Specify the bucket's region or endpoint in --store."],
+  [/Quota|StorageFull|^507/, "full", "Raise the bucket's quota, or add storage capacity."],
   [
     /^403/,
     "refused",
@@ -114,7 +114,7 @@ export class S3Http {
   }
 
   strange(): StoreUnavailable {
-    return this.#failure("away", "gave an answer that S3 does not allow", checkEndpoint);
+    return this.#failure("away", "returned an invalid S3 response", checkEndpoint);
   }
 
   async #request({ method, key, query = {}, headers, body, signal }: S3Call): Promise<Response> {
@@ -163,7 +163,7 @@ export class S3Http {
     const region = String(headers["x-amz-bucket-region"] ?? field(text, "Region"));
     const isElsewhere = statusCode <= 400 && region !== "" && region !== this.#options.url.region;
     const what = `${kind === "away" ? "failed" : "refused"} a ${verbs[method]} (${why})`;
-    return this.#failure(kind, what, isElsewhere ? `Put region=${region} into --store.` : todo);
+    return this.#failure(kind, what, isElsewhere ? `Add region=${region} to --store.` : todo);
   }
 
   #broken(error: unknown): StoreUnavailable {
@@ -171,7 +171,7 @@ export class S3Http {
     // The message of a bad header would quote its value.
     const { code, name }: NodeJS.ErrnoException = asError(error);
     const why = typeof code === "string" ? code : name;
-    const trust = "If its certificate is from your own authority, set NODE_EXTRA_CA_CERTS.";
+    const trust = "If its certificate is signed by a private CA, set NODE_EXTRA_CA_CERTS.";
     return this.#failure(
       "away",
       `cannot be reached (${why})`,

@@ -34,16 +34,16 @@ const parameters = new Map([
 
 /** @throws BadBucket */
 export function parseBucketUrl(text: string): BucketUrl {
-  if (/@|%40/.test(text)) throw bad("must not hold keys", `Put them into ${keyVariables}.`);
+  if (/@|%40/.test(text)) throw bad("must not contain credentials", `Set them in ${keyVariables}.`);
   const [, bucket, path = "", search] =
     /^s3:\/\/([a-z\d][a-z\d._-]+[a-z\d])(\/[^?#]*)?(\?[^#]*)?$/.exec(text) ?? [];
   if (bucket === undefined) {
     const forms = "s3://BUCKET/PREFIX?region=REGION or s3://BUCKET/PREFIX?endpoint=https://HOST";
-    throw bad("does not name a bucket", `Write ${forms}, with the bucket in lower case.`);
+    throw bad("does not name a bucket", `Use ${forms}, with the bucket name in lower case.`);
   }
   const folders = path.split("/").filter(Boolean);
   if (folders.some((name) => !/^[\w=-][\w.=-]*$/.test(name))) {
-    throw bad("has an unusable prefix", "Use letters, digits, dashes and slashes.");
+    throw bad("has an invalid prefix", "Use letters, digits, dashes and slashes.");
   }
   const query = checked(new URLSearchParams(search));
   const given = query.get("endpoint");
@@ -55,7 +55,7 @@ export function parseBucketUrl(text: string): BucketUrl {
   const root = URL.canParse(endpoint) ? new URL(endpoint).href.replace(/\/+$/, "") : "";
   const base = style === "path" ? `${root}/${bucket}` : root.replace("//", `//${bucket}.`);
   if (!URL.canParse(base))
-    throw bad("has an unusable endpoint", "Write endpoint=https://HOST:PORT.");
+    throw bad("has an invalid endpoint", "Use endpoint=https://HOST:PORT.");
   return {
     address: `s3://${[bucket, ...folders].join("/")}${given === null ? "" : `?endpoint=${root}`}`,
     base,
@@ -69,11 +69,11 @@ function checked(query: URLSearchParams): URLSearchParams {
   for (const [name, value] of query) {
     const known = parameters.get(name);
     if (!known || query.getAll(name).length > 1) {
-      const hint = `It takes ${[...parameters.keys()].join(", ")}. Keys go into ${keyVariables}.`;
+      const hint = `Valid parameters are ${[...parameters.keys()].join(", ")}. Set credentials in ${keyVariables}.`;
       throw bad("has an unknown or repeated parameter", hint);
     }
     if (!known.form.test(value))
-      throw bad(`has a wrong value for ${name}`, `Write ${name}=${known.example}.`);
+      throw bad(`has an invalid value for ${name}`, `Use ${name}=${known.example}.`);
   }
   return query;
 }
@@ -84,5 +84,5 @@ function regionOf(endpoint: string): string {
 }
 
 function bad(fault: string, hint: string): BadBucket {
-  return new BadBucket(`The URL of --store ${fault}.`, hint);
+  return new BadBucket(`The --store URL ${fault}.`, hint);
 }

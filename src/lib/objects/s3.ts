@@ -128,7 +128,7 @@ export function awsChain(
   }
   return () =>
     provide().catch((error: unknown) => {
-      const message = `AWS's provider chain has no keys for the bucket (${asError(error).name}).`;
-      throw new StoreUnavailable("refused", message, "Give this machine or container a role.");
+      const message = `The AWS credential provider chain found no credentials for the bucket (${asError(error).name}).`;
+      throw new StoreUnavailable("refused", message, "Attach an IAM role to this machine or container.");
     });
 }

@@ -8,7 +8,7 @@ export function listenOn(
   server: Server,
   host: string | undefined,
   port: number,
-  { backlog, option = "--port (0: any free one)" }: { backlog?: number; option?: string } = {},
+  { backlog, option = "--port (0 picks a free port)" }: { backlog?: number; option?: string } = {},
 ): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
     const listens = () => resolve(server.address() as AddressInfo); // Only a pipe has a string here.
@@ -34,7 +34,7 @@ function cannotListen(
   // This is no usage error: at boot the address may be yet to come, and a service manager should try again.
   if (cause.code === "EADDRNOTAVAIL" || cause.syscall === "getaddrinfo") {
     return new PortRefused("conflict", `${host} is not an address of this machine.`, {
-      hint: `If others reach this machine there, as behind NAT, use \`--listen --advertise ${host}\`.`,
+      hint: `If other machines reach this one at that address, such as through NAT, use \`--listen --advertise ${host}\`.`,
       cause,
     });
   }
@@ -42,6 +42,6 @@ function cannotListen(
   const message = isTaken
     ? `Port ${port} on ${host} is in use.`
     : `Cannot listen: ${cause.message}`;
-  const hint = `Stop what uses it, or choose another with ${option}.`;
+  const hint = `Stop the process that is using it, or choose another port with ${option}.`;
   return new PortRefused("conflict", message, { hint, cause });
 }

@@ -43,7 +43,7 @@ export async function planListening(options: ListenOptions, log: Log): Promise<L
   const other = loopbackNames.includes(plain) ? undefined : plain;
   const named = typeof listen === "string" ? listen : other;
   if (other !== undefined && other !== named) {
-    throw usage("--host and --listen name different addresses.", "Leave out --host.");
+    throw usage("--host and --listen specify different addresses.", "Remove --host.");
   }
   const hasTls = listen === true || named !== undefined;
   const host = hasTls ? checkHost(named) : plain;
@@ -62,15 +62,15 @@ function checkHost(named: string | undefined): string | undefined {
   const isName = /^[\w.-]+$/.test(host) && !/^[\d.]+$/.test(host);
   if (isName || (isIP(host) !== 0 && !host.includes("%"))) return host;
   throw usage(
-    `"${named}" is not a valid address to listen on.`,
-    "Name an IP address or a host name, or none for all addresses. The port goes in --port.",
+    `"${named}" is not a valid listen address.`,
+    "Specify an IP address or a host name, or omit it to listen on all addresses. Set the port with --port.",
   );
 }
 
 function plainAddress({ advertise }: ListenOptions): ListenPlan["advertise"] {
   if (advertise === undefined) return undefined;
   if (/^https?:/.test(advertise) && URL.canParse(advertise)) return () => advertise;
-  throw notAdvertised(advertise, "Add --listen. For a tunnel, write it as http://host:port.");
+  throw notAdvertised(advertise, "Add --listen. For a tunnel, use the form http://host:port.");
 }
 
 function secureAddress({ advertise }: ListenOptions, host = ""): ListenPlan["advertise"] {
@@ -79,12 +79,12 @@ function secureAddress({ advertise }: ListenOptions, host = ""): ListenPlan["adv
   const text = hasScheme ? advertise : `https://${inUrl(advertise)}`;
   const url = URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol !== "https:" || url.href !== `${url.origin}/`) {
-    throw notAdvertised(advertise, "Write it as host, host:port or https://host:port.");
+    throw notAdvertised(advertise, "Use the form host, host:port or https://host:port.");
   }
   const { hostname, origin } = url;
   if (["0.0.0.0", "[::]"].includes(hostname) || (namesLoopback(hostname) && !namesLoopback(host))) {
-    const why = "On another machine it means that machine.";
-    throw notAdvertised(advertise, `${why} Name the address by which others reach this one.`);
+    const why = "Other machines would resolve it to themselves.";
+    throw notAdvertised(advertise, `${why} Specify the address at which they can reach this one.`);
   }
   return (port) => (hasScheme || /:\d+\/?$/.test(text) ? origin : `${origin}:${port}`);
 }
@@ -92,9 +92,9 @@ function secureAddress({ advertise }: ListenOptions, host = ""): ListenPlan["adv
 async function certificateOf({ certFile, keyFile }: ListenOptions, hasTls: boolean, log: Log) {
   if (certFile === undefined && keyFile === undefined) return undefined;
   if (certFile === undefined || keyFile === undefined) {
-    throw usage("A certificate and its key are both needed.", "Use --cert FILE --key FILE.");
+    throw usage("A certificate and its key are both required.", "Use --cert FILE --key FILE.");
   }
-  if (!hasTls) throw usage("--cert needs TLS, which is off without --listen.", "Add --listen.");
+  if (!hasTls) throw usage("--cert requires TLS, which is disabled without --listen.", "Add --listen.");
   return OwnCertificate.open({ certFile, keyFile }, log);
 }
 

@@ -47,7 +47,7 @@ export async function openShared(
   const bound = await listenOnFree(shared, plan);
   if (host !== undefined && isLoopback(bound.address) && !namesLoopback(host)) {
     await shared.close();
-    const message = `${host} means ${bound.address} here, which no other machine can reach.`;
+    const message = `${host} resolves to ${bound.address} here, which no other machine can reach.`;
     throw new PortRefused("usage", message, { hint: `Use \`--listen --advertise ${host}\`.` });
   }
   const { address, look } = addressOf(bound, options);
@@ -99,8 +99,8 @@ function addressOf(
   const served = () => ownAddresses().filter((one) => bound === "::" || isIPv4(one));
   let [chosen = ""] = served();
   if (chosen === "") {
-    const todo = "Connect it to a network, or name its address with --advertise.";
-    log.warn("this machine has no network address, so its name stands in for one", { todo });
+    const todo = "Connect it to a network, or specify its address with --advertise.";
+    log.warn("this machine has no network address; using its host name instead", { todo });
   }
   const look = () => {
     const now = served();

@@ -50,13 +50,13 @@ export class OwnCertificate {
       if (pair.key !== before.key || pair.certificate !== before.certificate) {
         this.#validTo = checkPair(pair, this.#files);
         this.pair = pair;
-        this.#log.info("a new certificate is in use", { file: this.#files.certFile });
+        this.#log.info("certificate reloaded", { file: this.#files.certFile });
       }
       this.#failures = 0;
     } catch (error) {
       // A renewal writes one file after the other, so a single failure is normal.
       const why = asError(error).message;
-      if (++this.#failures === 2) this.#log.error("the earlier certificate stays in use", { why });
+      if (++this.#failures === 2) this.#log.error("keeping the previous certificate", { why });
     }
     this.#tellExpired();
     return this.pair !== before;
@@ -67,7 +67,7 @@ export class OwnCertificate {
     this.#log.error("the certificate has expired, so browsers will warn", {
       file: this.#files.certFile,
       expired: new Date(this.#validTo).toISOString(),
-      todo: "Renew it. The new files are read without a restart.",
+      todo: "Renew it. The new files are loaded without a restart.",
     });
     this.#validTo = Infinity; // Once is enough.
   }
@@ -77,9 +77,9 @@ async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPai
   const read = (flag: string, file: string) =>
     readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
       // Somebody may have passed the content in place of the file's name.
-      const name = file.includes("-----") ? "that was named" : file;
+      const name = file.includes("-----") ? "you specified" : file;
       throw new PortRefused("usage", `The ${flag} file ${name} cannot be read (${code}).`, {
-        hint: "Name a file that the user who runs this command may read.",
+        hint: "Specify a file that the current user can read.",
       });
     });
   return { certificate: await read("--cert", certFile), key: await read("--key", keyFile) };
@@ -87,23 +87,23 @@ async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPai
 
 /** Returns when the certificate expires. */
 function checkPair({ certificate, key }: KeyPair, { certFile, keyFile }: CertificateFiles): number {
-  const leaf = orSay(`${certFile} holds no certificate.`, () => new X509Certificate(certificate));
+  const leaf = orSay(`${certFile} contains no certificate.`, () => new X509Certificate(certificate));
   // The empty passphrase keeps OpenSSL from asking for one on the terminal.
-  const secret = orSay(`${keyFile} holds no private key without a passphrase.`, () =>
+  const secret = orSay(`${keyFile} contains no unencrypted private key.`, () =>
     createPrivateKey({ key, passphrase: "" }),
   );
   if (!leaf.checkPrivateKey(secret)) {
-    const message = `The key in ${keyFile} does not belong to the first certificate in ${certFile}.`;
+    const message = `The key in ${keyFile} does not match the first certificate in ${certFile}.`;
     throw new PortRefused("usage", message, { hint });
   }
-  orSay(`TLS cannot use ${certFile}: its chain is damaged, or its key is too weak.`, () =>
+  orSay(`TLS cannot use ${certFile}: its chain is invalid, or its key is too weak.`, () =>
     createSecureContext({ cert: certificate, key }),
   );
   return Date.parse(leaf.validTo);
 }
 
 const hint =
-  "--cert takes the certificate followed by its chain, and --key takes its private key, both as PEM.";
+  "--cert expects the certificate followed by its chain, and --key expects its private key, both in PEM format.";
 
 function orSay<T>(message: string, parse: () => T): T {
   try {

@@ -111,7 +111,7 @@ export class SharedPort {
       backlog: this.#options.http.maxConnections,
     });
     const { log } = this.#options;
-    listener.on("error", (error) => log.warn("a connection could not be accepted", { error }));
+    listener.on("error", (error) => log.warn("failed to accept a connection", { error }));
     this.#listeners.push(listener);
     return bound;
   }
@@ -151,5 +151,5 @@ function redirect({ headers, url = "", socket }: IncomingMessage, response: Serv
   const place = /^[\w.:[\]-]+$/.test(host) ? host : `${inUrl(local)}:${socket.localPort}`;
   const location = `https://${place}${/^\/[!-~]*$/.test(url) ? url : "/"}`;
   response.writeHead(307, { location, connection: "close", "content-type": "text/plain" });
-  response.end(`Plain HTTP is answered on loopback only. Use https://${place}\n`);
+  response.end(`Plain HTTP is served on loopback only. Use https://${place}\n`);
 }

@@ -42,8 +42,8 @@ export async function openTunnel(options: TunnelOptions): Promise<Tunnel> {
   });
   server.maxConnections = options.connectionsMax;
   await once(server.listen(options.port, "127.0.0.1"), "listening").catch((cause: unknown) => {
-    const message = `Port ${options.port} of 127.0.0.1 is in use, or this user may not open it.`;
-    const hint = "Name another port, or leave out --port to get a free one.";
+    const message = `Port ${options.port} on 127.0.0.1 is in use, or this user is not permitted to bind it.`;
+    const hint = "Specify another port, or omit --port to pick a free one.";
     throw new PortRefused("usage", message, { cause, hint });
   });
   // The cast is safe: the server listens on a port.

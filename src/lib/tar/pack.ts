@@ -120,7 +120,7 @@ async function list(root: string, folder: string, { skip, skipFolder }: PackOpti
         entries.push({ type: entryType.link, path, mode: 0o755, time: Infinity, target });
       } else if (found.isSocket()) sockets.push(shown);
       else
-        throw new TarError(`${quoted(shown)} is a pipe or a device.`, "Move it out of the folder.");
+        throw new TarError(`${quoted(shown)} is a pipe or a device.`, "Move it out of the directory.");
     } catch (error) {
       throw explained(quoted(shown), error);
     }
@@ -186,16 +186,16 @@ export function innerTarget(root: string, path: string): string | undefined {
 
 function refuseLink(link: string): never {
   throw new TarError(
-    `${quoted(link)} is a link to ${quoted(readlinkSync(link))}, which is outside the folder.`,
-    "Remove the link, or send a copy of the folder that has files instead of links (cp -RL).",
+    `${quoted(link)} is a link to ${quoted(readlinkSync(link))}, which is outside the directory.`,
+    "Remove the link, or send a copy of the directory with links dereferenced (cp -RL).",
     link,
   );
 }
 
 function changed(shown: string): TarError {
   return new TarError(
-    `${shown} changed while it was read.`,
-    "Try again when nothing writes to the folder.",
+    `${shown} changed while it was being read.`,
+    "Retry when nothing is writing to the directory.",
   );
 }
 
@@ -205,7 +205,7 @@ function explained(shown: string, error: unknown): TarError {
   const { code, message } = error as NodeJS.ErrnoException;
   if (code !== "ENOENT") {
     const why = message.split(",", 1)[0] ?? "";
-    return new TarError(`${shown} cannot be read (${why}).`, "Make it readable, or move it away.");
+    return new TarError(`${shown} cannot be read (${why}).`, "Make it readable, or move it elsewhere.");
   }
   // Node replaces the bytes that it cannot decode, and then finds no file of that name.
   if (!shown.includes("\ufffd")) return changed(shown);

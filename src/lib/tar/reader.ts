@@ -12,7 +12,7 @@ import {
   textOf,
 } from "./format.ts";
 
-export const repackHint = "Store the folder again, with put({ path }) or skein data put.";
+export const repackHint = "Store the directory again, with put({ path }) or skein data put.";
 
 /** These entries describe the next one. They are read into memory, so their size has a limit. */
 const extensions: Readonly<Record<string, (body: Buffer) => Partial<TarEntry> | undefined>> = {
@@ -73,7 +73,7 @@ export class TarReader {
   /** Reads the source to its end, where it may check a hash. A header that was zeroed shows here too. */
   async #finish(): Promise<undefined> {
     do {
-      if (!isZero(this.#rest)) throw this.#broken("it has data after its end");
+      if (!isZero(this.#rest)) throw this.#broken("it has trailing data");
     } while (await this.#fill());
     return undefined;
   }
@@ -86,7 +86,7 @@ export class TarReader {
 
   async #takeSome(end: number): Promise<Buffer> {
     if (this.#rest.length === 0 && !(await this.#fill())) {
-      throw this.#broken(`it ends early, after ${this.#offset} bytes`);
+      throw this.#broken(`it is truncated after ${this.#offset} bytes`);
     }
     const piece = this.#rest.subarray(0, end - this.#offset);
     this.#rest = this.#rest.subarray(piece.length);
@@ -104,7 +104,7 @@ export class TarReader {
   #broken(why: string): TarError {
     const last =
       this.#lastPath === undefined ? "" : ` Its last entry is ${quoted(this.#lastPath)}.`;
-    return new TarError(`The archive is broken: ${why}.${last}`, repackHint);
+    return new TarError(`The archive is corrupt: ${why}.${last}`, repackHint);
   }
 }
 

@@ -66,19 +66,19 @@ export async function unpackFolder(
 function checked(entry: TarEntry): TarEntry {
   const { type, path, target } = entry;
   const parts = partsOf(path);
-  if (path.startsWith("/") || parts.includes("..")) throw refusal(entry, "is outside the folder");
+  if (path.startsWith("/") || parts.includes("..")) throw refusal(entry, "is outside the directory");
   if (`${path}${target}`.includes("\0") || (parts.length === 0 && type !== entryType.folder)) {
-    throw refusal(entry, "has no valid name");
+    throw refusal(entry, "has an invalid name");
   }
   if (parts.some((part) => Buffer.byteLength(part) > nameBytesMax)) {
     throw refusal(entry, `has a name of more than ${nameBytesMax} bytes`);
   }
   if (type === entryType.link && !staysInside(path, target)) {
-    throw refusal(entry, `is a link to ${quoted(target)}, which may be outside the folder`);
+    throw refusal(entry, `is a link to ${quoted(target)}, which may be outside the directory`);
   }
   if (type === entryType.hardLink) throw refusal(entry, "is a hard link");
   if (type !== entryType.file && type !== entryType.folder && type !== entryType.link) {
-    throw refusal(entry, "is not a file, a folder or a link");
+    throw refusal(entry, "is not a file, a directory or a link");
   }
   return { ...entry, path: parts.join("/") || "." };
 }
@@ -150,12 +150,12 @@ async function writeLarge(path: string, mode: number, body: AsyncIterable<Buffer
 /** Other errors, such as a full disk, are not the archive's fault and pass unchanged. */
 function explain(entry: TarEntry): (error: NodeJS.ErrnoException) => never {
   return (error) => {
-    if (error.code === "EEXIST") throw refusal(entry, "collides with another entry");
-    if (error.code === "ENAMETOOLONG") throw refusal(entry, "has too long a path");
+    if (error.code === "EEXIST") throw refusal(entry, "conflicts with another entry");
+    if (error.code === "ENAMETOOLONG") throw refusal(entry, "has a path that is too long");
     throw error;
   };
 }
 
 function refusal({ path }: TarEntry, why: string): TarError {
-  return new TarError(`The archive's entry ${quoted(path)} ${why}.`, repackHint);
+  return new TarError(`The archive entry ${quoted(path)} ${why}.`, repackHint);
 }

@@ -70,7 +70,7 @@ async function dialPlain(endpoint: Endpoint): Promise<Socket> {
     "usage",
     `http://${name} is on another machine, and plain HTTP would expose the token. The token was not sent.`,
     "Start the master with --listen, and use a token from `skein invite` or `skein token create`. " +
-      "If a tunnel of your own protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+      "If the connection is already protected by a tunnel, set SKEIN_ALLOW_PLAIN_HTTP=1.",
   );
 }
 

@@ -39,7 +39,7 @@ export class DialRefused extends Error {
 
 /** `wasOpen` tells a slow process, whose kernel accepts connections for it, from a firewall. */
 function silenceError(ms: number, wasOpen: boolean): Error {
-  const message = `no reply in ${ms / 1_000} s${wasOpen ? " on an open connection" : ""}`;
+  const message = `no response within ${ms / 1_000} s${wasOpen ? " on an open connection" : ""}`;
   return Object.assign(new Error(message), { code: "ETIMEDOUT", wasOpen });
 }
 

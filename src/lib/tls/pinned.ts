@@ -62,7 +62,7 @@ async function pinInFile(file: string | undefined): Promise<string | undefined> 
     throw new DialRefused(
       "usage",
       `The certificate in ${file} cannot be read (${codeOf(error)}). The token was not sent.`,
-      "Start the master of this directory with --listen, which writes the file again.",
+      "Start this directory's master with --listen, which rewrites the file.",
     );
   }
 }
@@ -78,7 +78,7 @@ async function dialByAuthority(endpoint: Endpoint): Promise<TLSSocket> {
       `The certificate of ${name} is not trusted (${codeOf(error)}), and this token has no pin. ` +
         "The token was not sent.",
       "Use a token from `skein invite` or `skein token create`. " +
-        "For a proxy, name your company's authority in NODE_EXTRA_CA_CERTS.",
+        "For a proxy, add your company's CA certificate to NODE_EXTRA_CA_CERTS.",
     );
   });
 }
@@ -92,7 +92,7 @@ async function firstContact(endpoint: Endpoint, pin: string): Promise<string> {
     if (!isTlsError(error)) throw error;
     throw new DialRefused(
       "other_cluster",
-      `${name} answers, but not with the TLS 1.3 of a Skein master. The token was not sent.`,
+      `${name} responded, but not with TLS 1.3 as a Skein master would. The token was not sent.`,
       "Check the address and the port, and that the master was started with --listen.",
     );
   });
@@ -101,7 +101,7 @@ async function firstContact(endpoint: Endpoint, pin: string): Promise<string> {
   if (certificate !== undefined && pinOf(certificate) === pin) return certificate;
   throw new DialRefused(
     "other_cluster",
-    `${name} does not have the key that this token expects. It is another cluster, or a proxy reads along. ` +
+    `${name} does not have the key that this token expects. It is a different cluster, or a proxy is intercepting TLS. ` +
       "The token was not sent.",
     "Check the address and the token. If the cluster has a new key, ask for a new invitation. " +
       "If a proxy decrypts TLS, exempt this address or use " +

@@ -30,7 +30,7 @@ export function isUntouched(stats: Stats, size: number): boolean {
 }
 
 export function blobFile(dir: string, { hash, size }: BlobId): string {
-  if (!hashPattern.test(hash)) throw new TypeError("not the hash of a blob");
+  if (!hashPattern.test(hash)) throw new TypeError("invalid blob hash");
   return join(dir, hash.slice(0, 2), `${hash}.${size}`);
 }
 
@@ -135,6 +135,6 @@ export function throwDiskError(cause: unknown): never {
   if (isNoSpace(cause)) throw new SkeinError("no_room", "The worker's disk is full.", { cause });
   throw new SkeinError("internal", `The worker's disk failed: ${asError(cause).message}`, {
     cause,
-    hint: "Look at the worker's disk and its log.",
+    hint: "Check the worker's disk and its log.",
   });
 }

@@ -270,12 +270,12 @@ export class BlobStore {
   async #examine(blob: BlobId): Promise<boolean> {
     const file = blobFile(this.#dir, blob);
     await using handle = await unlessMissing(open(file));
-    if (!handle) return this.#lose([blob.hash], "a blob is gone from the disk");
+    if (!handle) return this.#lose([blob.hash], "blob missing from disk");
     const before = await handle.stat();
     const found = before.size === blob.size && (await unlessUnreadable(measureFile(handle)));
     if (!found || found.hash !== blob.hash) {
       await this.#setAside(blob);
-      return this.#lose([blob.hash], "a blob is damaged and was set aside");
+      return this.#lose([blob.hash], "corrupt blob quarantined");
     }
     const isStill = (await handle.stat()).mtimeMs === before.mtimeMs;
     // Without the stamp, the file is only hashed again at its next use.
@@ -319,7 +319,7 @@ export class BlobStore {
     this.#doubted.add(counted);
     const found = await listBlobFiles(this.#dir).finally(() => this.#doubted.delete(counted));
     for (const { hash } of found) counted.delete(hash);
-    this.#lose([...counted], "blobs are gone from the disk");
+    this.#lose([...counted], "blobs missing from disk");
   }
 
   /** The blobs count as missing at once. Returns the number of bytes freed, and skips unknown hashes. */
@@ -362,15 +362,15 @@ export class BlobStore {
 function checkRoom(size: number, { maxBytes = Infinity }: BlobPutOptions): void {
   if (size <= maxBytes) return;
   const room = Math.max(0, maxBytes).toLocaleString("en-US");
-  throw new SkeinError("no_room", `The worker has room for ${room} bytes, and the data is larger.`);
+  throw new SkeinError("no_room", `The data exceeds the worker's available space of ${room} bytes.`);
 }
 
 function checked(found: Measured, { hash = found.hash, size = found.size }: Expected): Measured {
   if (hash === found.hash && size === found.size) return found;
   const message =
     size === found.size
-      ? `The bytes sent are not payload ${hash}: they have ${found.hash}`
-      : `The data should have ${size} bytes, but ${found.size} were sent.`;
+      ? `The uploaded bytes do not match payload ${hash}: their hash is ${found.hash}`
+      : `Expected ${size} bytes, but received ${found.size}.`;
   throw new SkeinError("payload_differs", message);
 }
 

@@ -33,8 +33,8 @@ export async function changeOwner(
   if (before !== undefined && before !== journalId) {
     const folder = asideFor(before);
     const { length: blobs } = await linkAll(store, folder);
-    const hint = "Delete the folder if this worker will not return to that cluster.";
-    if (blobs > 0) log.warn("the blobs of another cluster were set aside", { blobs, folder, hint });
+    const hint = "Delete the directory if this worker will not return to that cluster.";
+    if (blobs > 0) log.warn("quarantined blobs from another cluster", { blobs, folder, hint });
   }
   if (before !== journalId) await writeWhole(ownerFile(workerDir), journalId);
   const back = await linkAll(asideFor(journalId), store);

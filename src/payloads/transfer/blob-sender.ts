@@ -93,7 +93,7 @@ export class BlobSender {
       return range;
     }
     const chunk = leastSent(sent, decodeWant(String(headers[headerNames.want] ?? ""), sent.length));
-    if (chunk === undefined) throw new SkeinError("bad_request", "The request names no chunk.");
+    if (chunk === undefined) throw new SkeinError("bad_request", "The request does not specify a chunk.");
     return { start: chunk * bytes, end: Math.min(size, (chunk + 1) * bytes) };
   }
 
@@ -122,7 +122,7 @@ export class BlobSender {
     }
     // The reader goes elsewhere at once. If the examination fails, the next request starts another.
     blob.suspect().catch(() => {});
-    throw new SkeinError("not_found", "This worker's copy is damaged.");
+    throw new SkeinError("not_found", "This worker's copy is corrupt.");
   }
 }
 
@@ -146,7 +146,7 @@ function write(response: ServerResponse, bytes: Buffer, onSlow?: () => void): Pr
     const settle = (error?: Error | null) => {
       clearTimeout(timer);
       response.off("close", settle);
-      if (error || response.destroyed) reject(error ?? new Error("the reader has left"));
+      if (error || response.destroyed) reject(error ?? new Error("the reader disconnected"));
       else resolve();
     };
     response.once("close", settle).write(bytes, settle);

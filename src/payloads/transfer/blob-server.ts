@@ -80,7 +80,7 @@ export async function serveBlobs(options: BlobServerOptions): Promise<BlobServer
     });
   }
   const port = await listen(server, options);
-  server.on("error", (error) => log.warn("a connection could not be accepted", { error }));
+  server.on("error", (error) => log.warn("failed to accept a connection", { error }));
   return {
     port,
     pin: key && pinOf(key),
@@ -118,7 +118,7 @@ async function listen(server: Server, options: BlobServerOptions): Promise<numbe
       if (isTaken && port < last) continue;
       const why = isTaken ? "it is in use" : asError(cause).message;
       throw new SkeinError("conflict", `The worker cannot listen on port ${port}: ${why}.`, {
-        hint: "Choose another with --port (0: any free one).",
+        hint: "Choose another with --port (0 picks a free port).",
         cause,
       });
     }

@@ -167,7 +167,7 @@ export class Download {
     const how = await this.#request(ask, link.peer, stop.signal).catch((error: unknown) => {
       if (stop.signal.aborted || !this.#end) return "dropped" as const;
       const fields = { peer: ask.peer, hash: this.#blob.hash, why: asError(error).message };
-      if (!link.hasWarned) this.#tools.log?.warn("a peer did not send a chunk", fields);
+      if (!link.hasWarned) this.#tools.log?.warn("failed to fetch a chunk from a peer", fields);
       link.hasWarned = true;
       return "failed" as const;
     });
@@ -203,7 +203,7 @@ export class Download {
     const chunk = (Number(/\d+/.exec(sent)?.[0]) - this.#range.start) / chunkBytesOf(size);
     const range = this.#rangeOf(chunk);
     const fits = sent === contentRange(range, size) && Number(length) === range.end - range.start;
-    if (!fits || !ask.chunks.includes(chunk)) throw new Error("it sent another range");
+    if (!fits || !ask.chunks.includes(chunk)) throw new Error("it sent the wrong range");
     const wasChoice = ask.chunks.length > 1;
     if (!this.#picker.chose(ask, chunk)) return "dropped";
     if (wasChoice) this.#ask();

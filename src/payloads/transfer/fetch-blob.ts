@@ -110,7 +110,7 @@ class Fetching implements Fetch {
       const { from } = this.progress();
       // Without bytes there is no peer to blame, and another try would end in the same way.
       if (from.length === 0) throw new Error(`payload ${hash} is not empty`);
-      log?.warn("a fetched blob has the wrong hash; it is fetched again", { hash, from });
+      log?.warn("fetched blob has the wrong hash; retrying", { hash, from });
       // A partial peer may only have passed on what it was sent.
       const [id = ""] = from;
       if (from.length === 1 && !this.#peers.get(id)?.partial) this.#liars.add(id);

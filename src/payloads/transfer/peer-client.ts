@@ -105,7 +105,7 @@ export class PeerClient implements Disposable {
       const isBlob = hashPattern.test(blob.hash) && Number.isSafeInteger(blob.size);
       const fits = (hash ?? blob.hash) === blob.hash && (size ?? blob.size) === blob.size;
       if (isBlob && fits) return { hash: blob.hash, size: blob.size };
-      throw new Error(`${peer.id} has stored other bytes than those that were sent`);
+      throw new Error(`${peer.id} stored different bytes from those sent`);
     } finally {
       if (!sent.writableEnded) sent.destroy();
     }
@@ -140,7 +140,7 @@ export class PeerClient implements Disposable {
       // `fromProblem` expects no particular field.
       return fromProblem(JSON.parse(await this.#textOf(response)) as Partial<Problem>);
     } catch (cause) {
-      return new Error(`the peer answered with status ${response.statusCode}`, { cause });
+      return new Error(`the peer responded with status ${response.statusCode}`, { cause });
     }
   }
 
@@ -195,7 +195,7 @@ function responseTo(sent: ClientRequest): Promise<IncomingMessage> {
 /** Ends the request if the step takes too long. The step also fails when the request is closed. */
 function within<T>(sent: ClientRequest, step: Promise<T>, ms: number): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => sent.destroy(new Error(`no reply in ${ms / 1_000} s`)), ms);
+    const timer = setTimeout(() => sent.destroy(new Error(`no response within ${ms / 1_000} s`)), ms);
     // An error event comes first and says more, so its rejection gets time to arrive.
     const closed = () => {
       clearTimeout(timer);

@@ -63,7 +63,7 @@ export async function* decodeChunks(source: AsyncIterable<Buffer>): AsyncGenerat
 /** Yields a body, and fails if the sender is silent for too long. Time that the consumer takes is not silence. */
 export async function* unlessSilent(body: Readable, silentMs: number): AsyncGenerator<Buffer> {
   let isWaiting = true;
-  const silence = () => new Error(`nothing arrived for ${silentMs / 1_000} s`);
+  const silence = () => new Error(`no data received for ${silentMs / 1_000} s`);
   const timer = setTimeout(() => isWaiting && body.destroy(silence()), silentMs);
   try {
     // The connection outlives a consumer that stops early, so that an error can still be sent on it.

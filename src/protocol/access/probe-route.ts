@@ -9,7 +9,7 @@ export const probeRoute = {
   method: "POST",
   path: "/v1/probe",
   may: [...may.view, "worker", "gateway"],
-  summary: "Send and receive padding to test the network; it changes nothing",
+  summary: "Send and receive padding to test the network; has no side effects",
   body: z.strictObject({
     padding: z.string().max(limits.probeBytesMax).default(""),
     answerBytes: z.int().min(0).max(limits.probeBytesMax).default(0),

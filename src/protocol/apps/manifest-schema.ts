@@ -40,7 +40,7 @@ export const manifestSchema = z.strictObject({
     .max(limits.manifestTasksMax)
     .refine(
       (all) => new Set(all.map((task) => task.name)).size === all.length,
-      "a name is there twice",
+      "duplicate name",
     )
     .refine(
       (all) => JSON.stringify(all).length <= limits.manifestBytesMax,

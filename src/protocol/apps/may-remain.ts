@@ -4,7 +4,7 @@ import { SkeinError } from "../errors.ts";
 
 /** `partial` says what the archive lacks. */
 export function mayRemain(job: string, partial: string): SkeinError {
-  return new SkeinError("archive_gone", `It is not known whether ${job} is gone. ${partial}`, {
-    hint: "Let a master with a whole archive lead, and delete it again: `skein master step-down`.",
+  return new SkeinError("archive_gone", `Cannot confirm that ${job} was deleted. ${partial}`, {
+    hint: "Hand leadership to a master with a complete archive (`skein master step-down`), then repeat the delete.",
   });
 }

@@ -15,7 +15,7 @@ export const stepNameRule = `1 to ${limits.stepNameCharsMax} characters, without
 export function checkStepName(name: unknown): void {
   if (isStepName(name)) return;
   const shown = typeof name === "string" ? JSON.stringify(name.slice(0, 40)) : `A ${typeof name}`;
-  throw new SkeinError("invalid", `${shown} cannot be the name of a step or an event.`, {
-    hint: `The first argument is a name of ${stepNameRule}.`,
+  throw new SkeinError("invalid", `${shown} is not a valid step or event name.`, {
+    hint: `The first argument must be a name of ${stepNameRule}.`,
   });
 }

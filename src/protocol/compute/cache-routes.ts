@@ -23,7 +23,7 @@ export const cacheRoutes = {
     method: "POST",
     path: "/v1/cache:find",
     may: may.work,
-    summary: "Find earlier results for attempts that are assigned to this worker",
+    summary: "Look up cached results for attempts assigned to this worker",
     body: z.strictObject({ attempts: z.array(question).max(limits.cacheQuestionsMax) }),
     answer: z.object({ answers: z.array(answer) }),
   },

@@ -14,12 +14,12 @@ export function checkCache({ cache, gang, code }: Cacheable): void {
   const refusal = (why: string, hint: string) =>
     new SkeinError("invalid", `The cache (--cache) ${why}.`, { hint });
   if (code?.kind === "app") {
-    const why = "is not for a named task, because its code changes with its app";
-    throw refusal(why, "Give the job an id, so that it is made only once.");
+    const why = "cannot be used with a named task, because its code changes with its app";
+    throw refusal(why, "Give the job an id so that it is created only once.");
   }
-  if (gang) throw refusal("is not for a gang, because all its members must run", "Leave it out.");
+  if (gang) throw refusal("cannot be used with a gang, because all members must run", "Remove the option.");
   if (code?.cwd !== undefined)
-    throw refusal("cannot see the files in --cwd", "Send them with --in or --dir instead.");
+    throw refusal("cannot track the files in --cwd", "Send them with --in or --dir instead.");
 }
 
 /**

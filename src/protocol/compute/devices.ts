@@ -6,7 +6,7 @@ import type { Amounts, Devices } from "../model.ts";
 export const devicesPrefix = "SKEIN_DEVICES_";
 
 export const devicesHint =
-  "Name each device once, as in --device gpu=0,1. That also sets the amount. A name has letters, digits and _ / . : @ # + -.";
+  "List each device once, as in --device gpu=0,1. This also sets the amount. A name may contain letters, digits and _ / . : @ # + -.";
 
 export function deviceVariable(kind: string): string {
   return devicesPrefix + kind.toUpperCase().replace(/\W/g, "_");
@@ -27,21 +27,21 @@ export function deviceAmounts(devices: Devices = {}): Amounts {
 export function devicesFault(devices: Devices, amounts: Amounts): string | undefined {
   const kinds = Object.keys(devices);
   if (kinds.length > limits.devicesMax)
-    return `A worker has at most ${limits.devicesMax} kinds of devices.`;
+    return `A worker can have at most ${limits.devicesMax} kinds of devices.`;
   for (const [kind, names] of Object.entries(devices)) {
     // Sleeping tasks lend cpu and memory, and shared slots exceed them. A device allows neither.
     if (!/^[A-Za-z][\w.:@#-]{0,127}$/.test(kind) || kind === "cpu" || kind === "memory")
-      return `${JSON.stringify(kind)} cannot be a kind of device.`;
+      return `${JSON.stringify(kind)} is not a valid device kind.`;
     const twin = kinds.find((one) => one !== kind && deviceVariable(one) === deviceVariable(kind));
     if (twin) return `${kind} and ${twin} would share the variable ${deviceVariable(kind)}.`;
     if (names.length === 0 || names.length > limits.devicesMax)
-      return `A worker has 1 to ${limits.devicesMax} devices of a kind, and ${kind} has ${names.length}.`;
+      return `A worker can have 1 to ${limits.devicesMax} devices per kind, but ${kind} has ${names.length}.`;
     const wrong = names.find((name) => !/^[\w/][\w/.:@#+-]{0,127}$/.test(name));
-    if (wrong !== undefined) return `${JSON.stringify(wrong)} cannot be the name of a device.`;
+    if (wrong !== undefined) return `${JSON.stringify(wrong)} is not a valid device name.`;
     const twice = names.find((name, i) => names.indexOf(name) < i);
-    if (twice !== undefined) return `The device ${kind} ${twice} is named twice.`;
+    if (twice !== undefined) return `The device ${kind} ${twice} is listed twice.`;
     if (Object.hasOwn(amounts, kind) && amounts[kind] !== names.length * 1_000)
-      return `The amount of ${kind} differs from the number of its devices, which is ${names.length}.`;
+      return `The amount of ${kind} does not match its device count (${names.length}).`;
   }
   return undefined;
 }

@@ -11,15 +11,15 @@ export function memoryMaxFault({ retry, needs, gang, perSlot = 1 }: Raisable) {
   const most = retry?.memoryMax;
   if (most === undefined) return undefined;
   const memory = needs?.amounts?.["memory"] ?? 0;
-  const fault = (why: string, hint = "Leave out one of the two options.") => ({
+  const fault = (why: string, hint = "Remove one of the two options.") => ({
     message: `retry.memoryMax (--memory-max) ${why}.`,
     hint,
   });
-  if (gang) return fault("is not for a gang, because its members fail together");
-  if (perSlot > 1) return fault("does not go with perSlot, because those tasks share their memory");
+  if (gang) return fault("cannot be used with a gang, because its members fail together");
+  if (perSlot > 1) return fault("cannot be used with perSlot, because those tasks share their memory");
   if (memory === 0)
-    return fault("needs a memory to begin with", "Set needs.memory, as in --needs memory=1GiB.");
+    return fault("requires an initial memory size", "Set needs.memory, as in --needs memory=1GiB.");
   if (most >= memory) return undefined;
   const why = `is ${most / 1_000} MiB, which is below the ${memory / 1_000} MiB of needs.memory`;
-  return fault(why, "Raise it, or begin with less memory.");
+  return fault(why, "Raise it, or lower needs.memory.");
 }

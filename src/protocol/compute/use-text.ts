@@ -11,18 +11,18 @@ export function useLines(use: JobUseView): [name: string, text: string][] {
   const [cores = 0, mib = 0] = [reserved["cpu"], reserved["memory"]];
   const ofCores = `of ${cores} ${cores === 1 ? "core" : "cores"}`;
   const among =
-    jobs === undefined || jobs < 2 ? "" : ` in the last ${count(jobs)} jobs of its name`;
+    jobs === undefined || jobs < 2 ? "" : ` in the last ${count(jobs)} jobs with this name`;
   const isOne =
     among === "" && (cpu?.attempts ?? 1) === 1 && memory?.medianBytes === memory?.peakBytes;
   const basis = isOne ? "" : ` (median of ${plural(cpu?.attempts ?? 0, "attempt")}${among})`;
   const whose = memory && (among ? `job ${shortId(memory.job)}` : `task ${memory.task}`);
-  const most = memory ? `${sizeText(memory.peakBytes)} at most` : "unknown";
+  const most = memory ? `${sizeText(memory.peakBytes)} peak` : "unknown";
   const peaks =
     !memory || isOne ? most : `${sizeText(memory.medianBytes)} median, ${most} (${whose})`;
   const ofMemory = mib > 0 ? `of ${sizeText(mib * 2 ** 20)}` : "none reserved";
   if (use.slot !== undefined) {
     const killed = use.ranOutOfMemory ? " A slot ran out of memory." : "";
-    const each = `${cores} cpu${mib > 0 ? ` and ${sizeText(mib * 2 ** 20)}` : ""} for each slot`;
+    const each = `${cores} cpu${mib > 0 ? ` and ${sizeText(mib * 2 ** 20)}` : ""} per slot`;
     return [
       ["slot", slotText(use.slot) + killed],
       ["reserved", each],
@@ -30,12 +30,12 @@ export function useLines(use: JobUseView): [name: string, text: string][] {
   }
   return [
     ["cpu", cpu ? `${coresText(cpu.medianCores)} ${ofCores} used${basis}` : `unknown, ${ofCores}`],
-    ["memory", `${peaks}, ${ofMemory}${use.ranOutOfMemory ? "; an attempt ran out of it" : ""}`],
+    ["memory", `${peaks}, ${ofMemory}${use.ranOutOfMemory ? "; an attempt ran out of memory" : ""}`],
   ];
 }
 
 export function slotText(slot: JobUseView["slot"]): string {
-  if (!slot) return "Its use is unknown. The leader keeps that of busy slots for an hour.";
+  if (!slot) return "Usage is unknown. The leader retains the usage of busy slots for one hour.";
   const used = `${coresText(slot.cores)} cores and ${sizeText(slot.bytes)}`;
   return `One slot with ${count(slot.attempts)} of ${count(slot.perSlot)} attempts used ${used}.`;
 }
@@ -56,8 +56,8 @@ export function adviceText({ amounts, room }: NonNullable<JobUseView["advice"]>)
   );
   const effect =
     !room || room.now === room.advised
-      ? "would match what was used"
-      : `would fit ${count(room.advised)} at once on the workers, instead of ${count(room.now)}`;
+      ? "would match actual usage"
+      : `would fit ${count(room.advised)} concurrently on the workers, instead of ${count(room.now)}`;
   return [commandLine(["--needs", ...words]), effect];
 }
 

@@ -60,7 +60,7 @@ export function fromBase64(type: string, text: string): unknown {
   if (type === "ArrayBuffer") return buffer;
   // The other binary types are global classes with this constructor.
   const view = Reflect.get(globalThis, type) as View | undefined;
-  if (!view) throw new BadValue(`this version of Node has no ${type}. Update Node`);
+  if (!view) throw new BadValue(`this version of Node does not support ${type}. Upgrade Node`);
   const width = view.BYTES_PER_ELEMENT ?? 1;
   if (bytes.length % width === 0) return new view(buffer);
   throw new BadValue(`the ${type} has ${bytes.length} bytes, which is not a multiple of ${width}`);

@@ -15,7 +15,7 @@ const stored = z.object({ hash, size: z.int() });
 const as = z.literal("line").optional();
 const smallPayload = z.base64().max(4 * Math.ceil(limits.blobBytesAbove / 3));
 const hashList = new RegExp(`^[0-9a-f]{64}(?:,[0-9a-f]{64}){0,${limits.smallPayloadsMax - 1}}$`);
-const ownNames = "A submitter may replace and remove only what it has kept itself.";
+const ownNames = "A submitter may replace and remove only its own kept values.";
 
 export const dataRoutes = {
   putPayload: {
@@ -33,7 +33,7 @@ export const dataRoutes = {
     method: "POST",
     path: "/v1/payloads",
     may: [...may.submit, "worker"],
-    summary: "Store bytes whose hash the sender does not know yet",
+    summary: "Store bytes without knowing their hash in advance",
     status: 201,
     takes: ["*/*"],
     answer: stored,
@@ -42,7 +42,7 @@ export const dataRoutes = {
     method: "POST",
     path: "/v1/payloads:check",
     may: [...may.submit, "worker"],
-    summary: "Ask whether an upload is needed and has room; stored bytes then stay another hour",
+    summary: "Check whether an upload is needed and fits; bytes already stored are retained for another hour",
     body: z.strictObject({ hash: hash.optional(), size: z.int().min(0).optional() }).default({}),
     answer: z.object({ stored: stored.nullable() }),
   },
@@ -66,11 +66,11 @@ export const dataRoutes = {
     method: "GET",
     path: "/v1/payloads:small",
     may: [...may.view, "worker"],
-    summary: "Download several payloads of up to 64 KiB each in base64; others are left out",
+    summary: "Download several payloads of up to 64 KiB each in base64; others are omitted",
     query: z.strictObject({
       hashes: z
         .string()
-        .regex(hashList, `at most ${limits.smallPayloadsMax} hashes, with commas between them`),
+        .regex(hashList, `at most ${limits.smallPayloadsMax} comma-separated hashes`),
     }),
     answer: z.object({ payloads: z.array(z.string()) }),
   },
@@ -86,7 +86,7 @@ export const dataRoutes = {
     method: "GET",
     path: "/v1/blobs",
     may: may.view,
-    summary: "How much each worker stores, and which blobs lack a copy",
+    summary: "Storage used per worker, and the under-replicated blobs",
     answer: blobsSchema,
   },
   names: {
@@ -106,7 +106,7 @@ export const dataRoutes = {
     method: "GET",
     path: "/v1/data/:name",
     may: [...may.view, "worker"],
-    summary: "Download a kept file, a folder as a tar archive, or a value as JSON; supports Range",
+    summary: "Download a kept file, a directory as a tar archive, or a value as JSON; supports Range",
     params: namePath,
     query: z.object({ as }),
     gives: ["application/octet-stream", "application/json", "application/x-ndjson"],
@@ -125,7 +125,7 @@ export const dataRoutes = {
     may: may.submit,
     only: ownNames,
     status: 201,
-    summary: "Keep a JSON body as a value, and any other body as a file; for=90d limits the time",
+    summary: "Keep a JSON body as a value, and any other body as a file; for=90d sets an expiry",
     params: namePath,
     query: z.strictObject({ as, for: z.string().max(32).optional() }),
     takes: ["*/*"],
@@ -136,7 +136,7 @@ export const dataRoutes = {
     path: "/v1/data/:name",
     may: may.submit,
     only: ownNames,
-    summary: "Remove a name; its files stay while something else uses them",
+    summary: "Remove a name; its files are retained while still referenced",
     params: namePath,
     answer: z.object({ name: z.string(), done: z.literal(true) }),
   },
@@ -145,7 +145,7 @@ export const dataRoutes = {
     path: "/v1/attempt/saves",
     may: ["pass"],
     summary:
-      "Download what the task has saved, with its step in Skein-Step; 204 if there is nothing",
+      "Download the task's last checkpoint, with its number in Skein-Step; 204 if there is none",
     query: z.object({ as }),
     gives: ["application/octet-stream", "application/json", "application/x-ndjson"],
   },
@@ -154,7 +154,7 @@ export const dataRoutes = {
     path: "/v1/attempt/saves/:step",
     may: ["pass"],
     summary:
-      "Save a JSON body as a value, and any other body as a file, for the task's next attempt",
+      "Save a checkpoint for the task's next attempt: a JSON body as a value, any other body as a file",
     params: z.object({ step: z.coerce.number().int().min(0) }),
     query: z.strictObject({ as }),
     takes: ["*/*"],
@@ -164,8 +164,8 @@ export const dataRoutes = {
     method: "DELETE",
     path: "/v1/jobs/:job/results",
     may: may.submit,
-    only: "A submitter may change only the jobs of its own name.",
-    summary: "Free the stored inputs and results of a job that has ended",
+    only: "A submitter may change only its own jobs.",
+    summary: "Free the stored inputs and results of a finished job",
     params: z.object({ job: jobRef }),
     answer: freedSchema,
   },

@@ -144,7 +144,7 @@ function readFile(tag: Fields, { makeFile }: Reading): unknown {
   if (!file) return noTag;
   if (makeFile === asFields || isFileName(file.name)) return makeFile(file);
   const name = JSON.stringify(file.name.slice(0, 200));
-  throw new BadValue(`${name} cannot be the name of a file. Use a relative path without ".."`);
+  throw new BadValue(`${name} is not a valid file name. Use a relative path without ".."`);
 }
 
 function readText(type: string, text: string, { isPlain }: Reading): unknown {
@@ -174,7 +174,7 @@ function readList(type: string, items: unknown[], reading: Reading): unknown {
 function unsent([name, ...members]: readonly string[]): object {
   const get = () => {
     throw new TypeError(
-      `This ${name} arrived empty, because it has no public fields. Send its data.`,
+      `This ${name} was serialized as empty, because it has no public fields. Send its data instead.`,
     );
   };
   // Promises and JSON look for these in every value.

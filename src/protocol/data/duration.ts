@@ -67,9 +67,9 @@ function msOfClock(text: string): number | undefined {
 }
 
 function adviceFor(text: string): string {
-  if (/^\d+(?:\.\d+)?$/.test(text)) return `with its unit: ${text}s, ${text}m or ${text}ms`;
+  if (/^\d+(?:\.\d+)?$/.test(text)) return `with a unit: ${text}s, ${text}m or ${text}ms`;
   const [, first, second] = (/^(\d+):(\d\d)$/.exec(text) ?? []).map(Number);
-  if (second !== undefined) return `with its units: ${first}h${second}m or ${first}m${second}s`;
+  if (second !== undefined) return `with units: ${first}h${second}m or ${first}m${second}s`;
   const [, number] = /^(\d+) *M$/.exec(text) ?? [];
   if (number !== undefined) return `in minutes or days: ${number}m, or ${+number * 30}d for months`;
   if (/\d *(?:mo|months?|y|yrs?|years?)\b|^P\d+[YM]/i.test(text)) {
@@ -86,7 +86,7 @@ function checkMs(ms: number, value: Duration, what: string): number {
 export function notA(what: string, kind: string, value: unknown, hint: string): SkeinError {
   const plain = typeof value === "string" ? JSON.stringify(value) : String(value);
   const shown = plain === "[object Object]" ? "an object" : plain;
-  return new SkeinError("invalid", `${what}: ${shown} is not a ${kind}.`, {
-    hint: `Write a ${kind} ${hint}.`,
+  return new SkeinError("invalid", `${what}: ${shown} is not a valid ${kind}.`, {
+    hint: `Specify a ${kind} ${hint}.`,
   });
 }

@@ -115,7 +115,7 @@ class Writer {
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
-    if (this.#outer.has(value)) throw new BadValue("it is circular: it contains itself");
+    if (this.#outer.has(value)) throw new BadValue("it contains a circular reference");
     this.#outer.add(value);
     const json = Array.isArray(value) ? this.#list(value) : this.#object(value);
     this.#outer.delete(value);
@@ -155,9 +155,9 @@ class Writer {
     const loss =
       type === "RegExp"
         ? "it is a RegExp. Send its source and flags"
-        : `it is an object of the class ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
+        : `it is an instance of ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
     if (this.#field === undefined) throw new BadValue(loss);
-    warnOnce(name, `The field ${JSON.stringify(this.#field)} arrives empty: ${loss}.`);
+    warnOnce(name, `The field ${JSON.stringify(this.#field)} is serialized as empty: ${loss}.`);
     return tag(
       "Unsent",
       JSON.stringify([name, ...members.filter((key) => typeof key === "string")]),
@@ -173,7 +173,7 @@ class Writer {
   #reference({ job, task }: { job: string; task?: number }): string {
     const { onReference } = this.#options;
     if (onReference) return `{"$skein":${onReference(job, task)}}`;
-    throw new BadValue("it refers to a job's output, which only an input can. Await the result");
+    throw new BadValue("it refers to a job's output, which is allowed only in an input. Await the result");
   }
 
   #list(items: readonly unknown[]): string {

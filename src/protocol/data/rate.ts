@@ -27,7 +27,7 @@ export function parseRate(text: string, what = "rate"): Rate {
     return { count, perMs };
   }
   const most = periodText(ratePeriodMaxMs);
-  throw notA(what, "rate", text, `of 1 to ${rateCountMax} starts in 1ms to ${most}`);
+  throw notA(what, "rate", text, `of 1 to ${rateCountMax} starts per 1ms to ${most}`);
 }
 
 /** The inverse of `parseRate`. */

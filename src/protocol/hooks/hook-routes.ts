@@ -75,7 +75,7 @@ const params = z.object({ hook: name });
 const byOwner = {
   path,
   may: may.deploy,
-  only: "A submitter may change only the hooks of its own name.",
+  only: "A submitter may change only its own hooks.",
   params,
 } as const;
 
@@ -91,28 +91,28 @@ export const hookRoutes = {
   setHook: {
     method: "PUT",
     ...byOwner,
-    summary: "Create or replace a hook; whoever sets it owns it, and a pause stays",
+    summary: "Create or replace a hook; the caller becomes its owner, and a paused hook stays paused",
     body: settingsSchema,
     answer: changedSchema,
   },
   pauseHook: {
     method: "PATCH",
     ...byOwner,
-    summary: "Pause or resume a hook; what happens during a pause waits for its end",
+    summary: "Pause or resume a hook; occurrences during a pause are delivered when it resumes",
     body: z.strictObject({ paused: z.boolean(), reason: z.string().max(200).optional() }),
     answer: changedSchema,
   },
   removeHook: {
     method: "DELETE",
     ...byOwner,
-    summary: "Remove a hook, and the occurrences that wait for it",
+    summary: "Remove a hook and its pending occurrences",
     answer: z.object({ name: z.string(), done: z.boolean() }),
   },
   hookWork: {
     method: "GET",
     path: "/v1/attempt/hook",
     may: ["pass"],
-    summary: "What the attempt of a hook's job is about",
+    summary: "The occurrence that triggered the attempt's hook job",
     answer: workSchema,
   },
 } as const satisfies Record<string, Route>;

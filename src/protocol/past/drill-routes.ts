@@ -22,7 +22,7 @@ export const drillRoutes = {
     method: "PUT",
     path: "/v1/drills/:drill",
     may: may.operate,
-    summary: "Open the job of a drill, and admit its two workers; a repeat only checks again",
+    summary: "Create a drill's job and admit its two workers; repeating the request only rechecks",
     params: drillPath,
     body: z.strictObject({
       /** The command of the drill's tasks. */
@@ -41,7 +41,7 @@ export const drillRoutes = {
     path: "/v1/drills/:drill",
     may: [...may.operate, "worker"],
     only: "A worker may end only its own drill.",
-    summary: "End a drill's job and tokens, and forget its workers; a repeat changes nothing",
+    summary: "End a drill's job, revoke its tokens and remove its workers; idempotent",
     params: drillPath,
     answer: z.object({ id: z.string(), done: z.literal(true) }),
   },

@@ -65,7 +65,7 @@ export const whatIfRoutes = {
     method: "POST",
     path: "/v1/what-if",
     may: may.deploy,
-    summary: "Replay a past load with other workers or queues; it changes nothing",
+    summary: "Replay a past workload with different workers or queue settings; has no side effects",
     body: whatIfBody,
     answer: whatIfSchema,
   },

@@ -8,7 +8,7 @@ export const when = z
   .max(64)
   .refine(
     (text) => parseWhen(text) !== undefined,
-    "must be a time such as 2026-11-17T14:03:00Z, or the id of an event",
+    "must be a time such as 2026-11-17T14:03:00Z, or an event id",
   );
 
 export const momentQuery = z.object({ at: when.optional() });

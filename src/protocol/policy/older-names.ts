@@ -16,7 +16,7 @@ export function eitherName<Value>(
     return value ?? olderValue;
   }
   throw new SkeinError("invalid", `${name} and ${olderName} have different values.`, {
-    hint: `They are two names for one setting. Leave out ${olderName}.`,
+    hint: `They are aliases for the same setting. Remove ${olderName}.`,
   });
 }
 

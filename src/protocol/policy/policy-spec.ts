@@ -107,9 +107,9 @@ export function checkFitsNamed({
 }): void {
   checkCache({ cache, code: { kind: "app" } });
   if (environment === undefined) return;
-  const message = "A named task has no environment, because it runs in its app's own installation.";
+  const message = "A named task cannot have an environment, because it runs in its app's own installation.";
   throw new SkeinError("invalid", message, {
-    hint: "Install what it needs with the app, or let it submit a command that has the environment.",
+    hint: "Install its dependencies with the app, or have it submit a command that uses the environment.",
   });
 }
 
@@ -129,7 +129,7 @@ function checkPerSlot(perSlot: number): number {
   if (Number.isInteger(perSlot) && perSlot > 1 && perSlot <= limits.perSlotMax) return perSlot;
   const given = typeof perSlot === "string" ? JSON.stringify(perSlot) : String(perSlot);
   throw new SkeinError("invalid", `perSlot: ${given} is not a valid number of attempts.`, {
-    hint: `Write a whole number from 1 to ${limits.perSlotMax}.`,
+    hint: `Specify an integer from 1 to ${limits.perSlotMax}.`,
   });
 }
 
@@ -165,7 +165,7 @@ export function checkNames(
   );
   if (wrong === undefined) return;
   const known = names.map((name) => `${where}${name}`).join(", ");
-  throw new SkeinError("invalid", `There is no ${where || "option "}${wrong}.`, {
+  throw new SkeinError("invalid", `Unknown option ${where}${wrong}.`, {
     hint: `Use one of ${known}.`,
   });
 }
@@ -175,7 +175,7 @@ export function checkObject(what: string, given: unknown, example: string): void
   if (!given || (typeof given === "object" && !Array.isArray(given))) return;
   const kind = Array.isArray(given) ? "an array" : `a ${typeof given}`;
   throw new SkeinError("invalid", `${what} must be an object, not ${kind}.`, {
-    hint: `Write one such as ${example}.`,
+    hint: `For example: ${example}.`,
   });
 }
 
@@ -223,7 +223,7 @@ function memory(size: string | number, what: string): number {
 function thousandths(amount: number, what: string): number {
   if (Number.isFinite(amount) && amount >= 0) return Math.ceil(amount * 1_000 - 1e-6);
   throw new SkeinError("invalid", `${what}: ${String(amount)} is not a valid amount.`, {
-    hint: "Write a number that is not negative.",
+    hint: "Specify a non-negative number.",
   });
 }
 

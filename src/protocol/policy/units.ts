@@ -30,7 +30,7 @@ export function parseSize(value: Size, what = "size"): number {
       what,
       "size",
       value,
-      isBare ? `with its unit: ${text}MiB, ${text}GiB or ${text}B` : forms,
+      isBare ? `with a unit: ${text}MiB, ${text}GiB or ${text}B` : forms,
     );
   }
   const power = prefix === "" ? 0 : "kmgtp".indexOf(prefix.toLowerCase()) + 1;

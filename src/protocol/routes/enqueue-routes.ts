@@ -12,7 +12,7 @@ import { jobSchema } from "../views.ts";
 
 const at = z.string().meta({
   description:
-    'A time with a zone, such as "2027-03-01T09:00:00Z", or "now". A past one means now.',
+    'A time with a zone, such as "2027-03-01T09:00:00Z", or "now". A time in the past means now.',
 });
 const priority = jobSpecSchema.shape.priority.unwrap();
 const duration = z.union([z.string(), z.number()]);
@@ -22,25 +22,25 @@ const dependency = jobSpecSchema.shape.after.unwrap().element;
 /** It only describes a member. The handler reads each by itself, so that a bad one fails alone. */
 export const enqueuedJobSchema = z
   .strictObject({
-    input: z.unknown().meta({ description: "Any JSON. It defaults to null." }),
+    input: z.unknown().meta({ description: "Any JSON value. Defaults to null." }),
     id: z.union([z.string(), z.int()]).meta({
       description:
-        "The caller's id. While its job is kept, a repeat returns that job. Without it, a repeat makes a second job.",
+        "A caller-assigned id. While the job is retained, enqueuing the same id returns that job. Without an id, a repeated request creates a second job.",
     }),
     at,
-    delay: duration.meta({ description: 'Such as "5m", or milliseconds. Not together with at.' }),
+    delay: duration.meta({ description: "A duration such as \"5m\", or milliseconds. Cannot be combined with at." }),
     tenant: jobSpecSchema.shape.tenant,
     labels,
     unique: jobSpecSchema.shape.unique,
     overlap: z.enum(overlaps),
     after: z.array(z.union([jobRef, dependency])),
-    traceparent: z.string().meta({ description: "It replaces the request's header." }),
+    traceparent: z.string().meta({ description: "Overrides the request header." }),
     queue: name,
     priority,
-    needs: option('Such as {"cpu": 2, "memory": "1GiB"}.'),
-    timeouts: option('Such as {"run": "10m"}.'),
-    retry: option('Such as {"attempts": 5, "backoff": "10s"}.'),
-    concurrency: option('Such as {"key": "stripe", "limit": 5, "rate": "100/1s"}.'),
+    needs: option('For example, {"cpu": 2, "memory": "1GiB"}.'),
+    timeouts: option('For example, {"run": "10m"}.'),
+    retry: option('For example, {"attempts": 5, "backoff": "10s"}.'),
+    concurrency: option('For example, {"key": "stripe", "limit": 5, "rate": "100/1s"}.'),
     onFailure: z.enum(["continue", "stop", "hold", "ask"]),
     fenced: z.boolean(),
     scratch: z.boolean(),
@@ -63,7 +63,7 @@ export type EnqueuedView = z.infer<typeof enqueuedSchema>;
 
 const changeSchema = z
   .strictObject({ at: at.optional(), priority: priority.optional() })
-  .refine((body) => (body.at ?? body.priority) !== undefined, "give at, priority or both");
+  .refine((body) => (body.at ?? body.priority) !== undefined, "specify at, priority or both");
 
 /** What a retry takes. Only a named job takes `again`. */
 export const namedRetryFields = {
@@ -80,7 +80,7 @@ export const namedRetryFields = {
 const resultQuery = z.object({
   wait: waitQuery.optional(),
   plain: z.literal("true").optional().meta({
-    description: "Gives a Map or a Set as an array, and a bigint or bytes as text, without tags.",
+    description: "Returns a Map or Set as an array, and a bigint or bytes as a string, without type tags.",
   }),
 });
 const resultSchema = z.object({
@@ -98,7 +98,7 @@ export const enqueueRoutes = {
     method: "POST",
     path: "/v1/enqueue",
     may: may.produce,
-    summary: "Enqueue jobs by their tasks' names, in order; each gets its job or its own problem",
+    summary: "Enqueue jobs by task name, in order; each succeeds or fails independently",
     body: z.strictObject({ jobs: z.array(enqueuedJobSchema).max(limits.enqueueJobsMax) }),
     answer: z.object({
       items: z.array(z.union([enqueuedSchema, z.object({ problem: z.unknown() })])),
@@ -108,7 +108,7 @@ export const enqueueRoutes = {
     method: "GET",
     path,
     may: mayRead,
-    summary: "The job that has this caller's id; ?wait=MS waits up to that long for it to end",
+    summary: "The job with this caller-assigned id; ?wait=MS waits up to that long for it to finish",
     params: callerPath,
     query: z.object({ wait: waitQuery.optional() }),
     answer: jobSchema,
@@ -117,7 +117,7 @@ export const enqueueRoutes = {
     method: "GET",
     path: `${path}/result`,
     may: mayRead,
-    summary: "The state of that job, with its result or error; ?wait=MS waits for its end",
+    summary: "The job's state, with its result or error; ?wait=MS waits for it to finish",
     params: callerPath,
     query: resultQuery,
     answer: resultSchema,
@@ -127,14 +127,14 @@ export const enqueueRoutes = {
     path: "/v1/results",
     may: mayRead,
     summary:
-      "The states and results of many named jobs, in order; ?wait=MS waits while all of them are yet to end",
+      "The states and results of many named jobs, in order; ?wait=MS waits until at least one has finished",
     query: resultQuery,
     body: z.strictObject({ jobs: z.array(callerPath.strict()).max(limits.namedResultsMax) }),
     answer: z.object({
       items: z.array(
         resultSchema.nullable().meta({
           description:
-            "Null if the job is missing, or its result is large or cannot be read. Ask for that job alone.",
+            "Null if the job is missing, or its result is large or cannot be read. Request that job individually.",
         }),
       ),
     }),
@@ -143,7 +143,7 @@ export const enqueueRoutes = {
     method: "POST",
     path: `${path}/cancel`,
     may: may.produce,
-    summary: "Cancel the job that has this caller's id",
+    summary: "Cancel the job with this caller-assigned id",
     params: callerPath,
     body: z.strictObject({ reason: z.string().max(200).optional() }).default({}),
     answer: jobSchema,
@@ -152,7 +152,7 @@ export const enqueueRoutes = {
     method: "POST",
     path: `${path}/retry`,
     may: may.produce,
-    summary: "Retry the job that has this caller's id, as a new job that takes the id over",
+    summary: "Retry the job with this caller-assigned id, as a new job that takes over the id",
     params: callerPath,
     body: z.strictObject(namedRetryFields).default({}),
     answer: jobSchema,
@@ -161,7 +161,7 @@ export const enqueueRoutes = {
     method: "PATCH",
     path,
     may: may.produce,
-    summary: "Change the time or priority of the job that has this caller's id, unless it runs",
+    summary: "Change the time or priority of the job with this caller-assigned id, unless it is running",
     params: callerPath,
     body: changeSchema,
     answer: jobSchema,
@@ -171,7 +171,7 @@ export const enqueueRoutes = {
     path: "/v1/jobs/:job",
     may: may.produce,
     only: "Only a named job can be changed.",
-    summary: "Change the time or priority of a named job, unless it runs",
+    summary: "Change the time or priority of a named job, unless it is running",
     params: z.object({ job: jobRef }),
     body: changeSchema,
     answer: jobSchema,

@@ -72,7 +72,7 @@ export const stepRoutes = {
     method: "POST",
     path: "/v1/jobs/:job/events/:name",
     may: may.submit,
-    only: "A submitter may change only the jobs of its own name.",
+    only: "A submitter may change only its own jobs.",
     summary: "Send an event to a job, which reads it with ctx.waitFor",
     params: z.object({ job: jobRef, name }),
     /** `task` is needed only if the job has several. */
@@ -83,7 +83,7 @@ export const stepRoutes = {
     method: "POST",
     path: "/v1/tasks/:task/jobs/:id/events/:name",
     may: may.produce,
-    summary: "Send an event to the named job that has a caller's id",
+    summary: "Send an event to the named job with this caller-assigned id",
     params: callerPath.extend({ name }),
     body: z.strictObject(event).default({}),
     answer: sentSchema,
@@ -117,7 +117,7 @@ export const stepRoutes = {
     method: "GET",
     path: "/v1/attempt/undo",
     may: ["pass"],
-    summary: "How the task that the attempt undoes has ended, and its records",
+    summary: "The outcome and records of the task that this attempt is undoing",
     answer: z.object({
       /** What its `ctx.stepKey` was derived from. */
       origin: z.object({

@@ -27,25 +27,25 @@ const groupedSubmitSchema = z.strictObject({
 });
 
 const pass = z.string().optional().meta({
-  description: "The pass of the attempt that this is for. Defaults to the request's token.",
+  description: "The pass of the attempt that makes the request. Defaults to the request's token.",
 });
 
 /** What a member says about its job is validated later, so that a bad member fails by itself. */
 const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
-  base: z.int().min(0).meta({ description: "The place of its spec in `specs`." }),
+  base: z.int().min(0).meta({ description: "The index of its spec in `specs`." }),
   head: z.unknown().meta({
     description:
-      "The body of a single submit without `inputs`. The fields of its `spec` replace those of the base.",
+      "The body of a single submit without `inputs`. The fields of its `spec` override those of the base spec.",
   }),
-  lines: z.string().meta({ description: "One line of JSON for each input." }),
+  lines: z.string().meta({ description: "One line of JSON per input." }),
   waits: z
     .boolean()
     .optional()
-    .meta({ description: "With false, ?wait does not wait for this job." }),
+    .meta({ description: "If false, ?wait does not wait for this job." }),
   pass,
 });
 
-const jobId = z.string().regex(jobIdPattern, "the whole id of a job");
+const jobId = z.string().regex(jobIdPattern, "a full job id");
 const linesType = "application/x-ndjson";
 
 export const submitRoutes = {
@@ -54,7 +54,7 @@ export const submitRoutes = {
     path: "/v1/jobs",
     may: may.submit,
     status: 201,
-    summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to end.",
+    summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to finish.",
     query: z.object({ wait: waitQuery.optional() }),
     body: submitSchema,
     takes: ["application/json", "application/x-ndjson"],
@@ -65,7 +65,7 @@ export const submitRoutes = {
     path: "/v1/jobs:submit",
     may: may.submit,
     summary:
-      "Submit several small jobs in one request; each gets its own job or its own problem. With ?wait=MS the answer has a line for each, and another when its job ends.",
+      "Submit several small jobs in one request; each succeeds or fails independently. With ?wait=MS the response has one line per submit, and another when its job finishes.",
     query: z.object({ wait: waitQuery.optional() }),
     body: z
       .strictObject({
@@ -73,7 +73,7 @@ export const submitRoutes = {
         specs: z.array(z.unknown()).max(limits.groupMembersMax).optional(),
         members: z.array(z.compile(memberSchema)).max(limits.groupMembersMax).optional(),
       })
-      .refine(({ submits, members }) => !submits !== !members, "give either submits or members"),
+      .refine(({ submits, members }) => !submits !== !members, "specify either submits or members"),
     gives: [linesType],
     answer: z.object({
       items: z.array(
@@ -85,13 +85,13 @@ export const submitRoutes = {
     method: "POST",
     path: "/v1/jobs:wait",
     may: may.view,
-    summary: "Get a line for each of these jobs when it has ended, for up to ?wait=MS",
+    summary: "Stream one line per job as each finishes, for up to ?wait=MS",
     query: z.object({ wait: waitQuery.optional() }),
     body: z.strictObject({
       jobs: z.array(z.union([jobId, z.strictObject({ job: jobId, pass })])).max(limits.waitJobsMax),
       takeOver: z.string().max(64).optional().meta({
         description:
-          "The `stream` of an earlier response. That one ends, and this one also waits for its jobs, for the rest of its time.",
+          "The `stream` of an earlier response. That stream is closed, and this one takes over its jobs for the rest of its timeout.",
       }),
     }),
     gives: [linesType],

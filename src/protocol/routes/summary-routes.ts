@@ -22,7 +22,7 @@ export const summaryRoutes = {
     method: "GET",
     path: "/v1/jobs:errors",
     may: may.view,
-    summary: "The failed jobs that match a filter, grouped by their errors",
+    summary: "The failed jobs that match a filter, grouped by error",
     query,
     answer: jobErrorsSchema,
   },
@@ -38,7 +38,7 @@ export const summaryRoutes = {
     method: "GET",
     path: "/v1/queues:activity",
     may: may.view,
-    summary: "Submitted and ended jobs and the backlog of queues, over 15 minutes or 24 hours",
+    summary: "Submitted and finished jobs and queue backlogs, over 15 minutes or 24 hours",
     query: z.strictObject({
       /** Comma-separated names. Defaults to all queues. */
       queues: z.string().min(1).optional(),

@@ -122,7 +122,7 @@ const params = z.object({ schedule: name });
 /** A pass is left out, because a task that is broken into must not make itself last. */
 const byOwner = {
   may: may.deploy,
-  only: "A submitter may change and run only the schedules of its own name.",
+  only: "A submitter may change and run only its own schedules.",
   params,
 } as const;
 
@@ -151,7 +151,7 @@ export const scheduleRoutes = {
     method: "PUT",
     path,
     ...byOwner,
-    summary: "Create or replace a schedule; whoever sets it owns it, and a pause stays",
+    summary: "Create or replace a schedule; the caller becomes its owner, and a paused schedule stays paused",
     body: scheduleSettingsSchema,
     answer: changedSchema,
   },
@@ -175,7 +175,7 @@ export const scheduleRoutes = {
     path: "/v1/schedules/:schedule/run",
     ...byOwner,
     status: 201,
-    summary: "Run a schedule now; `scheduled` is the time that the run stands for",
+    summary: "Run a schedule now; `scheduled` is the run's nominal time",
     body: z.strictObject({ scheduled: zonedTime.optional() }),
     answer: runSchema,
   },

@@ -32,13 +32,13 @@ export function localTime({ timezone }: Pick<ScheduleView, "timezone">, iso: str
 }
 
 export const overlapWords: Readonly<Record<ScheduleView["overlap"], string>> = {
-  follow: "a run waits for the one before it",
-  replace: "a run cancels the one before it",
-  skip: "a run is skipped if the previous one has not ended",
+  follow: "a run waits for the previous one",
+  replace: "a run cancels the previous one",
+  skip: "a run is skipped if the previous one has not finished",
   allow: "runs may overlap",
 };
 
 export const missedWords: Readonly<Record<ScheduleView["missed"], string>> = {
-  last: "one run makes up for all that were missed",
+  last: "missed runs are coalesced into one",
   none: "a run that is more than a minute late is skipped",
 };

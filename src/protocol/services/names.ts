@@ -16,10 +16,10 @@ export const envNamePattern = /^[A-Za-z_]\w{0,255}$/;
 /** Says why a service cannot have this name. */
 export function serviceNameProblem(name: string): string | undefined {
   if (!labelPattern.test(name)) {
-    return "A name has 1 to 63 lower-case letters, digits and hyphens, and no hyphen at either end.";
+    return "A name must have 1 to 63 lower-case letters, digits or hyphens, and cannot start or end with a hyphen.";
   }
   if (jobPrefixPattern.test(name)) {
-    return "It could be the beginning of a job's id, and `skein logs` and `skein why` take both.";
+    return "It could be mistaken for a job id prefix, and `skein logs` and `skein why` accept both.";
   }
   return undefined;
 }
@@ -55,33 +55,33 @@ export function parseRoute(text: string): ServiceRoute {
   const path = text.slice(slash + 1).replace(/(?<=.)\/$/, "");
   const problem = text === "" ? "It is empty." : (hostProblem(host, path) ?? pathProblem(path));
   if (problem === undefined) return { host, path: `/${path}` };
-  throw new SkeinError("invalid", `${quoted(text)} is not a route. ${problem}`, {
+  throw new SkeinError("invalid", `${quoted(text)} is not a valid route. ${problem}`, {
     hint: "A route is HOST/PATH, HOST or /PATH, such as api.example.com/v1 or /.",
   });
 }
 
 function hostProblem(host: string, path: string): string | undefined {
   if (host === "") return undefined;
-  if (host.endsWith(":") && path.startsWith("/")) return `Leave out ${quoted(`${host}//`)}.`;
+  if (host.endsWith(":") && path.startsWith("/")) return `Remove ${quoted(`${host}//`)}.`;
   if (/:\d+$/.test(host)) return "It cannot have a port, because the gateway chooses the port.";
-  if (host.includes("*")) return "A host cannot have a wildcard, so give one route for each host.";
+  if (host.includes("*")) return "A host cannot contain a wildcard. Specify one route per host.";
   if (host.length <= hostCharsMax && host.split(".").every((one) => labelPattern.test(one))) {
     return undefined;
   }
-  return "A host has only ASCII letters, digits, hyphens and dots.";
+  return "A host may contain only ASCII letters, digits, hyphens and dots.";
 }
 
 function pathProblem(path: string): string | undefined {
   if (path === "") return undefined;
   const segments = path.split("/");
-  if (segments[0] === ".skein") return "The paths below /.skein belong to the gateway.";
-  if (path.includes("*")) return "A path needs no wildcard, because it covers all paths below it.";
+  if (segments[0] === ".skein") return "Paths under /.skein are reserved for the gateway.";
+  if (path.includes("*")) return "A path needs no wildcard, because it matches all paths under it.";
   if (/[?#]/.test(path)) return "A path cannot have a query or a fragment.";
   if (segments.some((one) => /^(?:\.|%2e){0,2}$/i.test(one))) {
-    return 'A path cannot have "//", "/./" or "/../" in it.';
+    return "A path cannot contain \"//\", \"/./\" or \"/../\".";
   }
   if (segments.every((one) => segmentPattern.test(one))) return undefined;
-  return "Write spaces and other special characters of a path as a URL does, such as %20.";
+  return "Percent-encode spaces and other special characters in the path, as in %20.";
 }
 
 /** The inverse of `parseRoute`. */

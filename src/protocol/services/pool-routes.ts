@@ -42,7 +42,7 @@ const poolBeatSchema = z
       .nullable()
       .default(null),
   })
-  .refine(({ min, max }) => min <= max, "min must not be above max");
+  .refine(({ min, max }) => min <= max, "min must not exceed max");
 export type PoolBeat = z.output<typeof poolBeatSchema>;
 
 /** A `closed` worker is drained or cordoned. An `away` one may return, and an `ended` one is to be removed. */
@@ -124,7 +124,7 @@ export const poolRoutes = {
     method: "POST",
     path: "/v1/pools/:pool",
     may: may.operate,
-    summary: "Say which machines of a pool were asked for, and learn how many it should have",
+    summary: "Report a pool's requested machines, and get its desired size",
     params: z.object({
       pool: z.string().regex(poolNamePattern, "letters, digits and _ . -, at most 48"),
     }),

@@ -13,7 +13,7 @@ import { serviceSchema, serviceWhySchema } from "./service-views.ts";
 
 const servicePath = z.object({ service: z.string().max(128) });
 const wait = z.coerce.number().int().min(0).max(300_000).optional();
-const ownServices = "A submitter may change only the services of its own name.";
+const ownServices = "A submitter may change only its own services.";
 const replicaCount = z.int().min(0).max(limits.replicasMax);
 const envName = z.string().regex(envNamePattern, "letters, digits and _");
 const thousandths = z
@@ -53,7 +53,7 @@ export const serviceChangeSchema = z.strictObject({
   // These make no version.
   replicas: z
     .strictObject({ min: replicaCount, max: replicaCount })
-    .refine(({ min, max }) => min <= max, "min must not be above max")
+    .refine(({ min, max }) => min <= max, "min must not exceed max")
     .optional(),
   /** "HOST/PATH", "HOST" or "/PATH". The list is replaced as a whole. */
   routes: z.array(z.string().max(512)).max(limits.routesMax).optional(),
@@ -82,7 +82,7 @@ export const serviceRoutes = {
     method: "GET",
     path: "/v1/services/:service/why",
     may: may.view,
-    summary: "What a service is doing or waiting for, in words",
+    summary: "Explain what a service is doing or waiting for",
     params: servicePath,
     answer: serviceWhySchema,
   },
@@ -92,7 +92,7 @@ export const serviceRoutes = {
     may: may.deploy,
     only: ownServices,
     summary:
-      "Create, deploy, scale or roll back a service; ?wait=MS waits up to that long until it is done, and &for=N waits for version N without changing anything",
+      "Create, deploy, scale or roll back a service; ?wait=MS waits up to that long for completion, and &for=N waits for version N without changing anything",
     params: servicePath,
     query: z.strictObject({ wait, for: z.coerce.number().int().min(1).optional() }),
     body: serviceChangeSchema,
@@ -112,7 +112,7 @@ export const serviceRoutes = {
     method: "GET",
     path: "/v1/gateways",
     may: may.submit,
-    summary: "Where to send calls, and the key for them; ?wait=MS waits for a first gateway",
+    summary: "The gateway addresses and the key for calls; ?wait=MS waits for the first gateway",
     query: z.strictObject({ wait }),
     answer: gatewaysSchema,
   },
@@ -120,8 +120,8 @@ export const serviceRoutes = {
     method: "POST",
     path: "/v1/gateways/:gateway",
     may: may.beat,
-    only: "A gateway's token is good only for the gateway of its name.",
-    summary: "Say what a gateway does; ?wait=MS waits up to that long for a newer table",
+    only: "A gateway token is valid only for the gateway that it was issued to.",
+    summary: "Report a gateway's status; ?wait=MS waits up to that long for a newer table",
     params: z.object({ gateway: name }),
     query: z.strictObject({ wait }),
     body: beatSchema,

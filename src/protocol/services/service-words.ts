@@ -40,8 +40,8 @@ export function exposureOf({ name, exposed = [] }: Pick<ServiceView, "name" | "e
   const all = `${first.address}${exposed.length > 1 ? `, and ${exposed.length - 1} more` : ""}`;
   return {
     what: `${name} listens on ${where} of ${first.worker} (${all}).`,
-    why: "Whoever reaches that machine can call it without a gateway or a key.",
-    todo: 'Let it listen on 127.0.0.1, as with `app.listen(process.env.PORT, "127.0.0.1")` or `--bind 127.0.0.1:$PORT`.',
+    why: "Anyone who can reach that machine can call it without a gateway or a key.",
+    todo: 'Bind it to 127.0.0.1, as in `app.listen(process.env.PORT, "127.0.0.1")` or `--bind 127.0.0.1:$PORT`.',
   };
 }
 

@@ -71,11 +71,11 @@ async function bundleModule(task: Task<never, unknown>): Promise<Bundle> {
   const file = module === undefined ? undefined : fileOf(module);
   if (file === undefined) {
     const where = module ? ` (${module.slice(0, 80)})` : "";
-    const text = `It is not known which module exports the task "${task.name}"${where}.`;
+    const text = `Cannot determine which module exports the task "${task.name}"${where}.`;
     // tsx uses data: URLs for files that package.json does not declare to be modules.
     const hint = module?.startsWith("data:")
       ? 'Add "type": "module" to its package.json.'
-      : "Define it in a module of its own, or pass `module: import.meta.url` to defineTask.";
+      : "Define it in a separate module, or pass `module: import.meta.url` to defineTask.";
     throw new SkeinError("unknown_task", text, { hint });
   }
   const bundle = await bundleFile(file);
@@ -136,7 +136,7 @@ export async function withoutNatives<T>(
     const result = await use(built);
     const names = built.bundle.layers.flatMap(({ local }) => Object.keys(local?.packages ?? {}));
     warnOnce(
-      `Native code cannot be bundled, so workers install ${names.join(", ")}. To say so yourself, write "skein": { "install": ${JSON.stringify(names)} } in ${join(projectOf(file), "package.json")}.`,
+      `Native code cannot be bundled, so workers install ${names.join(", ")}. To make this explicit, set "skein": { "install": ${JSON.stringify(names)} } in ${join(projectOf(file), "package.json")}.`,
     );
     return result;
   } catch (second) {
@@ -190,7 +190,7 @@ async function build(
       "too_large",
       `The bundle of ${file} is ${size} MiB; the limit is 64 MiB.`,
       {
-        hint: "Import less, or read large data from files or stored payloads at run time.",
+        hint: "Reduce its imports, or read large data from files or stored payloads at run time.",
       },
     );
   }
@@ -381,15 +381,15 @@ function hintFor(first: Message | undefined): string | undefined {
   const [, inside] = /.*node_modules\/(.*)/.exec(location?.file ?? "") ?? [];
   const [, missing] = /^Could not resolve "([^./].*)"/.exec(text) ?? [];
   if (inside !== undefined) {
-    const optional = missing && ` If it never uses ${missing}, listing that name there is enough.`;
+    const optional = missing && ` If it never uses ${missing}, it is enough to list that name there.`;
     return `The package ${packageOf(inside)} cannot be bundled. ${installHint(packageOf(inside))}${optional ?? ""}`;
   }
   if (text.startsWith("Could not resolve")) {
-    return "Install the package that it names, or correct the path of the import.";
+    return "Install the missing package, or correct the import path.";
   }
   if (text.startsWith("No matching export")) return "Correct the named import.";
   const isSyntax = /^(Expected|Unexpected|Unterminated|Syntax error|Invalid)/.test(text);
-  return isSyntax ? "Correct the syntax there." : undefined;
+  return isSyntax ? "Fix the syntax error." : undefined;
 }
 
 function describe({ location, text }: Message, file: string): string {

@@ -35,7 +35,7 @@ export function differencesIn(
     const near =
       nearFile.exec(text)?.[0].replace("skeinDirname", "__dirname") ?? specifiers.find(isFile);
     if (near !== undefined && (files.length === 0 || path.startsWith("../")))
-      warnings.add(`${file} looks for a file beside itself (${near}). ${filesHint}`);
+      warnings.add(`${file} reads a file relative to its own location (${near}). ${filesHint}`);
     for (const specifier of specifiers.filter((one) => !/^[./]/.test(one))) {
       if (install.includes(packageOf(specifier))) continue;
       required.push({ specifier, from: dirname(file) });
@@ -47,7 +47,7 @@ export function differencesIn(
     const config = text.includes("__decorateClass(") ? nearestConfig(dirname(file)) : undefined;
     if (config === undefined || emitsMetadata(config) !== true) continue;
     warnings.add(
-      `${config} sets emitDecoratorMetadata, which Skein's bundler ignores. Name the types in the decorators, as in @Inject(Db), or give Skein the JavaScript that tsc has compiled.`,
+      `${config} sets emitDecoratorMetadata, which Skein's bundler ignores. Specify the types in the decorators, as in @Inject(Db), or pass Skein the JavaScript compiled by tsc.`,
     );
   }
   return { warnings: [...warnings], required };

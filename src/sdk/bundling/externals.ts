@@ -18,13 +18,13 @@ export function settingsOf(folder: string): Settings {
     const isValid = (name: unknown) => typeof name === "string" && pattern.test(name);
     if (Array.isArray(names) && names.every(isValid)) return names;
     const [what, example] = key === "files" ? ["paths", "templates"] : ["packages", "sharp"];
-    const hint = `Write "skein": { "${key}": ["${example}"] }.`;
+    const hint = `Use "skein": { "${key}": ["${example}"] }.`;
     throw invalid(`${file}: skein.${key} is not a list of ${what}.`, hint);
   };
   const [external, install] = [list("external"), list("install", /^(?:@[\w.-]+\/)?\w[\w.-]*$/)];
   const both = install.find((name) => external.includes(name));
   if (both === undefined) return { external, install, files: list("files") };
-  throw invalid(`${file} has ${both} in skein.install and skein.external.`, "Remove one of them.");
+  throw invalid(`${file} lists ${both} in both skein.install and skein.external.`, "Remove one of them.");
 }
 
 export function filterFor(names: readonly string[]): RegExp {

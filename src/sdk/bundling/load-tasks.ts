@@ -40,7 +40,7 @@ export async function loadTasks(
   if (tasks.size > 0) return tasks;
   const names = Object.keys(flat(exported)).join(", ") || "nothing";
   throw new SkeinError("unknown_task", `${file} exports no task; it exports ${names}.`, {
-    hint: "Export what defineTask returns.",
+    hint: "Export the value returned by defineTask.",
   });
 }
 
@@ -94,11 +94,11 @@ async function importBundle(
     const hint = bundleHint(cause, copy);
     // The rest is the package's own advice, which does not fit a bundle.
     const shown = hint === undefined ? why : why.split("\n", 1)[0];
-    throw new SkeinError("bundle_failed", `${file} threw while it was loaded: ${shown}`, {
+    throw new SkeinError("bundle_failed", `${file} threw while loading: ${shown}`, {
       cause,
       hint:
         hint ??
-        "Its top level runs wherever its tasks are loaded: correct it, or move it into a function.",
+        "Its top-level code runs wherever its tasks are loaded. Fix it, or move it into a function.",
     });
   } finally {
     process.setSourceMapsEnabled(hadMaps);

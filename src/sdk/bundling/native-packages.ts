@@ -39,7 +39,7 @@ export function packagesLayer(
     const versions = [...new Set(folders.map((folder) => manifestIn(folder).version))];
     if (folders[0] === undefined) {
       const hint = "Add it to the project's dependencies, or correct its name.";
-      throw invalid(`skein.install names ${name}, which is not installed in ${project}.`, hint);
+      throw invalid(`skein.install lists ${name}, which is not installed in ${project}.`, hint);
     }
     if (versions.length > 1) {
       const hint =

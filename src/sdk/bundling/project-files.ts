@@ -64,11 +64,11 @@ export function filesLayer(
 
 function checkedPath(project: string, given: string): string {
   const path = relative(project, resolve(project, given));
-  const hint = 'List files and folders beside package.json, as in "files": ["templates"].';
-  const refuse = (why: string) => invalid(`skein.files names "${given}", which ${why}.`, hint);
+  const hint = 'List files and directories relative to package.json, as in "files": ["templates"].';
+  const refuse = (why: string) => invalid(`skein.files lists "${given}", which ${why}.`, hint);
   if (/^$|^\.\.(?:\/|$)/.test(path)) throw refuse("is not inside the project");
   if (neverSent.includes(basename(path))) throw refuse("is never sent");
-  if (path.includes("*")) throw refuse("is a pattern");
+  if (path.includes("*")) throw refuse("is a glob pattern");
   checkExists(join(project, path), "skein.files");
   return path;
 }

@@ -39,8 +39,8 @@ export async function* download(
     got += chunk.length;
     hash?.update(chunk);
     if (got > size || (got === size && hash && hash.digest("hex") !== file.hash)) {
-      throw new SkeinError("payload_differs", `${file.name} arrived damaged.`, {
-        hint: "Read it again. If that does not help, store it again.",
+      throw new SkeinError("payload_differs", `${file.name} was corrupted in transit.`, {
+        hint: "Retry the read. If it fails again, store the file again.",
       });
     }
     onProgress?.(file, got);
@@ -83,10 +83,10 @@ async function* resuming(client: Client, file: FileRef, { from, to }: Range, sig
   let cause: unknown;
   for (let at = from, emptyTries = 0; at < to; emptyTries++) {
     if (emptyTries === emptyTriesMax) {
-      const message = `The download of ${file.name} keeps breaking off at byte ${at} of ${file.size}.`;
+      const message = `The download of ${file.name} failed repeatedly at byte ${at} of ${file.size}.`;
       throw new SkeinError("unreachable", message, {
         cause,
-        hint: "Check `skein status`, and try again.",
+        hint: "Check `skein status`, and retry.",
       });
     }
     if (emptyTries > 0) await pause(retryDelayMs(emptyTries - 1), signal);
@@ -111,6 +111,6 @@ async function* resuming(client: Client, file: FileRef, { from, to }: Range, sig
 function gone({ name }: FileRef, cause: SkeinError): SkeinError {
   return new SkeinError("not_found", `${name} is no longer stored.`, {
     cause,
-    hint: "It was freed, or its last copy was lost. Put it again, or run its job again.",
+    hint: "It was freed, or its last copy was lost. Upload it again, or rerun its job.",
   });
 }

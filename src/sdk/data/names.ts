@@ -57,7 +57,7 @@ export function keepingMs(time: Duration, what: string): number {
   const ms = parseDuration(time, what);
   if (ms > 0) return ms;
   throw new SkeinError("invalid", `${what}: a value must be kept for longer than 0 s.`, {
-    hint: "Give a time such as 90d. Without one, the value stays until it is removed.",
+    hint: "Specify a duration such as 90d. Without one, the value is kept until it is removed.",
   });
 }
 
@@ -67,13 +67,13 @@ function encoded(value: unknown, what: string): Uint8Array {
     if (bytes.length <= limits.payloadBytesMax) return bytes;
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause);
-    const hint = "A kept value can contain whatever the result of a task can.";
+    const hint = "A kept value supports the same types as a task result.";
     if (!isTooLong(cause))
       throw new SkeinError("invalid", `${what} cannot be kept: ${why}.`, { cause, hint });
   }
   throw new SkeinError(
     "too_large",
-    `${what} has more than ${limits.payloadBytesMax} bytes as JSON.`,
+    `${what} exceeds ${limits.payloadBytesMax} bytes as JSON.`,
     {
       hint: "Store its large parts as files with put().",
     },

@@ -155,16 +155,16 @@ async function sendOnce(client: Client, source: Source, options: PutOptions): Pr
   // Nothing of the stream is used up yet, so a task can still wait for room.
   await client.checkUpload({ size: heldBytesMax + 1 }, { signal: options.signal });
   const hint =
-    "A stream cannot be sent twice. Put it again, or put a file, whose upload is repeated.";
+    "A stream cannot be replayed. Call put again, or put a file, whose upload is retried automatically.";
   const stored = await client
     .upload({ open, once: true }, { signal: options.signal })
     .catch((cause: unknown) => {
       if (bytes === 0 || !(cause instanceof SkeinError) || !cause.kind.retryable) throw cause;
-      const message = `The upload of ${name} broke off after ${bytes} bytes: ${cause.message}`;
+      const message = `The upload of ${name} was interrupted after ${bytes} bytes: ${cause.message}`;
       throw new SkeinError(cause.code, message, { cause, hint });
     });
   if (stored.hash === hash.digest("hex")) return stored;
-  throw new SkeinError("payload_differs", `${name} was damaged on its way to the cluster.`, {
+  throw new SkeinError("payload_differs", `${name} was corrupted during the upload.`, {
     hint,
   });
 }

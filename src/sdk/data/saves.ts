@@ -15,7 +15,7 @@ export interface Saved<Value = unknown> {
 
 /** `json` is the encoded value. */
 export async function save(client: Client, step: number, json: Uint8Array): Promise<void> {
-  await client.save(step, await lineFor(client, json, `The value of step ${step}`));
+  await client.save(step, await lineFor(client, json, `Checkpoint ${step}`));
 }
 
 export async function saved(client: Client): Promise<Saved | undefined> {

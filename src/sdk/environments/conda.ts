@@ -48,7 +48,7 @@ const run = ["sh", "-c", script, "conda"];
 export function condaLayer(given: readonly string[]): LayerPlan {
   const file = given.find((one) => /^\.{0,2}\/|\.(ya?ml|txt|lock)$/i.test(one));
   if (file !== undefined && given.length > 1)
-    throw invalid("conda takes either one file or packages.", `List all packages in ${file}.`);
+    throw invalid("conda accepts either one file or a list of packages.", `List all packages in ${file}.`);
   if (file !== undefined) return fromFile(file);
   const specs = [...new Set(given.map((spec) => checkSpec(spec.trim())))].sort();
   return { name: "conda", files: [], prepare: [...run, ...specs], unpinned: unpinned(specs) };
@@ -57,11 +57,11 @@ export function condaLayer(given: readonly string[]): LayerPlan {
 function checkSpec(spec: string): string {
   const shown = JSON.stringify(spec);
   if (spec.startsWith("-")) {
-    const hint = "Options are not passed on. To choose a channel, write CHANNEL::PACKAGE.";
+    const hint = "Options are not forwarded. To choose a channel, use CHANNEL::PACKAGE.";
     throw invalid(`The conda package ${shown} begins with a dash.`, hint);
   }
   if (!/^[\w.:-]+([=<>][^\s,]+)?[\s,]+[a-z]/i.test(spec)) return spec;
-  const hint = 'Name each by itself: --conda python --conda numpy, or conda: ["python", "numpy"].';
+  const hint = 'List each separately: --conda python --conda numpy, or conda: ["python", "numpy"].';
   throw invalid(`${shown} is more than one conda package.`, hint);
 }
 
@@ -74,7 +74,7 @@ function fromFile(path: string): LayerPlan {
   const bare = text.replace(/(^|[ \t]+)#.*/gm, "");
   if (namesLocalFile.test(bare)) {
     const hint = "Put local packages and includes into a requirements file, for --python.";
-    throw invalid(`${path} names other local files, which would not be sent.`, hint);
+    throw invalid(`${path} references other local files, which would not be sent.`, hint);
   }
   // The installers tell the formats apart by the ends of their names.
   const isYaml = /\.ya?ml$/i.test(path) || /^dependencies:/m.test(bare);

@@ -32,16 +32,16 @@ export function checkExists(path: string, namedBy = "The environment"): void {
   if (existsSync(path)) return;
   const hint =
     Symbol.for("skein.slot") in globalThis
-      ? "A task does not see the submitter's files. Give the environment to the parent, whose children inherit it."
-      : "Give a path on this machine. A relative one starts in the current folder.";
-  throw invalid(`${namedBy} names ${path}, which does not exist.`, hint);
+      ? "A task cannot access the submitter's files. Set the environment on the parent, and its children inherit it."
+      : "Specify a path on this machine. Relative paths are resolved from the current directory.";
+  throw invalid(`${namedBy} references ${path}, which does not exist.`, hint);
 }
 
 /** Returns the same text, and so the same hash, however an editor has saved it. It refuses passwords. */
 export function readText(path: string, namedBy?: string): string {
   checkExists(path, namedBy);
   if (statSync(path).isDirectory())
-    throw invalid(`${path} is not a text file.`, "Name a file that lists packages.");
+    throw invalid(`${path} is not a text file.`, "Specify a file that lists packages.");
   const bytes = readFileSync(path);
   const text = decode(bytes);
   // UTF-16 after UTF-8 leaves zeros, and UTF-8 after UTF-16 loses its line end.
@@ -74,7 +74,7 @@ export function checkNoPassword(text: string, where: string): void {
   const at = lines.findIndex((line) => secrets.some((secret) => secret.test(line)));
   if (at < 0) return;
   throw invalid(
-    `${where} has an address with a password${lines.length > 1 ? ` in line ${at + 1}` : ""}. Every viewer of the cluster could read it.`,
-    "Keep the password on the workers: in the installer's own settings, or in a variable that `skein worker --prepare-env NAME` names.",
+    `${where} contains a URL with a password${lines.length > 1 ? ` on line ${at + 1}` : ""}. Anyone with read access to the cluster could see it.`,
+    "Keep the password on the workers: in the installer's own settings, or in a variable passed with `skein worker --prepare-env NAME`.",
   );
 }

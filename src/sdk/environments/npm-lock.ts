@@ -80,5 +80,5 @@ function placeFor(origins: Labels, at: string, name: string, path: string): stri
   const usual = inside(owner ?? "");
   if (seen === undefined || seen.length < usual.length) return usual;
   if (at.length < pathLengthMax) return inside(at);
-  throw invalid(`The versions of ${name} need each other in a circle.`, "Run `npm dedupe`.");
+  throw invalid(`The versions of ${name} have a circular dependency.`, "Run `npm dedupe`.");
 }

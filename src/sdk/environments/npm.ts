@@ -87,10 +87,10 @@ function lockedPart({ project, manifest, names, folders }: Wanted, { file, lock 
   const top = dirname(file);
   const own = relative(top, project);
   const hint = "Run `npm install`. If the project uses another installer, delete this lockfile.";
-  const disagrees = (how: string) => invalid(`${file} disagrees with the project: ${how}.`, hint);
+  const disagrees = (how: string) => invalid(`${file} is out of sync with the project: ${how}.`, hint);
   const roots = names.map((name) => {
     if (rangeOf(manifest, name) !== rangeOf(lock[own] ?? {}, name))
-      throw disagrees(`package.json asks for another version of ${name}`);
+      throw disagrees(`package.json requires a different version of ${name}`);
     const folder = folders[name] ?? "";
     // The folder node_modules may itself be a link.
     const isInside = folder.startsWith(`${top}/`) && folder.includes("/node_modules/");

@@ -25,7 +25,7 @@ export function planLayers(
   const paths = texts("prepareIn", [options.prepareIn ?? []].flat());
   if (prepare === undefined && paths.length > 0) {
     const hint = "Add --prepare COMMAND. To send a file to the task itself, use --in.";
-    throw invalid("The environment has files to prepare, but no command.", hint);
+    throw invalid("The environment has prepare inputs, but no prepare command.", hint);
   }
   const layers = [
     ...(conda.length === 0 ? [] : [condaLayer(conda)]),
@@ -36,7 +36,7 @@ export function planLayers(
   const large = layers.find(({ files }) => files.length > limits.commandFilesMax);
   if (!large) return layers;
   const message = `The layer ${large.name} has ${large.files.length} files, and the limit is ${limits.commandFilesMax}.`;
-  throw new SkeinError("too_large", message, { hint: "Name their folder instead." });
+  throw new SkeinError("too_large", message, { hint: "Specify their directory instead." });
 }
 
 /** For a job that uses the cache. The CLI calls this first, to show the warning in its own style. */
@@ -44,7 +44,7 @@ export function warnOfUnpinned(layers: readonly LayerPlan[], say?: (text: string
   const loose = layers.flatMap(({ unpinned = [] }) => unpinned);
   if (loose.length === 0) return;
   warnOnce(
-    `The cache cannot see which version a worker installs of: ${listed(loose)}. Pin each with NAME==VERSION.`,
+    `The cache cannot detect version changes in unpinned packages: ${listed(loose)}. Pin each with NAME==VERSION.`,
     say,
   );
 }
@@ -60,8 +60,8 @@ function texts(name: string, given: readonly unknown[]): string[] {
     if (one === undefined) return [];
     if (typeof one !== "string" || one.trim() === "")
       throw invalid(
-        `The environment's ${name} is empty, or not text.`,
-        "Correct it, or leave it out.",
+        `The environment's ${name} must be a non-empty string.`,
+        "Correct it or remove it.",
       );
     checkNoPassword(one, `The environment's ${name}`);
     return [one];
@@ -74,11 +74,11 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
   const files = paths.map((path) => ({ name: basename(resolve(path)), source: { path }, without }));
   const twice = files.find(({ name }, i) => files.findIndex((one) => one.name === name) < i);
   if (twice)
-    throw invalid(`Two files to prepare are named ${twice.name}.`, "Name their folders instead.");
+    throw invalid(`Two prepare inputs are named ${twice.name}.`, "Specify their directories instead.");
   const [, script] = /^\s*(?:(?:ba)?sh +(?:\.\/)?|\.\/)(\w[\w.-]*)(?:[\s/;]|$)/.exec(command) ?? [];
   if (script !== undefined && existsSync(script) && !files.some(({ name }) => name === script)) {
     const hint = `Add --prepare-in ${script}, or prepareIn in a program.`;
-    throw invalid(`The command to prepare would run on a worker, without your ${script}.`, hint);
+    throw invalid(`The prepare command runs on a worker, which would not have your ${script}.`, hint);
   }
   return { name: "prepare", files, prepare: ["sh", "-ec", command] };
 }

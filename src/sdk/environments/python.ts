@@ -22,8 +22,8 @@ const without = [".git", ".venv", ".env", ".npmrc", "__pycache__", "node_modules
 export function pythonLayer(path: string): LayerPlan {
   const version = /^(?:python)?(\d+(?:\.\d+)*)$/.exec(path)?.[1];
   if (version !== undefined) {
-    const hint = `To choose the version of Python, use --conda python=${version}.`;
-    throw invalid("python takes a requirements file or uv.lock, not a version.", hint);
+    const hint = `To choose the Python version, use --conda python=${version}.`;
+    throw invalid("python expects a requirements file or uv.lock, not a version.", hint);
   }
   if (basename(path) === "uv.lock") return fromLock(path);
   if (/\.(toml|py|whl|ya?ml)$|(poetry|pdm|Pipfile)\.lock$|Pipfile$/.test(path)) {
@@ -49,8 +49,8 @@ function fromLock(path: string): LayerPlan {
   ];
   for (const local of locals) {
     if (isAbsolute(local)) {
-      const hint = "Write a relative path in pyproject.toml, and run `uv lock`.";
-      throw invalid(`${path} names ${local}, which is a path of this machine.`, hint);
+      const hint = "Use a relative path in pyproject.toml, and run `uv lock`.";
+      throw invalid(`${path} references ${local}, which is an absolute path on this machine.`, hint);
     }
     const source = { path: join(dirname(path), local) };
     checkExists(source.path, path);

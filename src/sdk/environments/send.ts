@@ -41,7 +41,7 @@ export async function sendEnvironment(
   const timeoutMs = ms(options.timeout, "environment.timeout");
   if (plans.length === 0) {
     if ((revision ?? timeoutMs) === undefined) return undefined;
-    const hint = "Add --conda, --python or --prepare, or leave it out.";
+    const hint = "Add --conda, --python or --prepare, or remove the option.";
     throw invalid("The environment has a revision or a timeout, but nothing to build.", hint);
   }
   if (isCached) warnOfUnpinned(plans);

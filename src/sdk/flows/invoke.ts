@@ -35,7 +35,7 @@ export function invokedTask({ name, task, options }: Invocation): Task<unknown, 
   const step = JSON.stringify(name);
   if (!isTask(task)) {
     throw new SkeinError("invalid", `The step ${step} invokes something that is not a task.`, {
-      hint: "Write ctx.invoke(name, task, input), with a task from defineTask.",
+      hint: "Use ctx.invoke(name, task, input), with a task from defineTask.",
     });
   }
   const option = refused.find((one) => Reflect.get(Object(options), one) !== undefined);
@@ -43,9 +43,9 @@ export function invokedTask({ name, task, options }: Invocation): Task<unknown, 
   if (option === undefined) return task as Task<unknown, unknown>;
   throw new SkeinError(
     "invalid",
-    `The step ${step} has the option ${option}, which an invoke does not take.`,
+    `The step ${step} has the option ${option}, which invoke does not accept.`,
     {
-      hint: "Leave it out. The name of the step makes the child run once.",
+      hint: "Remove it. The step name already ensures that the child runs once.",
     },
   );
 }
@@ -56,7 +56,7 @@ export async function mergedResults(skein: Skein, child: string): Promise<unknow
     return await skein.job(child).results({ whole: true });
   } catch (cause) {
     if (!(cause instanceof SkeinError && cause.code === "not_found")) throw cause;
-    const hint = "Cancel the job. Retry it with --from-start, if all of its steps may run again.";
+    const hint = "Cancel the job. Retry it with --from-start if all of its steps are safe to repeat.";
     throw new SkeinError("archive_gone", cause.message, { cause, hint });
   }
 }

@@ -90,6 +90,6 @@ function namesPayload(line: string): boolean {
 
 function explainOlder(error: unknown): never {
   if (!lacksRoute(error)) throw error;
-  const message = "The leader is older than 0.7.0, so it knows no steps.";
+  const message = "The leader is older than 0.7.0 and does not support steps.";
   throw new SkeinError("not_yet", message, { hint: "Upgrade all masters.", cause: error });
 }

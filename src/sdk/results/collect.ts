@@ -57,7 +57,7 @@ export async function collectResults(
   if (results.length === count) return results;
   throw new SkeinError(
     "internal",
-    `Job ${job} ended with ${count} outcomes, not one for each task.`,
+    `Job ${job} finished with ${count} outcomes instead of one per task.`,
   );
 }
 

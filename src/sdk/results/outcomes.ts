@@ -134,7 +134,7 @@ export class DecodedBlock {
 function rethrowGone(cause: unknown): never {
   if (!(cause instanceof SkeinError) || cause.code !== "not_found") throw cause;
   const message = "A result is no longer stored. It was freed, or its last copy was lost.";
-  throw new SkeinError("not_found", message, { hint: "Submit the work again.", cause });
+  throw new SkeinError("not_found", message, { hint: "Resubmit the work.", cause });
 }
 
 function textOf(bytes: Uint8Array): string {
@@ -159,7 +159,7 @@ export function taskFailed(
   failures = 1,
   tasks = 1,
 ): SkeinError {
-  if (outcome.state === "succeeded") throw new TypeError("a task that succeeded has not failed");
+  if (outcome.state === "succeeded") throw new TypeError("expected an unsuccessful outcome");
   const { error, attempt, reason, state } = outcome;
   const { ranAs = { job, task: outcome.task } } = outcome;
   const place = `${ranAs.job}/${ranAs.task}`;

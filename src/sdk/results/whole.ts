@@ -24,7 +24,7 @@ export async function* wholeOutcomes<Output>(
     for await (const outcome of outcomesOf(job)) {
       count++;
       const task = repeated ? repeated[outcome.task]?.task : outcome.task;
-      if (task === undefined) throw new RangeError(`job ${job} has more tasks than it repeats`);
+      if (task === undefined) throw new RangeError(`job ${job} has more tasks than it retries`);
       const placed = { ...outcome, task, ranAs: { job, task: outcome.task } };
       if (isLatest || placed.state === "succeeded") yield placed;
       else lost.push(placed);
@@ -85,7 +85,7 @@ export async function lineageOf(
 
 function forgotten(older: string, job: string, cause: unknown): unknown {
   if (!(cause instanceof SkeinError && cause.code === "not_found")) return cause;
-  const message = `Job ${older}, which job ${job} retries, is no longer kept.`;
+  const message = `Job ${older}, which job ${job} retries, is no longer retained.`;
   const hint = "Its results are gone. Omit `whole` to get only the results of the retry.";
   return new SkeinError("not_found", message, { cause, hint });
 }

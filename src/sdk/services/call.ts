@@ -52,7 +52,7 @@ export async function callWithJson(
   if (!namePattern.test(name)) {
     throw new SkeinError(
       "unknown_service",
-      `No function can have the name ${JSON.stringify(name)}.`,
+      `${JSON.stringify(name)} is not a valid function name.`,
     );
   }
   const limit = limitOf(name, options);
@@ -65,7 +65,7 @@ export async function callWithJson(
       body,
       isRepeatable,
       repeatHint:
-        "If the task may run twice, give it retry: { attempts: 2 }, and pass the task itself.",
+        "If the task is safe to run twice, set retry: { attempts: 2 }, and pass the task itself.",
       signal: limit?.signal,
       read: resultOf,
     });
@@ -79,9 +79,9 @@ function nameOf(task: FunctionCall["task"]): string {
   if (task.kind === "function") return task.name;
   throw new SkeinError(
     "invalid",
-    `The task ${task.name} is a command, and only functions are called.`,
+    `The task ${task.name} is a command, and only functions can be called.`,
     {
-      hint: "Use skein.run() for a command that ends, and skein.fetch() for one that serves HTTP.",
+      hint: "Use skein.run() for a command that exits, and skein.fetch() for one that serves HTTP.",
     },
   );
 }
@@ -92,7 +92,7 @@ function jsonOf(input: unknown): string {
     return encodeValue(input ?? null);
   } catch (cause) {
     const [why] = asError(cause).message.split("\n");
-    throw new SkeinError("bad_input", `The input cannot be serialised: ${why}.`, {
+    throw new SkeinError("bad_input", `The input cannot be serialized: ${why}.`, {
       cause,
       hint: "An input can contain JSON values, Maps, Sets, bigints, typed arrays and errors.",
     });
@@ -116,8 +116,8 @@ export function limitOf(
   const own = new AbortController();
   const unlink = signal && onAbort(signal, () => own.abort(abortReason(signal)));
   const expire = () => {
-    const message = `${name} did not answer within ${ms} ms. The call may still have been carried out.`;
-    own.abort(new SkeinError("call_timeout", message, { hint: "Give the call a longer timeout." }));
+    const message = `${name} did not respond within ${ms} ms. The call may still have been executed.`;
+    own.abort(new SkeinError("call_timeout", message, { hint: "Increase the call's timeout." }));
   };
   const timer = ms === undefined ? undefined : setTimeout(expire, Math.min(ms, timerMsMax));
   return {

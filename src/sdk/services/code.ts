@@ -99,12 +99,12 @@ export async function commandCode(
 async function checkFolder(dir: string): Promise<void> {
   const stats = await stat(dir).catch(() => undefined);
   if (!stats?.isDirectory()) {
-    throw new SkeinError("invalid", `${dir} is not a folder.`, {
-      hint: "Name the folder that has the program's files.",
+    throw new SkeinError("invalid", `${dir} is not a directory.`, {
+      hint: "Specify the directory that contains the program's files.",
     });
   }
   if (!holdsTokens(resolve(dir))) return;
-  throw new SkeinError("invalid", `${dir} holds the tokens of a cluster, so it was not sent.`, {
-    hint: "Keep the program's files and the cluster's data directory in different folders.",
+  throw new SkeinError("invalid", `${dir} contains cluster tokens, so it was not sent.`, {
+    hint: "Keep the program's files separate from the cluster's data directory.",
   });
 }

@@ -72,7 +72,7 @@ export async function informGateways(
   const ids = behind().map(({ id }) => id);
   const what = `confirmed ${name} v${version}`;
   const risk =
-    "A gateway that runs but is cut off from the leader goes on with the replicas that it knew.";
+    "A gateway that is running but disconnected from the leader keeps routing to its last known replicas.";
   const some =
     ids.length === 1 ? `The gateway ${ids[0]} has` : `The gateways ${ids.join(", ")} have`;
   const who = informed.size === 0 ? "No gateway has" : `${some} not`;

@@ -59,7 +59,7 @@ export async function fetchService(
       isStreamed,
       isRepeatable: mayRepeat,
       repeatHint:
-        "If the call may be repeated, give it an Idempotency-Key and a body that is not a stream.",
+        "If the call is safe to retry, set an Idempotency-Key header and use a body that is not a stream.",
       signal: own.signal,
       read: async (response, exchange) => {
         if (response.status > statusMax) {
@@ -85,18 +85,18 @@ function checkTarget(service: string, path: string): void {
   if (serviceNameProblem(service) !== undefined) {
     throw new SkeinError(
       "unknown_service",
-      `No service can have the name ${JSON.stringify(service)}.`,
+      `${JSON.stringify(service)} is not a valid service name.`,
     );
   }
   if (path.startsWith("/")) return;
-  throw new SkeinError("invalid", `${JSON.stringify(path)} is not a path.`, {
-    hint: "Begin it with a slash, such as /users?page=2.",
+  throw new SkeinError("invalid", `${JSON.stringify(path)} is not a valid path.`, {
+    hint: "Start it with a slash, as in /users?page=2.",
   });
 }
 
 function oddStatus(service: string, status: number): SkeinError {
-  const message = `${service} answered with the status ${status}, which HTTP does not have.`;
-  return new SkeinError("call_broken", message, { hint: `Let it use 200 to ${statusMax}.` });
+  const message = `${service} responded with the invalid HTTP status ${status}.`;
+  return new SkeinError("call_broken", message, { hint: `Use a status from 200 to ${statusMax}.` });
 }
 
 /** A body that fails aborts the call, so that its error is not taken for a broken connection. */
@@ -139,10 +139,10 @@ function streamOf({ body }: TransportResponse, { service, own, unlink }: Reading
       const next = await chunks.next().catch((cause: unknown) => {
         unlink();
         if (own.signal.aborted) throw abortReason(own.signal);
-        const message = `The response of ${service} broke off before its end.`;
+        const message = `The response from ${service} was truncated.`;
         throw new SkeinError("call_broken", message, {
           cause,
-          hint: `Look at \`skein logs ${service}\`.`,
+          hint: `Check \`skein logs ${service}\`.`,
         });
       });
       // A chunk may share its memory with other data of the connection.

@@ -125,7 +125,7 @@ export class GatewayCalls {
     // `skein up` has no gateway before its first service, so waiting for one would hide the real mistake.
     const { items } = await this.#client.services({ signal });
     if (items.length > 0) return;
-    const message = `Nothing here answers to "${to}". There are no services.`;
+    const message = `Cannot call "${to}": the cluster has no services.`;
     throw this.#explained(new SkeinError("unknown_service", message));
   }
 
@@ -134,14 +134,14 @@ export class GatewayCalls {
     if (failure === undefined && hidden !== undefined) {
       return new SkeinError(
         "unreachable",
-        `The gateway ${hidden} listens only on its own machine.`,
+        `The gateway ${hidden} listens only on loopback.`,
         {
           hint: "Start it with --listen, or run `skein gateway` on this machine too.",
         },
       );
     }
     const what =
-      failure === undefined ? "The leader knows no gateway" : `No gateway answers (${failure})`;
+      failure === undefined ? "No gateway is registered with the leader" : `No gateway is reachable (${failure})`;
     return new SkeinError("unreachable", `${what}, so the call was not sent.`, {
       hint: "Start one with `skein gateway`.",
     });
@@ -151,7 +151,7 @@ export class GatewayCalls {
     // The key changes with the cluster's own token.
     if (error.code === "unauthorized") this.#list.renewSoon();
     if (error.code !== "unknown_service" || !this.#isOwnCluster) return error;
-    const message = `${error.message} SKEIN_URL is not set, so connect() started a cluster of its own.`;
+    const message = `${error.message} SKEIN_URL is not set, so connect() started its own cluster.`;
     const hint = "Set SKEIN_URL to the cluster that has the service, or call skein.serve() first.";
     return new SkeinError(error.code, message, { hint });
   }
@@ -188,11 +188,11 @@ function closed(): SkeinError {
 }
 
 function broken({ id }: Link, call: GatewayCall<unknown>, cause: unknown): SkeinError {
-  const what = `The connection to the gateway ${id} broke during a call to ${call.to}`;
+  const what = `The connection to the gateway ${id} was lost during a call to ${call.to}`;
   if (call.isRepeatable && !call.isStreamed) {
-    const hint = "Look at the log of the gateway.";
-    return new SkeinError("call_broken", `${what}, which had been sent again.`, { cause, hint });
+    const hint = "Check the gateway's log.";
+    return new SkeinError("call_broken", `${what}, which had already been retried.`, { cause, hint });
   }
-  const message = `${what}. It may have been carried out, so it was not sent again.`;
+  const message = `${what}. It may have been executed, so it was not retried.`;
   return new SkeinError("call_broken", message, { cause, hint: call.repeatHint });
 }

@@ -15,8 +15,8 @@ const largeBytes = 50 * 2 ** 20;
 /** Installed development packages count too, because start scripts often use them. @throws SkeinError `invalid` */
 export function packagesOf(dir: string | undefined): LayerPlan {
   if (dir === undefined || !existsSync(join(dir, "package.json"))) {
-    const hint = 'Name it with --dir. A module lists its packages in "skein": { "install": […] }.';
-    throw invalid("--npm needs a command whose folder has a package.json.", hint);
+    const hint = 'Specify it with --dir. A module lists its packages in "skein": { "install": […] }.';
+    throw invalid("--npm requires a command whose directory has a package.json.", hint);
   }
   try {
     const manifest = manifestIn(dir);
@@ -26,7 +26,7 @@ export function packagesOf(dir: string | undefined): LayerPlan {
     return npmLayer(dir, [...new Set([...Object.keys(needsOf(manifest)), ...tools])]);
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
-    throw invalid(error.message, `${error.hint} Without --npm, node_modules is sent as it is.`);
+    throw invalid(error.message, `${error.hint} Without --npm, node_modules is sent as is.`);
   }
 }
 
@@ -41,5 +41,5 @@ export function packagesHint(dir: string, sentBytes: number): string | undefined
     else bytes += stats?.size ?? 0;
   }
   if (bytes < largeBytes) return undefined;
-  return `Each deploy of this folder stores ${sizeText(sentBytes)}, with its node_modules. With --npm (npm: true), each worker installs the packages once instead.`;
+  return `Each deploy of this directory stores ${sizeText(sentBytes)}, including node_modules. With --npm (npm: true), each worker installs the packages once instead.`;
 }

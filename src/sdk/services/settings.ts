@@ -51,8 +51,8 @@ export function toChange(settings: ServiceSettings<Cores>, prefix = ""): Service
   const { replicas, routes, concurrency, health, env, stopFirst, needs } = settings;
   routes?.forEach(parseRoute);
   if (health && !health.startsWith("/")) {
-    throw new SkeinError("invalid", `${prefix}health: ${JSON.stringify(health)} is not a path.`, {
-      hint: "Write a path such as /healthz.",
+    throw new SkeinError("invalid", `${prefix}health: ${JSON.stringify(health)} is not a valid path.`, {
+      hint: "Specify a path such as /healthz.",
     });
   }
   return defined({
@@ -74,7 +74,7 @@ function rangeOf(text: string, what: string): { min: number; max: number } {
   const [min, max] = [Number(from), Number(to)];
   if (min <= max && max <= limits.replicasMax) return { min, max };
   throw new SkeinError("invalid", `${what}: ${JSON.stringify(text)} is not a number or a range.`, {
-    hint: `Write a number such as 3, or a range such as 1..10. The most is ${limits.replicasMax}.`,
+    hint: `Specify a number such as 3, or a range such as 1..10. The maximum is ${limits.replicasMax}.`,
   });
 }
 

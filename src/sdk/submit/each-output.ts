@@ -12,9 +12,9 @@ export async function eachOutput(
 ): Promise<Iterable<unknown>> {
   const { tasks, state } = await client.job(job, { signal });
   if (state === "open") {
-    const message = `Job ${job} is open: it is not known how many outputs it has.`;
+    const message = `Job ${job} is still open, so its number of outputs is unknown.`;
     throw new SkeinError("conflict", message, {
-      hint: "Map over its outputs when its own map has resolved.",
+      hint: "Await the map call that created it before mapping over its outputs.",
     });
   }
   return Array.from({ length: tasks }, (_, i) => oneOutput(job, i));

@@ -206,7 +206,7 @@ export class PartBuilder {
 function unwritable(cause: unknown, index: number): SkeinError {
   if (isTooLong(cause)) return tooLarge(index, `more than ${limits.payloadBytesMax}`);
   const why = cause instanceof Error ? (cause.message.split("\n")[0] ?? "") : String(cause);
-  return new SkeinError("bad_input", `Input ${index} cannot be serialised: ${why}.`, {
+  return new SkeinError("bad_input", `Input ${index} cannot be serialized: ${why}.`, {
     cause,
     hint: "An input can contain JSON values, Maps, Sets, bigints, typed arrays, errors and stored files.",
   });
@@ -226,8 +226,8 @@ function toStored(json: string, index: number): StoredInput {
 }
 
 function tooLarge(index: number, size: string): SkeinError {
-  return new SkeinError("too_large", `Input ${index} has ${size} bytes as JSON.`, {
-    hint: `At most ${limits.payloadBytesMax} bytes; split it over several tasks, or store it with put().`,
+  return new SkeinError("too_large", `Input ${index} is ${size} bytes as JSON.`, {
+    hint: `The limit is ${limits.payloadBytesMax} bytes. Split it across several tasks, or store it with put().`,
   });
 }
 
@@ -239,7 +239,7 @@ function refusal(issues: readonly SchemaIssue[], index: number): SkeinError {
   const [first] = fields;
   const more = fields.length > 1 ? ` (and ${fields.length - 1} more)` : "";
   const where = first?.pointer ? ` at ${first.pointer}` : "";
-  const message = `Input ${index} was refused by the task's schema${where}: ${first?.detail}${more}`;
+  const message = `Input ${index} does not match the task's schema${where}: ${first?.detail}${more}`;
   return new SkeinError("bad_input", message, { fields });
 }
 
@@ -247,7 +247,7 @@ function referenceLine(json: string, refs: readonly OutputRef[], index: number):
   const line = `@{"value":${json},"refs":${JSON.stringify(refs)}}`;
   if (!isLong(line)) return line;
   throw new SkeinError("too_large", `Input ${index} refers to outputs and is too large.`, {
-    hint: `An input that holds references has at most ${limits.inlineBytesMax} bytes as JSON.`,
+    hint: `An input that contains references is limited to ${limits.inlineBytesMax} bytes as JSON.`,
   });
 }
 

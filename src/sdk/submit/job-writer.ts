@@ -249,7 +249,7 @@ export class JobWriter {
     // With a key, another program may have completed the job. Sending the parts will show whether it matches.
     const mayBeWhole = this.#plan.options.key !== undefined || this.#isClaimed(job);
     if (now.open || mayBeWhole) return this.#lookLater(job);
-    const message = `Job ${job.id} was closed before it had all its inputs.`;
+    const message = `Job ${job.id} was closed before all its inputs were sent.`;
     this.#failed.abort(new SkeinError("job_closed", message));
   }
 
@@ -296,7 +296,7 @@ export class JobWriter {
 
   #cancelled({ id }: Receipt): SkeinError {
     const { key } = this.#plan.options;
-    const which = key === undefined ? "" : `, which the key ${JSON.stringify(key)} stands for,`;
+    const which = key === undefined ? "" : `, which has the key ${JSON.stringify(key)},`;
     return new SkeinError("conflict", `Job ${id}${which} was cancelled.`, {
       hint: `\`skein job retry ${id}\`, or \`skein.job("${id}").retry()\`, reruns the tasks that did not succeed, and \`results({ whole: true })\` on the new job returns all results. Use a new key to submit everything again.`,
     });
@@ -351,7 +351,7 @@ export class JobWriter {
     for (const job of jobs) {
       // `after` may name the job by a prefix.
       if (named.has(job) || [...named].some((one) => job.startsWith(one))) continue;
-      throw new SkeinError("bad_input", `An input refers to outputs of job ${job} too late.`, {
+      throw new SkeinError("bad_input", `An input refers to outputs of job ${job}, but dependencies cannot be added after the job is created.`, {
         hint: "For a large map, list every job that the inputs refer to in `after`.",
       });
     }

@@ -17,7 +17,7 @@ export function storedLine(json: Uint8Array, hash: string, what: string): string
   if (files.length > limits.filesPerInputMax) {
     const message = `${what} contains ${files.length} files, more than ${limits.filesPerInputMax}.`;
     throw new SkeinError("too_large", message, {
-      hint: "Store them as one folder with put({ path }), or pass results on as job.outputs.",
+      hint: "Store them as one directory with put({ path }), or pass results on as job.outputs.",
     });
   }
   // The names only improve messages, so a long list goes without them.

@@ -113,8 +113,8 @@ type Surviving<T, Depth extends 0[] = [], Whole = T> = unknown extends T
         ? [Said] extends [Whole]
           ? T
           : T extends Date
-            ? CannotBeSent<"A Date arrives as text. Let the task take a string.">
-            : CannotBeSent<"This arrives as what its toJSON() returns. Let the task take that.">
+            ? CannotBeSent<"A Date is serialized as a string. Change the task's input type to string.">
+            : CannotBeSent<"This is serialized with its toJSON(). Change the task's input type to match.">
         : SurviveInside<T, [...Depth, 0]>;
 
 type SurviveInside<T, Depth extends 0[]> =
@@ -123,9 +123,9 @@ type SurviveInside<T, Depth extends 0[]> =
     : T extends ReadonlySet<infer Item>
       ? ReadonlySet<Surviving<Item, Depth>>
       : T extends Method | symbol
-        ? CannotBeSent<"Functions, methods and symbols do not arrive. Let the task take only data.">
+        ? CannotBeSent<"Functions, methods and symbols are not serialized. Use only data in the task's input type.">
         : T extends Refused
-          ? CannotBeSent<"This object would arrive empty. Let the task take its data.">
+          ? CannotBeSent<"This object would be serialized as empty. Use its data as the task's input type.">
           : T extends readonly unknown[]
             ? Items<T, Depth>
             : { [Key in keyof T]: Key extends symbol ? T[Key] : Surviving<T[Key], Depth> };

@@ -175,7 +175,7 @@ export class Agent {
       case "recorded":
       case "drain":
         if (session === this.#leader && message.term === this.#term) return this.#obey(message);
-        this.#ports.log.info("refused an order that is not of the leader's term", {
+        this.#ports.log.info("rejected an order that is not from the leader's term", {
           kind: message.kind,
           term: message.term,
           ownTerm: this.#term,

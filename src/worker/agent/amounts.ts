@@ -43,7 +43,7 @@ export class WorkerResources {
     for (const [name, amount] of needs) {
       const capacity = this.#capacity.get(name);
       if (capacity === undefined) return `this worker has no ${name}`;
-      if (amount > capacity) return `this worker has ${capacity} of ${name}, ${amount} are needed`;
+      if (amount > capacity) return `this worker has ${capacity} of ${name}, but the task needs ${amount}`;
     }
     return undefined;
   }
@@ -81,7 +81,7 @@ export class WorkerResources {
   }
 
   take(needs: NeedList): void {
-    if (!this.fits(needs)) throw new Error("amounts were taken that are not free");
+    if (!this.fits(needs)) throw new Error("reserved amounts that are not free");
     add(this.#used, needs, 1);
   }
 
@@ -121,7 +121,7 @@ export class WorkerResources {
 function add(counters: Map<string, number>, needs: NeedList, sign: 1 | -1): void {
   for (const [name, amount] of needs) {
     const sum = (counters.get(name) ?? 0) + sign * amount;
-    if (sum < 0) throw new Error(`more ${name} was released than taken`);
+    if (sum < 0) throw new Error(`more ${name} was released than reserved`);
     counters.set(name, sum);
   }
 }

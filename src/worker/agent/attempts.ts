@@ -109,7 +109,7 @@ export class WorkerAttempts {
 
   #acceptRange(range: StartRange): void {
     const job = this.#jobs.get(range.job);
-    if (!job) throw new RangeError(`job ${range.job} was ordered but never described`);
+    if (!job) throw new RangeError(`received an order for job ${range.job} without its descriptor`);
     const refusal = this.#refusal(job);
     if (refusal !== undefined) return this.#decline(job, range, refusal);
     const known = this.#jobs.known(job.number);
@@ -129,12 +129,12 @@ export class WorkerAttempts {
 
   /** Why this job's attempts cannot be accepted now, or undefined if they can. */
   #refusal(job: WorkerJob): string | undefined {
-    if (this.#o.leaving.rests) return "nothing is started here now";
-    if (this.#o.reports.full) return "too many outcomes wait to be recorded";
+    if (this.#o.leaving.rests) return "the worker is not accepting tasks";
+    if (this.#o.reports.full) return "too many outcomes are waiting to be recorded";
     const { code, task } = job.descriptor;
     // The leader may have sent this before it learned of a new version.
     if (code.kind === "app" && !this.#o.app?.offers(task))
-      return `no app here has the task ${task}`;
+      return `no app on this worker has the task ${task}`;
     return this.#room.lacks(job.needs);
   }
 
@@ -146,7 +146,7 @@ export class WorkerAttempts {
       this.#return(job.number, { task, attempt: range.attempt });
       declined++;
     }
-    if (declined > 0) this.#o.log.info("gave work back", { job: job.number, declined, why });
+    if (declined > 0) this.#o.log.info("returned attempts to the leader", { job: job.number, declined, why });
   }
 
   // ── 2. run ─────────────────────────────────────────────────────────────────────────────

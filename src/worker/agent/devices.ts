@@ -103,7 +103,7 @@ export class DevicePool {
   get ailing(): string | undefined {
     const stuck = [...this.#leases].flatMap(({ own, isStuck }) => (isStuck ? own : []));
     if (stuck.length === 0) return undefined;
-    return `a killed process does not exit, and still holds ${devicesText(namesOf(stuck))}; reset the device, or restart the worker without it`;
+    return `a killed process has not exited and still holds ${devicesText(namesOf(stuck))}; reset the device, or restart the worker without it`;
   }
 }
 

@@ -160,7 +160,7 @@ export class SlotLanes {
       ({ waiting, given }) => (waiting[0] ?? given[0])?.owner === job,
     );
     if (members.length >= slotsMax) {
-      const text = `its worker runs at most ${slotsMax} members of a gang. Give each member more cpu, so that they spread over more workers`;
+      const text = `its worker runs at most ${slotsMax} members of a gang. Request more cpu per member to spread them across more workers`;
       const { code } = endReasons.finalError;
       events.ended(orders.take(1).map((member) => endOutcome(member, code, text)));
       return true;
@@ -270,7 +270,7 @@ export class SlotLanes {
     runs.flush();
     if (own.length < outcomes.length) {
       // A duplicate outcome, or an outcome for a dropped attempt, must never reach the leader.
-      this.#o.log.error("a slot ended attempts it did not have", { slot: lane.id });
+      this.#o.log.error("a slot reported attempts that were not assigned to it", { slot: lane.id });
     }
     if (own.length === 0) return;
     if (lane.copying.length === 0) this.#copying.delete(lane);
@@ -309,13 +309,13 @@ export class SlotLanes {
     const silent = lane.takeGiven();
     const failed = !lane.proven && (starting || lane.gaveUp || lane.holds !== undefined);
     if (silent.length > 0) {
-      const text = `its slot ended: ${reason}`;
+      const text = `its slot exited: ${reason}`;
       const { code } = endReasons.crashed;
       events.ended(silent.map((attempt) => endOutcome(attempt, attempt.cancelCode ?? code, text)));
     }
     if (failed) {
       const waitMs = this.#pool.slotFailed();
-      log.warn("a slot ended before it ran anything", { slot: lane.id, reason, waitMs });
+      log.warn("slot exited before running any task", { slot: lane.id, reason, waitMs });
       if (this.#pool.keepsFailing) for (const attempt of unstarted) attempt.recalled = true;
     }
     this.#backToQueue(unstarted);

@@ -194,7 +194,7 @@ export class Leaving {
     this.#alone?.();
     this.#followUpTimer?.();
     const { unrecorded } = this.#o.leftovers();
-    const left = unrecorded === 0 ? "" : `; ${unrecorded} reports stay in the spool`;
+    const left = unrecorded === 0 ? "" : `; ${unrecorded} reports remain in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);
   }
 }

@@ -161,7 +161,7 @@ export class WorkerReplicas {
     replica.startTimer?.();
     this.#o.room.release(job.needs);
     const code = cancelCode ?? endReasons.crashed.code;
-    this.#o.onEnded(job, outcome ?? endItem(replica, code, `its slot ended: ${reason}`));
+    this.#o.onEnded(job, outcome ?? endItem(replica, code, `its slot exited: ${reason}`));
     if (replica.serving) this.#changed();
   }
 
@@ -263,7 +263,7 @@ function whyUnfit({ serves, unopened = [] }: JobDescriptor): string | undefined 
   if (unopened.length === 0) return undefined;
   const flags = unopened.map((name) => `--env ${name}`).join(" ");
   return (
-    `${unopened.join(", ")} cannot be opened, because the cluster's token has changed. ` +
+    `${unopened.join(", ")} cannot be decrypted, because the cluster's token has changed. ` +
     `Set it again: skein service set ${serves?.service} ${flags}`
   );
 }

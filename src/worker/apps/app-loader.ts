@@ -29,7 +29,7 @@ export interface FailedApp {
 /** A build writes its files one by one, so a load may see some of each version. */
 const triesMax = 5;
 const versionChars = 12;
-const loadHint = "Correct the module. Its top level runs in every slot, so it must work there.";
+const loadHint = "Fix the module. Its top-level code runs in every slot.";
 
 export class AppLoader {
   readonly #place: AppPlace;
@@ -57,8 +57,8 @@ export class AppLoader {
       });
       if (files.areSame() && files.writes === 0) return found;
       if (tries < triesMax && !signal?.aborted) continue;
-      const message = `The files of ${this.#place.file} changed each time that it was loaded.`;
-      const hint = "Let the build finish. The module must not write a file that it imports.";
+      const message = `The files of ${this.#place.file} changed during every attempt to load it.`;
+      const hint = "Wait for the build to finish. The module must not write a file that it imports.";
       return { kind: "failed", error: appFailed(message, hint), files };
     }
   }
@@ -75,7 +75,7 @@ export class AppLoader {
     const { file, dir, envFiles } = this.#place;
     const missing = [file, ...envFiles].find((path) => !existsSync(path));
     if (missing !== undefined) {
-      throw appFailed(`There is no file ${missing}.`, "Correct the path, or build the app first.");
+      throw appFailed(`File not found: ${missing}.`, "Correct the path, or build the app first.");
     }
     const order = { file: files.entry };
     const launch = { dir, nodeFlags: nodeFlags(this.#place, files), order };
@@ -116,13 +116,13 @@ export class AppLoader {
   #warn({ problem }: OwnFiles, commands: readonly string[]): void {
     const { log } = this.#slots;
     if (problem !== undefined) {
-      log.warn("some imports of the app could not be followed, so its version ignores them", {
+      log.warn("failed to resolve some of the app's imports; they are excluded from its version", {
         problem,
       });
     }
     if (commands.length === 0) return;
     const hint = "To enqueue one by name, export a task that runs it with ctx.skein.run.";
-    log.warn("the app exports commands, which it does not offer by name", { commands, hint });
+    log.warn("the app exports commands, which cannot be enqueued by name", { commands, hint });
   }
 }
 
@@ -152,8 +152,8 @@ function typeScriptFlags({ file, dir, imports }: AppPlace, entry: string): strin
   // One of the imports may be another loader.
   if (imports.length > 0 || Reflect.get(process.features, "typescript")) return [];
   throw appFailed(
-    `${file} uses TypeScript, which Node ${process.version} cannot load by itself.`,
-    "Install tsx in the project (npm install tsx), or name the compiled module.",
+    `${file} uses TypeScript, which Node ${process.version} cannot load natively.`,
+    "Install tsx in the project (npm install tsx), or specify the compiled module.",
   );
 }
 

@@ -36,8 +36,8 @@ const versionPattern = /^[!-~]{1,128}$/;
 /** @throws SkeinError `usage` */
 export function checkApp({ version, dir }: WorkerApp): void {
   if (version !== undefined && !versionPattern.test(version)) {
-    throw new SkeinError("usage", `${JSON.stringify(version)} cannot be the version of an app.`, {
-      hint: "Use 1 to 128 ASCII characters without spaces, such as the hash of a commit.",
+    throw new SkeinError("usage", `${JSON.stringify(version)} is not a valid app version.`, {
+      hint: "Use 1 to 128 ASCII characters without spaces, such as a commit hash.",
     });
   }
   if (dir === undefined || statSync(dir, { throwIfNoEntry: false })?.isDirectory()) return;

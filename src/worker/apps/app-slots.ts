@@ -82,7 +82,7 @@ export class AppSlots implements Executor, AppOffer {
     if (job.code.kind !== "app") return this.#o.executor.start(job, id, handlers);
     if (this.#ailing !== undefined || !this.#app.files.areSame()) {
       this.#renewSoon();
-      return deadSlot(id, handlers, "the files of the app have changed");
+      return deadSlot(id, handlers, "the app's files have changed");
     }
     const onExit = (reason: string): void => {
       this.#slots.delete(slot);
@@ -133,7 +133,7 @@ export class AppSlots implements Executor, AppOffer {
     if (memory === undefined || !misfit || misfit.count < misfitsMax || this.#renewing)
       return undefined;
     misfit.count--;
-    return `the app loads without a memory limit, but not in this task's. Raise needs.memory. Its slot ended: ${misfit.reason}`;
+    return `the app loads without a memory limit, but not within this task's limit. Raise needs.memory. Its slot exited: ${misfit.reason}`;
   }
 
   /** Resolves when no load is under way. The executor stops the slots. */
@@ -202,7 +202,7 @@ export class AppSlots implements Executor, AppOffer {
     const ailing = `it cannot load the app ${this.manifest.app}: ${line.replace(/\.$/, "")}`;
     const short = ailing.slice(0, ailmentCharsMax);
     if (short === this.#ailing) return;
-    const text = "the app cannot be loaded, so this worker starts no tasks until it can";
+    const text = "failed to load the app; not starting tasks until it loads";
     this.#o.log.error(text, { reason: message, hint });
     this.#ail(short);
   }

@@ -78,7 +78,7 @@ function run(options: SlotChildOptions, signal: AbortSignal | undefined): Promis
         resolve(found ?? { kind: "failed", why });
       },
     });
-    const late = `its top level did not finish within ${duration(limits.appLoadMs)}`;
+    const late = `its top-level code did not finish within ${duration(limits.appLoadMs)}`;
     const timer = setTimeout(() => end({ kind: "failed", why: late }), limits.appLoadMs);
     signal?.addEventListener("abort", stop);
     if (child.pid !== undefined) recordGroup(options.folder, child.pid, options.cookie);

@@ -27,11 +27,11 @@ import { nearestFiles } from "./own-files.ts";
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
   checkTasks(file, exports);
-  const { name, perSlot } = inPlace(`The defineApp of ${file}`, () => settingsOf(exports.apps));
+  const { name, perSlot } = inPlace(`The defineApp call in ${file}`, () => settingsOf(exports.apps));
   const app = name ?? defaultName(file);
   const tasks = exports.tasks
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-    .map((task) => inPlace(`The task ${task.name} of ${file}`, () => taskOf(task, app, perSlot)));
+    .map((task) => inPlace(`The task ${task.name} in ${file}`, () => taskOf(task, app, perSlot)));
   return { app, tasks };
 }
 
@@ -40,38 +40,38 @@ export function checkSize(manifest: Manifest): void {
   const bytes = Buffer.byteLength(JSON.stringify(manifest));
   if (bytes <= limits.manifestBytesMax) return;
   throw appFailed(
-    `The names and settings of the tasks of ${manifest.app} take ${sizeText(bytes)}, and the limit is ${sizeText(limits.manifestBytesMax)}.`,
-    "Export fewer tasks, or divide them among several apps.",
+    `The task names and settings of ${manifest.app} total ${sizeText(bytes)}, but the limit is ${sizeText(limits.manifestBytesMax)}.`,
+    "Export fewer tasks, or split them across several apps.",
   );
 }
 
 function checkTasks(file: string, { tasks, commands, names }: AppExports): void {
   if (tasks.length === 0) {
     const what = commands.length > 0 ? "only commands" : names.slice(0, 10).join(", ") || "nothing";
-    const hint = "Export what defineTask returns.";
+    const hint = "Export the value returned by defineTask.";
     throw appFailed(`${file} exports no task; it exports ${what}.`, hint);
   }
   if (tasks.length > limits.manifestTasksMax) {
     throw appFailed(
-      `${file} exports ${count(tasks.length)} tasks, and an app has at most ${count(limits.manifestTasksMax)}.`,
-      "Let one task take the difference as its input, or divide them among several apps.",
+      `${file} exports ${count(tasks.length)} tasks, but an app can have at most ${count(limits.manifestTasksMax)}.`,
+      "Merge similar tasks into one with a parameter, or split them across several apps.",
     );
   }
   const seen = new Set<string>();
   for (const { name } of tasks) {
-    const hint = "Give each task a name of its own.";
+    const hint = "Give each task a unique name.";
     if (seen.has(name)) throw appFailed(`${file} exports several tasks named ${name}.`, hint);
     seen.add(name);
   }
 }
 
 function settingsOf(apps: AppExports["apps"]) {
-  if (apps.length > 1) throw invalid("There are several.", "Export only one, as the default.");
+  if (apps.length > 1) throw invalid("The module exports more than one.", "Export only one, as the default.");
   const [options = {}] = apps;
   checkNames("", options, ["name", "perSlot", "wrap"]);
   const { name, wrap } = options;
   if (wrap !== undefined && wrap !== functionText) {
-    throw invalid("wrap is not a function.", "Write wrap: async (ctx, next) => { await next(); }.");
+    throw invalid("wrap is not a function.", "Use wrap: async (ctx, next) => { await next(); }.");
   }
   // policySpec checks the value.
   const { perSlot } = policySpec({ perSlot: options["perSlot"] as number | undefined });
@@ -79,7 +79,7 @@ function settingsOf(apps: AppExports["apps"]) {
 }
 
 function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined): ManifestTask {
-  if (!task.hasRun) throw invalid("It has no run(input, ctx).", "Give it one.");
+  if (!task.hasRun) throw invalid("It has no run(input, ctx) function.", "Add one.");
   // The next lines check the names and the values.
   const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
   checkFitsNamed(policy);
@@ -90,7 +90,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   });
   if (!parsed.success) {
     const issues = parsed.error.issues.map(({ path, message }) => `${path.join(".")}: ${message}`);
-    throw invalid(`${issues.join("; ")}.`, "Correct the named setting.");
+    throw invalid(`${issues.join("; ")}.`, "Correct the indicated setting.");
   }
   checkMemoryMax(parsed.data);
   const { scratch, gang, perSlot: own, ...fields } = parsed.data;
@@ -121,7 +121,7 @@ function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {
 function checkName(name: unknown): string {
   if (typeof name === "string" && namePattern.test(name)) return name;
   const hint =
-    "Use letters, digits and _ . : @ # -, at most 128, beginning with a letter or digit.";
+    "Use up to 128 letters, digits and _ . : @ # -, starting with a letter or digit.";
   throw invalid(`${JSON.stringify(name)} is not a valid name.`, hint);
 }
 

@@ -47,7 +47,7 @@ async function find(parts: CacheParts, job: JobDescriptor, attempts: readonly Ca
     const found = response.value.answers.map((answer) => prepare(parts, job, answer, signal));
     return await unlessAborted(Promise.all(found), signal);
   } catch (error) {
-    log.warn("the cache gave no answer, so the tasks run", { error });
+    log.warn("cache lookup failed; running the tasks", { error });
     return [];
   } finally {
     stopTimer();

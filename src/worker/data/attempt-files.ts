@@ -124,7 +124,7 @@ export class AttemptFiles implements TaskFiles {
     const stored = await uploads.store({ file: put.file }, wishes);
     if (stored.hash === hash) return;
     uploads.forget([stored.hash]);
-    throw new Error("a file was damaged after the task had put it");
+    throw new Error("a file was corrupted after the task stored it");
   }
 
   release(): void {

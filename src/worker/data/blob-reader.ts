@@ -83,7 +83,7 @@ export class BlobReader implements BlobSource {
   }
 }
 
-const damaged: Fetched = { kind: "failed", why: "its disk damages each copy" };
+const damaged: Fetched = { kind: "failed", why: "its disk corrupts every copy" };
 
 /** A fault of this worker's disk is not the task's. */
 function failed(file: WantedFile, error: unknown): never {
@@ -97,6 +97,6 @@ function noInput({ hash, size, name }: WantedFile, fetched: Fetched): NoInputErr
   if (fetched.kind === "failed") {
     return new NoInputError(hash, `the worker could not store ${what}: ${fetched.why}`);
   }
-  const problem = fetched.kind === "no room" ? "the worker has no room for" : "nobody could send";
+  const problem = fetched.kind === "no room" ? "the worker has no space for" : "no peer could send";
   return new NoInputError(hash, `${problem} ${what}`);
 }

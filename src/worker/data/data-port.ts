@@ -74,10 +74,10 @@ export class DataPort {
     } catch (error) {
       this.#isForeign = true;
       this.#o.log.warn(
-        "the worker cannot write to its folder, so its data goes through the leader",
+        "cannot write to the worker's directory; routing data through the leader",
         {
           reason: asError(error).message,
-          hint: "Look at its disk, and start it again.",
+          hint: "Check the disk, and restart the worker.",
         },
       );
     }
@@ -92,9 +92,9 @@ export class DataPort {
       this.#place = await this.#thread.calls.call("listen", { host, port, nextFree, tls });
       log.info("serving data to other workers", { port: this.#place.port, tls });
     } catch (error) {
-      log.warn("the worker cannot open its port, so its data goes through the leader", {
+      log.warn("cannot open the worker's port; routing data through the leader", {
         reason: asError(error).message,
-        hint: "Start it again with a --port that is free.",
+        hint: "Restart the worker with a free --port.",
       });
     }
     this.onChange();

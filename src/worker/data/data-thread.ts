@@ -63,7 +63,7 @@ serveCalls<DataCalls, DataFailure>(
     addPeers: (id, peers) => fetches.get(id)?.addPeers(peers),
     cancel: (id) => fetches.get(id)?.cancel(),
     remove: (hashes) => {
-      store.delete(hashes).catch((error) => log.warn("blobs could not be deleted", { error }));
+      store.delete(hashes).catch((error) => log.warn("failed to delete blobs", { error }));
     },
   },
   {
@@ -115,7 +115,7 @@ function onLost(hash: string): void {
 async function watch(): Promise<void> {
   for (;;) {
     await delay(readingMs);
-    await store.checkFolder().catch((error) => log.debug("the store's check failed", { error }));
+    await store.checkFolder().catch((error) => log.debug("blob store check failed", { error }));
     const transfers = [...fetches].map(([id, fetch]) => {
       const { bytes, from, idleMs } = fetch.progress();
       return { id, bytes, from, idleMs };
@@ -156,7 +156,7 @@ const upload: NonNullable<Parameters<typeof serveBlobs>[0]["upload"]> = async (b
   const { size = 0 } = expected;
   const room = roomOf({ disk: measure(), bytes: store.usage().bytes, bytesMax });
   const maxBytes = room.bytes - uploadingBytes;
-  if (size > maxBytes) throw new SkeinError("no_room", "The worker has no room for the upload.");
+  if (size > maxBytes) throw new SkeinError("no_room", "The worker has no space for the upload.");
   uploadingBytes += size;
   try {
     const blob = await store.put(body, { ...expected, maxBytes });

@@ -126,7 +126,7 @@ export class EarlyFetches {
   #forget(key: string): void {
     const early = this.#early.get(key);
     this.#early.delete(key);
-    early?.ending.abort(new Error("the attempt is not here any more"));
+    early?.ending.abort(new Error("the attempt is no longer on this worker"));
     for (const release of early?.releases.values() ?? []) release();
   }
 

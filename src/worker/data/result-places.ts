@@ -59,7 +59,7 @@ export class ResultPlaces implements ResultKeeper {
     try {
       return await thread.put(source);
     } catch (error) {
-      log.warn("a result could not be stored here, so it goes to the leader", { size, error });
+      log.warn("failed to store a result locally; uploading it to the leader", { size, error });
       return undefined;
     } finally {
       this.#puttingBytes -= size;

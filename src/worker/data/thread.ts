@@ -54,7 +54,7 @@ export class DataThread implements AsyncDisposable {
       const blob = await this.calls.call("put", source);
       if (blob && !this.#removing.has(blob.hash)) return blob;
     }
-    throw new Error("the file vanishes from the store as soon as it is there");
+    throw new Error("the file is repeatedly removed from the store right after it is written");
   }
 
   #hear(notice: DataNotice): void {

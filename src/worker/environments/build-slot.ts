@@ -69,7 +69,7 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
         onExit: (reason) => {
           signal.removeEventListener("abort", stop);
           for (const mask of Object.values(masks)) print(mask.push(new Uint8Array(), true));
-          resolve(ended ? ended.failure : buildFailure(`its slot ended: ${reason}`));
+          resolve(ended ? ended.failure : buildFailure(`its slot exited: ${reason}`));
         },
       },
       {
@@ -98,7 +98,7 @@ function attemptOf(
 
 function interruption(isLeaving: boolean): BuildFailure {
   const { code } = isLeaving ? endReasons.drained : endReasons.noEnvironment;
-  return { code, message: "a signal has interrupted it" };
+  return { code, message: "it was interrupted by a signal" };
 }
 
 function failureOf(code: number, value: Uint8Array): BuildFailure {

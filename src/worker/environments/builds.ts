@@ -45,7 +45,7 @@ const abandonMs = 60_000;
 /** Attempts that the leader has sent before it heard of a failure must not each build again. */
 const failureMs = 5_000;
 const tailBytes = 2_048;
-const abandoned = new Error("no task waits for it");
+const abandoned = new Error("no task is waiting for it");
 
 export class Builds {
   readonly #o: BuildsOptions;
@@ -73,7 +73,7 @@ export class Builds {
     const [first] = build.waiters;
     const log = first && `skein logs ${shortId(first.given.job.id)}/${first.given.task}`;
     const where = log ? ` The output is in \`${log}\`.` : "";
-    waiter.print(note(`This worker prepares the layer "${order.layer.name}".${where}`));
+    waiter.print(note(`This worker is preparing the layer "${order.layer.name}".${where}`));
     build.cancelAbandon?.();
     build.waiters.add(waiter);
     this.#startNext();
@@ -108,20 +108,20 @@ export class Builds {
     const { clock, log } = this.#o.tasks.support;
     const { layer, folder, ending } = build;
     const { timeoutMs = limits.prepareMs } = layer;
-    const late = `it took more than ${duration(timeoutMs)}. Allow more with --prepare-timeout`;
+    const late = `it took more than ${duration(timeoutMs)}. Raise --prepare-timeout`;
     const cancelTimeout = clock.after(timeoutMs, () => ending.abort(new Error(late)));
     log.info("preparing a layer", { layer: layer.name, folder });
     let failure = await this.#try(build);
     if (failure?.isFull && !ending.signal.aborted) {
       print(
         build,
-        note("The disk is full. The worker deletes unused layers, and tries once more."),
+        note("The disk is full. Deleting unused layers and retrying once."),
       );
       await Promise.all([this.#o.room.clear(), this.#o.tasks.removeIdleInputs()]);
       failure = await this.#try(build);
     }
     cancelTimeout();
-    if (failure) log.warn("a layer was not prepared", { folder, reason: failure.why.message });
+    if (failure) log.warn("failed to prepare a layer", { folder, reason: failure.why.message });
     // An attempt that has joined an abandoned build at its end finds no layer, and asks again.
     if (!failure || ending.signal.reason === abandoned) return this.#end(build, undefined);
     const full = failure.isFull ? ", and the worker's disk is full" : "";
@@ -156,7 +156,7 @@ export class Builds {
     await store.begin(folder);
     if (folder.includes(delimiter)) {
       return buildFailure(
-        `PATH cannot name ${store.root}. Give the worker an --id and --data without "${delimiter}"`,
+        `PATH cannot contain ${store.root}. Start the worker with an --id and --data that do not contain "${delimiter}"`,
       );
     }
     const onOutput = (bytes: Uint8Array) => {

@@ -46,7 +46,7 @@ export class Environments implements Executor {
     const secrets: Record<string, string> = {};
     for (const name of prepareEnv) {
       const value = process.env[name];
-      if (value === undefined) log.warn("a variable of --prepare-env is not set", { name });
+      if (value === undefined) log.warn("a --prepare-env variable is not set", { name });
       else secrets[name] = value;
     }
     this.#parts = parts;

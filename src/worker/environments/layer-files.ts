@@ -43,7 +43,7 @@ export async function readVariables(folder: string, secretNames: string[]): Prom
   const reserved = [...secretNames, ...gpuNames, cookieName];
   const taken = reserved.find((name) => Object.hasOwn(variables, name));
   if (taken === undefined) return variables;
-  throw new Error(`variables.json must not set ${taken}, which belongs to the worker`);
+  throw new Error(`variables.json must not set ${taken}, which is reserved by the worker`);
 }
 
 function parseVariables(text: string): Labels | undefined {

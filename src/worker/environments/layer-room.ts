@@ -46,7 +46,7 @@ export class LayerRoom {
     if (needed <= this.#bytesMax) await this.clear(isShort);
     if (!isShort()) return this.#store.commit(layer);
     throw new Error(
-      `it takes ${sizeText(layer.bytes)}, and the layers in use would exceed ${sizeText(this.#bytesMax)}. Raise the worker's --environments-max`,
+      `it needs ${sizeText(layer.bytes)}, and the layers in use would exceed ${sizeText(this.#bytesMax)}. Raise the worker's --environments-max`,
     );
   }
 

@@ -101,7 +101,7 @@ export class LayerStore {
         await removeTree(downloadsOf(folder));
         await removeTree(folder);
       } catch (error) {
-        this.#log.warn("a layer could not be removed; delete it by hand", { folder, error });
+        this.#log.warn("failed to remove a layer; delete it manually", { folder, error });
       }
     }));
   }

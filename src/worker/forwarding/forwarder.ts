@@ -61,15 +61,15 @@ export class Forwarder {
     const id = url.startsWith(forwardPath) ? url.slice(forwardPath.length) : "";
     const local = this.#places.get(id);
     if (local === undefined) {
-      throw new SkeinError("not_found", "No such replica runs on this worker.", { hint });
+      throw new SkeinError("not_found", "No such replica is running on this worker.", { hint });
     }
     if (this.#sockets.size >= this.#connectionsMax) {
-      throw new SkeinError("service_full", "This worker passes on too many connections.", { hint });
+      throw new SkeinError("service_full", "This worker is forwarding too many connections.", { hint });
     }
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
     return dialLocal(local).catch((cause: unknown) => {
-      const message = `The replica takes no connection: ${asError(cause).message}.`;
+      const message = `The replica is not accepting connections: ${asError(cause).message}.`;
       throw new SkeinError("service_down", message, { hint, cause });
     });
   }

@@ -59,7 +59,7 @@ export class AttemptLog {
     }
     if (kept.length < bytes.length) {
       this.isCut = true;
-      this.#push(note(`the output was cut here: an attempt's log holds ${bytesMax} bytes`));
+      this.#push(note(`output truncated: an attempt's log is limited to ${bytesMax} bytes`));
     }
     return kept.length;
   }
@@ -74,7 +74,7 @@ export class AttemptLog {
     const records = this.#pending;
     if (this.hasLost) {
       // The note repeats the last timestamp, which may have been lost too.
-      const words = "output is missing here: it could not be written to the worker's disk";
+      const words = "output missing: it could not be written to the worker's disk";
       records.unshift(encodeLogTime(this.pendingAt), note(words));
     }
     this.#pending = [];

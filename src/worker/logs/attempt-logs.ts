@@ -310,7 +310,7 @@ export class AttemptLogs {
       this.onGrown(await write);
       this.#failed = false;
     } catch (error) {
-      const text = "output of tasks cannot be written and is lost; look at the disk";
+      const text = "failed to write task output, which is being dropped; check the disk";
       if (!this.#failed) this.#o.log.error(text, { file, error });
       this.#failed = true;
     }

@@ -130,8 +130,8 @@ class LogRead {
       return this.#tell([], undefined);
     return this.#tell(
       [],
-      "no output is kept here: the attempt printed nothing, its log was removed " +
-        "(logs are kept 7 days and up to 1 GiB), or a power cut took it",
+      "no output is available: the attempt printed nothing, its log was removed " +
+        "(logs are kept 7 days and up to 1 GiB), or it was lost in a power failure",
     );
   }
 

@@ -71,7 +71,7 @@ export class LogRetention {
       });
       if (removed.length > 0) log.info("removed old logs", { folders: removed.length });
     } catch (error) {
-      log.warn("old logs could not be removed; trying again within an hour", { error });
+      log.warn("failed to remove old logs; retrying within an hour", { error });
     }
     this.#isRunning = false;
   }

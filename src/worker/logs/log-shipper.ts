@@ -150,7 +150,7 @@ export class LogShipper {
     try {
       waitMs = await this.#shipOne();
     } catch (error) {
-      this.#o.log.warn("output could not be pushed to the masters; trying again", { error });
+      this.#o.log.warn("failed to push task output to the masters; retrying", { error });
     }
     this.#shipping = false;
     if (this.#isDone) for (const resolve of this.#onEmpty.splice(0)) resolve();
@@ -230,7 +230,7 @@ export class LogShipper {
     const { segment, offset } = this.#place;
     await writeWhole(this.#file, `${this.#before} ${segment} ${offset}\n`).catch(
       (error: unknown) => {
-        this.#o.log.debug("could not save the log push position", { error });
+        this.#o.log.debug("failed to save the log push position", { error });
       },
     );
   }

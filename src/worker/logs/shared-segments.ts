@@ -178,7 +178,7 @@ export class SharedSegments {
     const following = later ?? this.#current?.number ?? segment;
     if (following === segment) return none;
     if (fault !== undefined) {
-      this.#o.log.warn("the end of a log segment is damaged, and is not pushed", { file, offset });
+      this.#o.log.warn("skipping the corrupt tail of a log segment", { file, offset });
     }
     return this.piecesFrom({ segment: following, offset: 0 }, bytesMax);
   }

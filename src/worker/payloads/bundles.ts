@@ -34,7 +34,7 @@ export class Bundles {
   /** Resolves with the path of a bundle's module. Rejects if the cluster does not have the bundle. */
   path(hash: PayloadHash): Promise<string> {
     if (!hashPattern.test(hash)) {
-      return Promise.reject(new SkeinError("bad_request", `${hash} is not a hash`));
+      return Promise.reject(new SkeinError("bad_request", `${hash} is not a valid hash`));
     }
     touch(this.#file(hash));
     const known = this.#paths.get(hash);

@@ -100,7 +100,7 @@ export class InputResolver {
   readonly resolve: ResolveInput = (job, line, done) => {
     const stop = new AbortController();
     void this.#answer(job, line, stop.signal, done);
-    return () => stop.abort(new Error("the attempt was taken back"));
+    return () => stop.abort(new Error("the attempt was withdrawn"));
   };
 
   /** Never rejects. An input that cannot be resolved ends the attempt. */
@@ -122,7 +122,7 @@ export class InputResolver {
       if (error instanceof NoInputError) resolved = { kind: "away", message, hash: error.hash };
       else resolved = { kind: error instanceof SkeinError ? "too large" : "gone", message };
     }
-    fetching.abort(new Error("the input is resolved, or cannot be"));
+    fetching.abort(new Error("input resolution has finished"));
     if (!signal.aborted) done(resolved);
   }
 
@@ -160,7 +160,7 @@ export class InputResolver {
   }
 
   payload({ hash, size }: WantedFile, signal: AbortSignal): Promise<Uint8Array> {
-    if (!hashPattern.test(hash)) throw new GoneError(`${hash} is not a hash`);
+    if (!hashPattern.test(hash)) throw new GoneError(`${hash} is not a valid hash`);
     const path = `/v1/payloads/${hash}`;
     const blobs = this.#blobs;
     if (blobs?.isOn && size > limits.blobBytesAbove) {
@@ -169,7 +169,7 @@ export class InputResolver {
     return this.#requested({ path, method: "GET" }, signal, async (body) => {
       const bytes = await bytesIn(body);
       const found = createHash("sha256").update(bytes).digest("hex");
-      if (found !== hash) throw new Error(`payload ${hash} came with hash ${found}`);
+      if (found !== hash) throw new Error(`payload ${hash} was received with hash ${found}`);
       return bytes;
     });
   }
@@ -186,7 +186,7 @@ export class InputResolver {
   }
 
   async #resultLines({ job, task }: OutputRef, signal: AbortSignal): Promise<Uint8Array[]> {
-    if (!jobIdPattern.test(job)) throw new GoneError(`${job} is not a job id`);
+    if (!jobIdPattern.test(job)) throw new GoneError(`${job} is not a valid job id`);
     const query = new URLSearchParams({
       ...(task !== undefined && { from: String(task) }),
       ...(this.#blobs?.isOn && { blobs: "refs" }),
@@ -336,7 +336,7 @@ export async function fetchPieces(
         await handle.write(chunk, 0, chunk.length, at);
         at += chunk.length;
       }
-      if (sum.digest("hex") !== hash) throw new Error(`payload ${hash} came with another hash`);
+      if (sum.digest("hex") !== hash) throw new Error(`payload ${hash} was received with a different hash`);
     });
     if (answer.kind !== "ok") {
       const message = `A part of the command's stdin is not stored: ${answer.message}`;

@@ -112,7 +112,7 @@ export class MasterHttp implements AsyncDisposable {
     const own = linkAbortController(parent);
     const timer = setInterval(() => {
       if (this.#isReplaced(leader) && this.#isReplaced(url))
-        own.abort(new Error("another master leads"));
+        own.abort(new Error("the leader has changed"));
     }, leaderLookMs);
     const end = () => {
       clearInterval(timer);
@@ -148,10 +148,10 @@ export class MasterHttp implements AsyncDisposable {
       const status = response.statusCode;
       if (status < 300) return { kind: "ok", value: await read(response.body) };
       const said = await briefly(response.body);
-      const message = `${url} answered ${status}: ${said}`;
+      const message = `${url} responded with ${status}: ${said}`;
       if (status >= 500 || passing.has(status) || status < 400) {
         if (leads && status >= 500) onFailed?.({ status, ...problemIn(said) });
-        log.warn("a master did not answer a request", { path, status, message });
+        log.warn("master did not respond to a request", { path, status, message });
         return undefined;
       }
       if (status !== 404 && status !== 410) return { kind: "refused", status, message };
@@ -159,7 +159,7 @@ export class MasterHttp implements AsyncDisposable {
     } catch (error) {
       const isFinal = error instanceof GoneError || error instanceof SkeinError;
       if (signal?.aborted || isFinal) throw error;
-      log.debug("a request to a master failed", { url, path, error });
+      log.debug("request to a master failed", { url, path, error });
       return undefined;
     }
   }

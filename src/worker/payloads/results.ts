@@ -243,7 +243,7 @@ export class Results implements ResultKeeper {
       else await linkOrCopy(source.file, file);
       kept.source = { file };
     } catch (error) {
-      this.#o.log.warn("a result could not be kept until it is recorded", { file, error });
+      this.#o.log.warn("failed to save an unrecorded result to disk", { file, error });
       await rm(file, { force: true }).catch(() => {});
       if ("bytes" in source) kept.source = source;
     }
@@ -315,7 +315,7 @@ export class Results implements ResultKeeper {
     if (await this.#asks.run(() => isStored(http, hash, signal))) return;
     const kept = this.#kept.get(hash);
     await kept?.keeping;
-    if (!kept?.source) throw new Error("its bytes are not here any more");
+    if (!kept?.source) throw new Error("its bytes are no longer on this worker");
     const { source, size } = kept;
     await this.#uploads.run(async () => {
       // Stop when the session ends or all outcomes with this result are recorded.
@@ -324,7 +324,7 @@ export class Results implements ResultKeeper {
       if (here?.hash !== hash) {
         kept.source = undefined;
         await rm(this.#file(hash), { force: true });
-        throw new Error("its bytes are gone or damaged here");
+        throw new Error("its bytes are missing or corrupt on this worker");
       }
       log.info("the leader is missing an unrecorded result; uploading it again", { hash, size });
       await this.#upload(here, kept, source, { signal: ends });
@@ -343,7 +343,7 @@ export class Results implements ResultKeeper {
       const removing = kept.keeping
         .then(() => rm(this.#file(hash), { force: true }))
         .catch((error: unknown) =>
-          this.#o.log.warn("a recorded result could not be removed", { hash, error }),
+          this.#o.log.warn("failed to remove a recorded result", { hash, error }),
         )
         .finally(() => {
           if (this.#removing.get(hash) === removing) this.#removing.delete(hash);

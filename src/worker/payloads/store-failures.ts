@@ -50,7 +50,7 @@ export class StoreDeadline {
 
 /** Returns undefined for failures that should pass soon or with the next leader. */
 function whyOf({ status, code, detail }: LeaderFailure, size: number): string | undefined {
-  if (status === 507) return `the master's disk has no room for its ${sizeText(size)}`;
+  if (status === 507) return `the master's disk has no space for its ${sizeText(size)}`;
   if (code !== "internal" && code !== "stalled") return undefined;
   return `the master cannot store its ${sizeText(size)}: ${detail.replace(/\.$/, "")}`;
 }

@@ -27,7 +27,7 @@ export function pathCheck(local: string, path: string, hosts: readonly string[])
     for (const headers of requests) {
       const status = await statusOf(local, path, headers, signal);
       if (typeof status !== "number") return status;
-      if (status >= 500) return { kind: "failed", text: `${path} answers ${status}` };
+      if (status >= 500) return { kind: "failed", text: `${path} returns ${status}` };
       if (status >= 300) {
         if (!refusals.has(headers.host)) refusals.set(headers.host, status);
         continue;
@@ -36,7 +36,7 @@ export function pathCheck(local: string, path: string, hosts: readonly string[])
       return undefined;
     }
     const each = [...refusals].map(([host, status]) => `${status} for the host ${String(host)}`);
-    return { kind: "refused", text: `${path} answers ${each.join(", and ")}` };
+    return { kind: "refused", text: `${path} returns ${each.join(", and ")}` };
   };
 }
 
@@ -51,7 +51,7 @@ function statusOf(local: string, path: string, fields: OutgoingHttpHeaders, sign
       response.on("error", () => {}).resume();
     });
     request.on("error", (error: NodeJS.ErrnoException) => {
-      if (signal.aborted) return resolve({ kind: "late", text: `${path} does not answer` });
+      if (signal.aborted) return resolve({ kind: "late", text: `${path} does not respond` });
       const kind = error.code === "ECONNREFUSED" ? "closed" : "failed";
       resolve({ kind, text: `${path} fails with ${error.code}` });
     });
@@ -76,7 +76,7 @@ export function portCheck(local: string): Check {
       // `close` follows, and the outcome is the same for every error.
       socket.on("error", () => {}).resume();
       socket.on("close", () => {
-        const text = "it does not take connections from its port";
+        const text = "it is not accepting connections on its port";
         if (signal.aborted) return resolve({ kind: "late", text });
         closes ||= isOpen;
         resolve(isOpen ? undefined : { kind: "closed", text: "its port is closed" });

@@ -49,7 +49,7 @@ export interface StartView {
 const steps = {
   code: "its worker was still fetching its code",
   files: "its files were still being copied",
-  load: "its module was still being loaded",
+  load: "its module was still loading",
   setup: "its setup was still running",
 };
 
@@ -58,14 +58,14 @@ export function whyNotReady({ step, startMs, port, listens, fault }: StartView):
   const longer = "If it needs longer, raise --start";
   if (step !== "socket" && step !== "port") return `${late}: ${steps[step]}. ${longer}`;
   if (fault?.kind === "refused") {
-    return `${late}: ${fault.text}. --health needs a path that answers 2xx, and --route the host that the server expects`;
+    return `${late}: ${fault.text}. Set --health to a path that returns 2xx, and --route to the host that the server expects`;
   }
   const isClosed = step === "port" && fault?.kind === "closed";
-  if (!isClosed) return `${late}: ${fault?.text ?? "it does not answer"}. ${longer}`;
+  if (!isClosed) return `${late}: ${fault?.text ?? "it is not responding"}. ${longer}`;
   if (listens.includes(port)) {
-    return `it listens on $PORT (${port}), but not at 127.0.0.1. Let it listen on that address`;
+    return `it listens on $PORT (${port}), but not on 127.0.0.1. Bind it to that address`;
   }
-  if (listens.length === 0) return `${late}: nothing listens on $PORT (${port}). ${longer}`;
+  if (listens.length === 0) return `${late}: nothing is listening on $PORT (${port}). ${longer}`;
   const others = listens.slice(0, 5).join(", ");
-  return `it listens on port ${others} instead of $PORT (${port}). Let it take its port from that variable`;
+  return `it listens on port ${others} instead of $PORT (${port}). Read the port from that variable`;
 }

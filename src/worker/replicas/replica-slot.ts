@@ -191,9 +191,9 @@ export class ReplicaSlot implements Slot {
     this.#step = onSocket ? "socket" : "port";
     const onChange = (state: "ready" | "sick", fault: Fault | undefined) => {
       const late = fault?.kind === "late";
-      const is = late ? "is busy with a call, or else sick" : "is sick";
+      const is = late ? "is unhealthy or busy with a call" : "is unhealthy";
       if (fault) this.#note(`this replica ${is}: ${fault.text}`);
-      else if (this.#serving) this.#note("this replica passes its checks again");
+      else if (this.#serving) this.#note("this replica is healthy again");
       addresses.set(this.#replicaId, local);
       const exposed = this.#serving?.exposed ?? exposedBy(this.pid ?? 0);
       this.#tell({ state, local, functions, exposed, ...(late && { late }) });
@@ -338,7 +338,7 @@ export class ReplicaSlot implements Slot {
     if (entry) {
       entry.done = true;
       if (endReason(code).state === "failed") {
-        this.#note(`this replica has ended: ${error.message}`);
+        this.#note(`this replica exited: ${error.message}`);
       }
       logs.ended(this.#job.id, entry.given.task, entry.given.attempt);
       const micros = (clock.now() - this.#beganAt) * 1_000;

@@ -37,7 +37,7 @@ export class SpareProcess {
       process.child.send({ kind: "prepare" });
       this.#spare = { process, gone };
     } catch (error) {
-      this.#support.log.debug("no spare slot could be started", { error });
+      this.#support.log.debug("failed to start a spare slot", { error });
     }
   }
 

@@ -63,15 +63,15 @@ export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
   if (!isHeader(header)) {
     const aside = `${file}.damaged-${Date.now()}`;
     await rename(file, aside);
-    log.error("the spool has no readable header and was set aside", { file: aside });
+    log.error("spool header unreadable; spool quarantined", { file: aside });
     return nothing;
   }
   const reports = rest
     .filter((record) => isReport(record))
     .map((report, i) => ({ ...report, n: i + 1 }));
   const cut = bytes.length - end;
-  if (cut > 0) log.warn("discarded a partial or damaged end of the spool", { file, bytes: cut });
-  if (reports.length > 0) log.info("found outcomes of an earlier run", { reports: reports.length });
+  if (cut > 0) log.warn("discarded a partial or corrupt spool tail", { file, bytes: cut });
+  if (reports.length > 0) log.info("found outcomes from an earlier run", { reports: reports.length });
   const { journalId, position = null } = header;
   const reached = rest.filter((record) => isReached(record)).map((record) => record.position);
   return reports.length === 0
@@ -170,7 +170,7 @@ export class FileSpool implements Spool, AsyncDisposable {
         this.problem = undefined;
         if (this.#queue.length === 0) return;
       } catch (error) {
-        if (this.problem === undefined) this.#o.log.error("the spool cannot be written", { error });
+        if (this.problem === undefined) this.#o.log.error("failed to write the spool", { error });
         this.problem = asError(error).message;
         if (this.#closed) return;
         await new Promise<void>((resolve) => void setTimeout(resolve, retryMs).unref());

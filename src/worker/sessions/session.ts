@@ -166,7 +166,7 @@ export class MasterConnection {
     this.#socket.send(encodeFrame([++this.#sent, this.#received, messages]));
     this.#spokeAt = this.#o.clock.now();
     if (this.#socket.bufferedAmount <= bufferedBytesMax) return;
-    this.#end({ kind: "lost", reason: "the master does not read" });
+    this.#end({ kind: "lost", reason: "the master is not reading from the connection" });
   }
 
   #receive(data: RawData, isBinary: boolean): void {
@@ -217,7 +217,7 @@ export class MasterConnection {
     response.on("error", (error) => this.#end({ kind: "lost", reason: error.message }));
     response.on("end", () => {
       const { code, detail, ...more } = problemIn(body);
-      const message = detail ?? `the master answered ${status}`;
+      const message = detail ?? `the master responded with ${status}`;
       if (!refusalStatuses.has(status)) return this.#end({ kind: "lost", reason: message });
       this.#end({ kind: "refused", code: code ?? "unauthorized", message, ...more });
     });
@@ -235,7 +235,7 @@ export class MasterConnection {
     if (this.#readMore()) this.#heardAt = now;
     const silentMs = now - this.#heardAt;
     if (silentMs > this.#suspectAfterMs) {
-      return this.#end({ kind: "lost", reason: `nothing heard for ${Math.round(silentMs)} ms` });
+      return this.#end({ kind: "lost", reason: `no data received for ${Math.round(silentMs)} ms` });
     }
     this.#timer = clock.after(checkMs, () => this.#check());
     if (this.#welcomed && now - this.#spokeAt > pingMs - checkMs) this.#write([]);
@@ -278,11 +278,11 @@ function refusalOf(
 ): ConnectionOutcome | undefined {
   if (protocol < protocolVersionMin || protocol > protocolVersion) {
     const ours = `${protocolVersionMin} to ${protocolVersion}`;
-    const message = `${url} (${version}) speaks protocol ${protocol}, this worker ${ours}`;
+    const message = `${url} (${version}) speaks protocol ${protocol}, but this worker speaks ${ours}`;
     return { kind: "refused", code: "protocol_version", message };
   }
   if (identity.journalId !== null && identity.journalId !== journalId) {
-    const message = `${url} has journal ${journalId}, this worker works for ${identity.journalId}`;
+    const message = `${url} has journal ${journalId}, but this worker belongs to ${identity.journalId}`;
     return { kind: "refused", code: "foreign_journal", message };
   }
   identity.journalId = journalId;

@@ -63,7 +63,7 @@ interface Master {
   cancelWait: CancelTimer;
 }
 
-const appHint = "Change the app, and start the worker again.";
+const appHint = "Change the app, and restart the worker.";
 const dialBackoff = { firstMs: 100, maxMs: 2_000 };
 /** The delay before reconnecting to a master that refused the worker. */
 const refusedMs = 30_000;
@@ -76,14 +76,14 @@ const steadyMs = 1_000;
 /** The maximum number of addresses. A longer list must be the sender's mistake. */
 const mastersMax = 64;
 const endedHint =
-  "To join again, run `skein invite` on a machine of the cluster and paste its line here. " +
+  "To rejoin, run `skein invite` on a machine in the cluster and run the printed command here. " +
   "For a new SKEIN_WORKER_TOKEN, run `skein token create NAME --role worker --shared`.";
 const cloneHint =
-  "If one machine is a copy of the other, join again on the copy, with a line from `skein invite` and --id NAME. " +
-  "Do not run `skein leave` there, which would end the original too.";
+  "If one machine is a clone of the other, rejoin on the clone with the command from `skein invite` and --id NAME. " +
+  "Do not run `skein leave` there, because that would also remove the original.";
 const doctorHint = "If this continues, run `skein doctor` on this machine.";
 const unknownHint =
-  "If the cluster was restored from a backup, join again with a line from `skein invite`.";
+  "If the cluster was restored from a backup, rejoin with the command from `skein invite`.";
 
 export class MasterConnections {
   readonly #o: MasterConnectionsOptions;
@@ -190,7 +190,7 @@ export class MasterConnections {
   #add(address: string, newest: readonly string[]): void {
     const url = originOf(address);
     if (url === undefined) {
-      this.#o.log.warn("ignored a master's address that is not a valid URL", { address });
+      this.#o.log.warn("ignored an invalid master URL", { address });
       return;
     }
     if (this.#masters.has(url)) return;
@@ -309,9 +309,9 @@ export class MasterConnections {
     const mayBeGone = [...this.#open.values()].some(({ welcome }) => welcome?.disposable);
     const tell =
       tries > (mayBeGone ? quietTries : 1) && isToldAgain(tries) && !this.#isReachedOtherwise(url);
-    if (wasOpen) log.warn("lost a master", { url, reason, hint: doctorHint });
+    if (wasOpen) log.warn("lost connection to a master", { url, reason, hint: doctorHint });
     else
-      log[tell ? "warn" : "debug"]("a master does not answer", {
+      log[tell ? "warn" : "debug"]("master unreachable", {
         url,
         reason,
         tries,
@@ -355,11 +355,11 @@ export class MasterConnections {
     master.refused = code;
     const fields = { url: master.url, code, reason: message };
     if (!ended && this.#isStranger(master)) {
-      const text = "an address does not accept this worker, which works on and keeps asking";
+      const text = "an address rejected this worker; continuing to work and retrying";
       return log[isNews ? "warn" : "debug"](text, { ...fields, hint: hint ?? unknownHint });
     }
     const tell = isNews || isToldAgain(master.tries);
-    log[tell ? "error" : "debug"]("a master refused this worker", fields);
+    log[tell ? "error" : "debug"]("a master rejected this worker", fields);
     if (ended) return onRefused({ code, message, hint: endedHint, ended });
     const isAboutApp = this.#o.hasApp && (code === "conflict" || code === "bad_request");
     if (isAboutApp) return onRefused({ code, message, hint: appHint });

@@ -42,7 +42,7 @@ export function spliced(
   let text = "";
   const part = (n: number): void => {
     const bytes = parts[n];
-    if (!bytes) throw new TypeError(`the input names reference ${n} of ${parts.length}`);
+    if (!bytes) throw new TypeError(`the input uses reference ${n} of ${parts.length}`);
     count(text.length + bytes.length);
     chunks.push(Buffer.from(text), bytes);
     text = "";
@@ -106,7 +106,7 @@ export function tooLarge(): SkeinError {
   const most = limits.inputBytesMax / 2 ** 20;
   return new SkeinError(
     "too_large",
-    `the input has more than ${most} MiB, with the results that are put into it: ` +
-      "split it over several tasks",
+    `the input exceeds ${most} MiB after its references are resolved: ` +
+      "split it across several tasks",
   );
 }

@@ -129,7 +129,7 @@ function runningSkein(): unknown {
   const { running } = runner;
   if (running && !runner.isInSetup) return skeinOf(runner, running).skein;
   throw new SkeinError("inside_task", "connect() was called outside the `run` of a task.", {
-    hint: "A connection belongs to one attempt. Use ctx.skein in `run`.",
+    hint: "A connection belongs to one attempt. Use ctx.skein inside `run`.",
   });
 }
 
@@ -159,9 +159,9 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
 }
 
 function replaceIfUnfit({ isSpoiled }: Runner): void {
-  if (isSpoiled) leave("a task could not read a file, and its module may remember that");
+  if (isSpoiled) leave("a task could not read a file, and its module may have cached the failure");
   else if (room.isUsedUp())
-    leave("what earlier tasks left in its memory is too much for the next one");
+    leave("earlier tasks retained too much memory for the next one");
 }
 
 /** The signal may also end the attempt or its children. The worker decides whether that is a failure. */
@@ -175,7 +175,7 @@ function leave(reason: string, { confirms = true } = {}): void {
   runner.close();
   if (confirms && runner.abandoned.size > 0) runner.abandoned.settle();
   outbox.send({ kind: "leaving", reason });
-  slotEnd.abort(new Error(`the slot ends: ${reason}`));
+  slotEnd.abort(new Error(`the slot is exiting: ${reason}`));
   socket.removeAllListeners("close");
   outbox.end(() => void exporting.flush().finally(() => process.exit(0)));
 }

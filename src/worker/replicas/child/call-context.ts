@@ -97,9 +97,9 @@ export class CallContext {
     return () => {
       throw new SkeinError(
         "invalid",
-        "A call of a service has no job, so ctx.stepKey has no stable key.",
+        "A service call has no job, so ctx.stepKey has no stable key.",
         {
-          hint: "Let the caller send a key in the input, or run the task as a job.",
+          hint: "Have the caller pass a key in the input, or run the task as a job.",
         },
       );
     };
@@ -142,7 +142,7 @@ export class CallContext {
   progress(): void {}
 
   put(): Promise<never> {
-    const why = "ctx.put works only in jobs, because nothing keeps the result of a call";
+    const why = "ctx.put works only in jobs, because call results are not stored";
     return Promise.reject(new Error(`${why}. Return the bytes instead`));
   }
 
@@ -154,9 +154,9 @@ export class CallContext {
 async function cannotWait(): Promise<never> {
   throw new SkeinError(
     "cannot_wait",
-    "A call of a service cannot be suspended, so it cannot wait.",
+    "A service call cannot be suspended, so it cannot wait.",
     {
-      hint: "Run the task as a job, or let the call enqueue one.",
+      hint: "Run the task as a job, or enqueue a job from the call.",
     },
   );
 }

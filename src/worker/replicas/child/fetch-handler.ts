@@ -9,7 +9,7 @@ import type { Handler } from "./module-server.ts";
 export type Fetch = (request: Request, env: NodeJS.ProcessEnv) => unknown;
 
 const noWebSockets =
-  "a client asks for a WebSocket, which a module with `fetch` cannot give. " +
+  "a client requested a WebSocket, which a `fetch` module does not support. " +
   "For WebSockets, serve a program that listens on $PORT";
 
 export function fetchHandler(fetch: Fetch): Handler {

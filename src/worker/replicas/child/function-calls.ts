@@ -39,7 +39,7 @@ export class FunctionCalls {
   ): Promise<FunctionCalls> {
     const names = new Set(tasks.map(({ name }) => name));
     if (names.size > limits.functionsMax) {
-      const problem = `it exports ${names.size} tasks, and a service has at most ${limits.functionsMax}`;
+      const problem = `it exports ${names.size} tasks, but a service can have at most ${limits.functionsMax}`;
       throw new ModuleProblem(problem, false);
     }
     const calls = new FunctionCalls(order, access);
@@ -65,7 +65,7 @@ export class FunctionCalls {
   }
 
   stop(): void {
-    slotEnd.abort(new Error("the replica stops"));
+    slotEnd.abort(new Error("the replica is stopping"));
   }
 
   readonly handle: Handler = (request, response, returned) => {
@@ -119,9 +119,9 @@ export class FunctionCalls {
       { name: task.name, setup },
       request.headers["traceparent"],
     );
-    response.on("close", () => response.writableEnded || context.abort("the caller has left"));
+    response.on("close", () => response.writableEnded || context.abort("the caller disconnected"));
     const expire = () => {
-      const message = `${task.name} ran longer than its timeouts.run of ${runMs} ms.`;
+      const message = `${task.name} exceeded its timeouts.run of ${runMs} ms.`;
       sendProblem(
         response,
         new SkeinError("call_timeout", message, { hint: "Raise timeouts.run in the task." }),
@@ -145,7 +145,7 @@ export class FunctionCalls {
 /** The caller gets the error as `run` gives it, and the log gets it too. */
 function failure(task: string, thrown: unknown): SkeinError {
   const { name, message, stack = message, hint } = toTaskError(thrown);
-  process.stderr.write(`[skein] a call of ${task} failed: ${stack}\n`);
+  process.stderr.write(`[skein] a call to ${task} failed: ${stack}\n`);
   const detail = `${task} failed: ${name}: ${message}`.slice(0, limits.errorBytesMax);
   const cut = (text: string) => text.slice(0, limits.errorBytesMax);
   const details = { thrown: { name: cut(name), message: cut(message), stack: cut(stack) } };
@@ -161,10 +161,10 @@ function readBody(request: IncomingMessage): Promise<string> {
       bytes += chunk.length;
       if (bytes <= limits.callInputBytesMax) return void chunks.push(chunk);
       if (chunks.splice(0).length === 0) return;
-      const message = `The input of a call has at most ${limits.callInputBytesMax / 2 ** 20} MiB.`;
+      const message = `A call's input is limited to ${limits.callInputBytesMax / 2 ** 20} MiB.`;
       reject(new SkeinError("bad_input", message, { hint: "Submit it as a job instead." }));
     });
     request.on("end", () => resolve(Buffer.concat(chunks).toString() || "null"));
-    request.on("error", () => reject(new SkeinError("bad_input", "The input was cut off.")));
+    request.on("error", () => reject(new SkeinError("bad_input", "The input was truncated.")));
   });
 }

@@ -65,7 +65,7 @@ export class ModuleServer {
     const name = headers[callHeaders.call];
     const handler = name === undefined ? this.#handlers.http : this.#handlers.calls;
     if (!handler) {
-      const what = name === undefined ? "`fetch`, so it answers no HTTP" : "tasks";
+      const what = name === undefined ? "`fetch`, so it cannot serve HTTP" : "tasks";
       return sendProblem(
         response,
         new SkeinError("unknown_service", `${service} exports no ${what}.`),
@@ -77,7 +77,7 @@ export class ModuleServer {
     response.setHeader(callHeaders.refused, this.#onFinished ? "stopping" : "full");
     sendProblem(
       response,
-      new SkeinError("service_full", `This replica of ${service} takes no more calls.`),
+      new SkeinError("service_full", `This replica of ${service} is no longer accepting calls.`),
     );
   }
 

@@ -20,7 +20,7 @@ import type { Fetch } from "./fetch-handler.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 const idle =
-  "its module has ended. It must export `fetch` or a task, or else keep listening on $PORT";
+  "its module exited. It must export `fetch` or a task, or else keep listening on $PORT";
 
 export async function serveModule(
   host: ReplicaHost,

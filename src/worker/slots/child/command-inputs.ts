@@ -170,7 +170,7 @@ class FreeNames {
 
 function failure(thrown: NodeJS.ErrnoException, file: FileRef | undefined): PlacedInput {
   const failed = (reason: EndReason, why: string, more = {}): PlacedInput => {
-    const what = file ? `${quoted(file.name)} cannot be put into the working folder: ` : "";
+    const what = file ? `${quoted(file.name)} cannot be placed in the working directory: ` : "";
     return { kind: "failed", reason, error: { name: reason.name, message: what + why, ...more } };
   };
   if (file && isNoSpace(thrown)) {

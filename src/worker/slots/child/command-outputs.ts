@@ -49,13 +49,13 @@ export function findOutputs(folder: string): Outputs {
       else
         note(
           name,
-          `was left out, because it is a link to ${quoted(readlinkSync(file))}, ${outside}`,
+          `was skipped, because it is a link to ${quoted(readlinkSync(file))}, ${outside}`,
         );
-    } else note(name, "was left out, because it is a pipe, a socket or a device");
+    } else note(name, "was skipped, because it is a pipe, a socket or a device");
   }
   if (files.length > limits.resultFilesMax) {
     throw new RangeError(
-      `it left ${files.length} files in $SKEIN_OUT, at most ${limits.resultFilesMax} are taken: pack them`,
+      `it left ${files.length} files in $SKEIN_OUT, but the limit is ${limits.resultFilesMax}: pack them into an archive`,
     );
   }
   files.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -78,7 +78,7 @@ function makeReadable(path: string, found: Stats): void {
     chmodSync(path, found.mode | needed);
 }
 
-const outside = "which is outside $SKEIN_OUT. Let the command copy it (cp -L)";
+const outside = "which is outside $SKEIN_OUT. Copy it in the command (cp -L)";
 
 /** JSON cannot hold a name that is not UTF-8, so such an entry is renamed: the byte 0xe9 becomes "%E9". */
 function namesIn(root: string, prefix: string, note: (name: string, text: string) => void) {

@@ -76,13 +76,13 @@ export function startFailure(
 ): StartFailure {
   const failed = `the command "${program}" could not be started`;
   if (folder !== undefined && !existsSync(folder)) {
-    const message = `${failed}: there is no folder ${folder} on this worker`;
+    const message = `${failed}: the directory ${folder} does not exist on this worker`;
     return { message, exitCode: 126 };
   }
   if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {
     const why =
-      error.code === "EACCES" ? "it is not a program, or may not be executed" : error.message;
-    return { message: `${failed}: ${why}. Look at its permissions (chmod +x)`, exitCode: 126 };
+      error.code === "EACCES" ? "it is not an executable file" : error.message;
+    return { message: `${failed}: ${why}. Check its permissions (chmod +x)`, exitCode: 126 };
   }
   return { message: `${failed}: ${whyMissing(program, folder, path)}`, exitCode: 127 };
 }
@@ -90,17 +90,17 @@ export function startFailure(
 function whyMissing(program: string, folder: string | undefined, path: string): string {
   if (!program.includes("/")) {
     const shown = path.length > pathCharsMax ? `${path.slice(0, pathCharsMax)}…` : path;
-    const hint = `Install it on this worker, add --conda PACKAGE, or name it by its path (PATH is ${shown})`;
-    return `there is no such program. ${hint}`;
+    const hint = `Install it on this worker, add --conda PACKAGE, or specify its path (PATH is ${shown})`;
+    return `program not found. ${hint}`;
   }
   if (program.startsWith("/")) {
     return existsSync(program)
-      ? "the program that its first line names does not exist on this worker"
+      ? "the interpreter in its shebang line does not exist on this worker"
       : "there is no such file on this worker";
   }
   if (folder !== undefined) return `there is no such file in ${folder} on this worker`;
   return (
-    "it runs in an empty folder of its own on a worker. " +
-    "Give an absolute path, send its folder (skein run --dir), or name the folder to start in (--cwd)"
+    "it runs in its own empty directory on a worker. " +
+    "Use an absolute path, send its directory (skein run --dir), or set the working directory (--cwd)"
   );
 }

@@ -38,7 +38,7 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
     if (hashOfNames(tasks) !== announced.namesHash) {
       return {
         kind: "leaving",
-        reason: "the app exports other tasks than the worker has announced",
+        reason: "the app's exported tasks differ from those that the worker registered",
       };
     }
     adoptApp({ name: announced.app, code, wrap: apps[0]?.wrap, tasks });

@@ -106,7 +106,7 @@ export class CommandPerformer implements AttemptPerformer {
 
   /** A full disk is the worker's problem. The command may succeed elsewhere or later. */
   #cannotWrite(error: unknown): void {
-    this.#options.onBroken(`a command's folder could not be made: ${String(error)}`);
+    this.#options.onBroken(`failed to create the command's directory: ${String(error)}`);
   }
 }
 
@@ -269,16 +269,16 @@ class CommandRun {
 
   #cannotStart(program: string, error: NodeJS.ErrnoException): void {
     if (error.code === "E2BIG" || error.code === "ERR_INVALID_ARG_VALUE") {
-      const hint = "Let the command read $SKEIN_INPUT or stdin instead of {}";
+      const hint = "Have the command read $SKEIN_INPUT or stdin instead of {}";
       return this.fail(
         endReasons.badInput,
-        `the input cannot be an argument: ${error.message}. ${hint}`,
+        `the input cannot be passed as an argument: ${error.message}. ${hint}`,
       );
     }
     if (["EAGAIN", "ENOMEM", "EMFILE", "ENFILE"].includes(error.code ?? "")) {
       // The command is not at fault. It may succeed elsewhere or later.
       this.#ended = true;
-      return this.#options.onBroken(`the machine can start no more processes: ${error.message}`);
+      return this.#options.onBroken(`the machine cannot start more processes: ${error.message}`);
     }
     const work = this.#hasFiles ? join(this.#folder, "work") : undefined;
     const { message, exitCode } = startFailure(program, error, this.#cwd ?? work, this.#path);

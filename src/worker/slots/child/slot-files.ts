@@ -104,7 +104,7 @@ export class SlotFiles implements FileAccess, Asker {
   }
 
   async kept(name: string): Promise<unknown> {
-    if (typeof name !== "string") throw new TypeError("ctx.kept needs a name, as text");
+    if (typeof name !== "string") throw new TypeError("ctx.kept requires a name as a string");
     const json = await this.ask({ kind: "kept", name });
     return json === null ? undefined : decodeValue(new TextDecoder().decode(json), this.makeFile);
   }
@@ -116,13 +116,13 @@ export class SlotFiles implements FileAccess, Asker {
   ): Promise<Answers[Q["kind"]]> {
     return new Promise((resolve, reject) => {
       if (!this.isOffered) {
-        throw new Error("This worker was started before Skein was updated: restart it");
+        throw new Error("This worker was started before Skein was upgraded: restart it");
       }
       if (!by || !this.#host.isRunning(by)) {
         // It gets no answer, so that it cannot make the slot retire.
         const asker = by ?? this.#host.halted;
         if (asker?.steps?.isHalted) return asker.abandoned?.acted();
-        const why = "stored files can be used only while a task runs. Await the call";
+        const why = "stored files can be used only while a task is running. Await the call";
         throw this.#unanswered(by?.seq ?? 0, why);
       }
       if (by.abort && !outlastsAbort) throw this.#unanswered(by.seq, by.abort.reason);

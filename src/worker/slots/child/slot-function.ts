@@ -160,7 +160,7 @@ export class FunctionRunner {
       input = codec ? codec.decode(json, this.#runner.files.makeFile) : JSON.parse(json);
     } catch (error) {
       if (isBadValue(error)) return this.#refuse(attempt, error.message);
-      return this.#refuse(attempt, `the input is not JSON: ${(error as Error).message}`);
+      return this.#refuse(attempt, `the input is not valid JSON: ${(error as Error).message}`);
     }
     try {
       const schema = ready.task.input?.["~standard"];
@@ -282,7 +282,7 @@ export class FunctionRunner {
     const advises = isBadValue(error) && why.includes(". ");
     const message = advises
       ? why
-      : `the result cannot be written as JSON: ${why}. Return plain values`;
+      : `the result cannot be serialized as JSON: ${why}. Return plain values`;
     const text = errorJson({ name: "BadResult", message });
     this.#runner.end(attempt, endReasons.badResult.code, text);
   }

@@ -10,7 +10,7 @@ import type { RunnerAttempt } from "./slot-attempt.ts";
 /** @throws SkeinError `invalid`, `not_yet` or `too_large` */
 export function stepKeyOf({ job, task, origin }: RunnerAttempt, name: string): string {
   if (job.stepsVersion !== 2) {
-    const message = "ctx.stepKey needs version 0.8.0 on all masters and on this worker.";
+    const message = "ctx.stepKey requires version 0.8.0 on all masters and on this worker.";
     throw new SkeinError("not_yet", message, { hint: "Upgrade them, and restart the worker." });
   }
   const { seed = job.job, offset = 0, renewed } = origin ?? {};
@@ -21,8 +21,8 @@ export function stepKeyOf({ job, task, origin }: RunnerAttempt, name: string): s
 export function checkedKey(source: KeySource, name: string): string {
   checkStepName(name);
   if (source.seed !== "") return stepKey(source, name);
-  const message = `This retry has lost the keys of its steps, because its tasks had more than ${count(limits.retryGapsMax)} gaps between them.`;
+  const message = `The step keys are unavailable in this retry, because the retried tasks have more than ${count(limits.retryGapsMax)} gaps between them.`;
   throw new SkeinError("too_large", message, {
-    hint: "If the tasks may run with new keys, retry the job with --from-start.",
+    hint: "If the tasks are safe to run with new keys, retry the job with --from-start.",
   });
 }

@@ -104,8 +104,8 @@ export function offerConnect(skein: () => unknown): void {
   mark.connect = async ({ url, token }) => {
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;
     if ((url ?? SKEIN_URL) === SKEIN_URL && (token ?? SKEIN_TOKEN) === SKEIN_TOKEN) return skein();
-    throw new SkeinError("inside_task", "Inside a task, connect() takes no address or token.", {
-      hint: 'Leave them out to reach the task\'s own cluster. For another one, use "skein/client".',
+    throw new SkeinError("inside_task", "Inside a task, connect() does not accept an address or token.", {
+      hint: 'Omit them to connect to the task\'s own cluster. For another one, use "skein/client".',
     });
   };
 }
@@ -134,7 +134,7 @@ export function loadedTask(name: string): TaskDefinition {
   const task = taskNamed(own, found.length > 0 ? found : exportedTasks);
   if (task.undo) return { ...task, name, setup: sharedSetup(task) };
   if (own === name) return task;
-  throw new ModuleProblem(`the task "${own}" has no undo anymore: add it again`, false);
+  throw new ModuleProblem(`the task "${own}" no longer has an undo: restore it`, false);
 }
 
 const setups = new Map<TaskDefinition, Promise<unknown>>();
@@ -169,8 +169,8 @@ export function checkInBundle(task: Functions & { readonly name: string }, paren
   const found = foundByName(name);
   if (found.length === 1 && found.every(isSame)) return;
   if (app) {
-    throw new SkeinError("unknown_task", `The app ${app.name} does not export this task ${name}.`, {
-      hint: "A child of an app's task runs by name. Export it from the module that --app names.",
+    throw new SkeinError("unknown_task", `The app ${app.name} does not export the task ${name}.`, {
+      hint: "A child of an app's task runs by name. Export it from the module specified by --app.",
     });
   }
   if (found.length > 0 && [...found, ...definedTasks].some(isSame)) {
@@ -178,7 +178,7 @@ export function checkInBundle(task: Functions & { readonly name: string }, paren
       "unknown_task",
       `The bundle of ${parent} has several tasks named ${name}.`,
       {
-        hint: "Give each task a name of its own.",
+        hint: "Give each task a unique name.",
       },
     );
   }
@@ -225,11 +225,11 @@ export function taskNamed(name: string, tasks: readonly TaskDefinition[]): TaskD
     const count = others.length + 1;
     const has =
       definedTasks.includes(task) && !exportedTasks.includes(task) ? "defines" : "exports";
-    const problem = `the module ${has} ${count} tasks named "${name}": give each a name of its own`;
+    const problem = `the module ${has} ${count} tasks named "${name}": give each a unique name`;
     throw new ModuleProblem(problem, false);
   }
   if (!task.run) {
-    throw new ModuleProblem(`the task "${name}" has no run(input, ctx): give it one`, false);
+    throw new ModuleProblem(`the task "${name}" has no run(input, ctx) function: add one`, false);
   }
   return task;
 }
@@ -266,6 +266,6 @@ function loadProblem(file: string, error: unknown): ModuleProblem {
   // After its first line, a package gives advice that does not fit a bundle.
   const rest = hint
     ? `${why.split("\n", 1)[0]}. ${hint}`
-    : `${why}. Its top level runs in every slot: it must work there`;
+    : `${why}. Its top-level code runs in every slot and must succeed there`;
   return new ModuleProblem(`the module ${file} could not be loaded: ${rest}`, false, error);
 }

@@ -39,7 +39,7 @@ function endWithFiles(runner: AttemptHost, attempt: RunnerAttempt, text: string)
   const names = filesIn(Buffer.from(text)).map(({ hash, size }) => ({ hash, size }));
   const { resultFilesMax } = limits;
   if (names.length <= resultFilesMax) return endWithValue(runner, attempt, text, { names });
-  const message = `the result has ${names.length} files, more than the ${resultFilesMax} allowed: put their folder instead`;
+  const message = `the result has ${names.length} files, more than the ${resultFilesMax} allowed: store their directory instead`;
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
 }
 
@@ -82,14 +82,14 @@ async function writeWhole(file: string, text: string): Promise<void> {
 
 export function endTooLarge(runner: AttemptHost, attempt: RunnerAttempt, size: string): void {
   const most = Math.floor(limits.payloadBytesMax / 1_048_576);
-  const message = `the result has ${size}, more than the ${most} MiB allowed: split the task`;
+  const message = `the result is ${size}, more than the ${most} MiB allowed: split the task`;
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
 }
 
 /** Writes the value of `ctx.checkpoint` as a result is written. @throws SkeinError `invalid`, `too_large` */
 export function encodeSave(task: TaskDefinition, step: number, value: unknown): Uint8Array {
   if (!Number.isSafeInteger(step) || step < 0) {
-    throw new SkeinError("invalid", "The step of a checkpoint must be a whole number from 0.", {
+    throw new SkeinError("invalid", "The checkpoint number must be a non-negative integer.", {
       hint: "Call it as ctx.checkpoint(step, value).",
     });
   }
@@ -98,19 +98,19 @@ export function encodeSave(task: TaskDefinition, step: number, value: unknown): 
     if (json.length <= limits.payloadBytesMax) return json;
   } catch (cause) {
     if (!isTooLong(cause)) {
-      const message = `The value of step ${step} cannot be saved: ${toTaskError(cause).message}`;
-      const hint = "A saved value can contain whatever the result of a task can.";
+      const message = `Checkpoint ${step} cannot be saved: ${toTaskError(cause).message}`;
+      const hint = "A checkpoint supports the same types as a task result.";
       throw new SkeinError("invalid", message, { cause, hint });
     }
   }
-  const message = `The value of step ${step} has more than ${limits.payloadBytesMax} bytes as JSON.`;
+  const message = `Checkpoint ${step} exceeds ${limits.payloadBytesMax} bytes as JSON.`;
   throw new SkeinError("too_large", message, { hint: "Store its large parts with ctx.put()." });
 }
 
 /** Writes the result of a task that has no codec, as the version that built it expects. */
 export function serialise(result: unknown): string {
   if (result instanceof Map || result instanceof Set) {
-    throw new TypeError(`it is a ${result.constructor.name}, which JSON would make empty`);
+    throw new TypeError(`it is a ${result.constructor.name}, which would be serialized as empty`);
   }
   const text = JSON.stringify(result) as string | undefined;
   if (text === undefined) throw new TypeError(`it is a ${typeof result}`);

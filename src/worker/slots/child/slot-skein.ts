@@ -93,7 +93,7 @@ export class SlotSkein {
 
   undoWork(): ReturnType<Skein["client"]["undoWork"]> {
     const work = this.#use(({ client }) => client.undoWork());
-    return this.#stalled(work, "it waits for the steps of the task that it undoes");
+    return this.#stalled(work, "it is waiting for the steps of the task being undone");
   }
 
   stepPort(): StepPort {
@@ -102,17 +102,17 @@ export class SlotSkein {
       exchange: (request) => {
         const answer = this.#onLink((link) => link.exchange(request));
         if (request.wait) return answer;
-        if (request.add) return this.#stalled(answer, "a step waits to be recorded", true);
-        return this.#stalled(answer, "it waits for the records of its steps");
+        if (request.add) return this.#stalled(answer, "a step is waiting to be recorded", true);
+        return this.#stalled(answer, "it is waiting for its step records");
       },
       store: (json, name) => {
         const line = this.#onLink((link) => link.store(json, name));
-        return this.#stalled(line, "the value of a step waits to be stored", true);
+        return this.#stalled(line, "a step's value is waiting to be stored", true);
       },
       load: (line) => {
         const { stored }: { stored: StoredPayload } = JSON.parse(line.slice(1));
         const json = files.makeFile({ ...stored, encoding: "json", name: "step" }).text();
-        return this.#stalled(json, "it waits for the stored value of a step");
+        return this.#stalled(json, "it is waiting for a step's stored value");
       },
       submit: (invocation) =>
         this.#use(async (skein) => {
@@ -124,12 +124,12 @@ export class SlotSkein {
           if (!this.#o.mayBeRetry) return skein.job(child).results();
           return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
         });
-        return this.#stalled(results, "it waits for the results of a child that has ended");
+        return this.#stalled(results, "it is waiting for the results of a finished child");
       },
       ready: () => {
         if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;
         const ready = this.#onLink((link) => link.ready());
-        return this.#stalled(ready, "its next step waits until it can be recorded");
+        return this.#stalled(ready, "its next step is waiting until it can be recorded");
       },
     };
   }
@@ -191,7 +191,7 @@ export class SlotSkein {
   abort(why: string): void {
     if (this.#over.signal.aborted) return;
     const message = `This attempt of ${this.#o.name} can no longer use ctx.skein: ${why}.`;
-    const hint = "Use ctx.skein only while its attempt runs, and do not keep it for the next one.";
+    const hint = "Use ctx.skein only while its attempt is running, and do not reuse it in the next one.";
     this.#over.abort(new SkeinError("attempt_over", message, { hint }));
   }
 

@@ -46,7 +46,7 @@ export class AttemptStalls {
     this.#ports = ports;
   }
 
-  /** `what` is a clause such as "a call to the cluster waits". Returns a function that ends the wait. */
+  /** `what` is a clause such as "a call to the cluster is waiting". Returns a function that ends the wait. */
   begin(what: string, { isRecording = false } = {}): () => void {
     const since = performance.now();
     const wait: Wait = { what, isRecording, since, isNoticed: false, cause: undefined };
@@ -64,7 +64,7 @@ export class AttemptStalls {
     };
   }
 
-  during<T>(promise: Promise<T>, what = "a call to the cluster waits", isRecording = false) {
+  during<T>(promise: Promise<T>, what = "a call to the cluster is waiting", isRecording = false) {
     return promise.finally(this.begin(what, { isRecording }));
   }
 

@@ -44,7 +44,7 @@ export async function runWrapped(wrap: Wrap, ctx: unknown, run: () => unknown): 
   throw Object.assign(
     new Error("The app's wrap returned without calling next(), so the task did not run."),
     {
-      hint: "Write wrap: async (ctx, next) => { …; await next(); … }.",
+      hint: "Use wrap: async (ctx, next) => { …; await next(); … }.",
     },
   );
 }

@@ -62,7 +62,7 @@ export class SlotGang {
 
   /** Rejects all later calls. Earlier ones never settle, because the slot's next attempt would get the blame. */
   close(): void {
-    this.#over ??= new GangError("The attempt has ended, and ctx.gang with it.");
+    this.#over ??= new GangError("The attempt has ended, so ctx.gang is no longer usable.");
     this.#own.clear();
   }
 
@@ -85,7 +85,7 @@ export class SlotGang {
       return rank === this.rank ? undefined : this.#network;
     }
     const why = this.#network
-      ? `This gang has the ranks 0 to ${this.size - 1}.`
+      ? `This gang has ranks 0 to ${this.size - 1}.`
       : "This task runs alone as rank 0. Submit its job with `gang: true`.";
     throw new GangError(`There is no rank ${String(rank)}. ${why}`);
   }
@@ -93,7 +93,7 @@ export class SlotGang {
   #sendOwn(bytes: Uint8Array): Promise<void> {
     if (this.#ownBytes >= limits.gangUnreadBytesMax) {
       throw new GangError(
-        `Rank ${this.rank} has sent itself ${mebibytes(limits.gangUnreadBytesMax)}. Receive them before you send more.`,
+        `Rank ${this.rank} has sent itself ${mebibytes(limits.gangUnreadBytesMax)}. Receive those messages before sending more.`,
       );
     }
     this.#ownBytes += messageCost(bytes.length);
@@ -110,11 +110,11 @@ export class SlotGang {
 
 function checkedBytes(data: unknown): Uint8Array {
   if (!ArrayBuffer.isView(data)) {
-    throw new GangError("A message must be a Buffer or a typed array. For text, use Buffer.from.");
+    throw new GangError("A message must be a Buffer or a typed array. For a string, use Buffer.from.");
   }
   if (data.byteLength > limits.gangMessageBytesMax) {
     throw new GangError(
-      `A message has ${data.byteLength} bytes, more than the ${mebibytes(limits.gangMessageBytesMax)} allowed. Send it in parts.`,
+      `The message is ${data.byteLength} bytes, more than the ${mebibytes(limits.gangMessageBytesMax)} allowed. Send it in parts.`,
     );
   }
   return new Uint8Array(data.buffer, data.byteOffset, data.byteLength);

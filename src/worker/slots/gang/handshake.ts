@@ -69,7 +69,7 @@ export async function greet(socket: Socket, key: Buffer, from: number, to: numbe
 export async function identify(socket: Socket, key: Buffer, rank: number): Promise<number> {
   const hello = await read(socket, helloBytes);
   if (hello[0] !== version || hello.readUInt16BE(3) !== rank) {
-    throw new Error("the caller wants somebody else");
+    throw new Error("the handshake is for a different version or rank");
   }
   const nonce = randomBytes(nonceBytes);
   socket.write(Buffer.concat([nonce, proof(key, "listener", hello, nonce)]));
@@ -87,7 +87,7 @@ function proof(key: Buffer, side: "caller" | "listener", hello: Buffer, nonce: B
 
 async function expectProof(socket: Socket, expected: Buffer): Promise<void> {
   if (timingSafeEqual(await read(socket, proofBytes), expected)) return;
-  throw new Error("the other side is not a member of this round");
+  throw new Error("the peer is not a member of this round");
 }
 
 /** Reads exactly `count` bytes, and leaves the rest in the socket. */
@@ -99,7 +99,7 @@ function read(socket: Socket, count: number): Promise<Buffer> {
       if (bytes === null && !socket.destroyed) return;
       socket.off("readable", look).off("close", look);
       if (bytes?.length === count) resolve(bytes);
-      else reject(socket.errored ?? new Error("the other side closed the connection"));
+      else reject(socket.errored ?? new Error("the peer closed the connection"));
     };
     socket.on("readable", look).on("close", look);
     look();

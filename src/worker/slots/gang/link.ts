@@ -202,7 +202,7 @@ export class Link {
     if (!this.#isStalled || !this.#isOtherStalled) return;
     const text =
       `This rank and rank ${this.#rank} have each sent more than ${mebibytes(limits.gangUnreadBytesMax)} ` +
-      "that the other has not received, and both wait. Receive between the sends.";
+      "that the other has not received, and both are blocked. Call receive between sends.";
     this.#timer = this.#clock.after(limits.gangContactMs, () => this.fail(new GangError(text)));
   }
 
@@ -211,10 +211,10 @@ export class Link {
   #onHead(kind: FrameKind, number: number): void {
     switch (kind) {
       case frameKind.message:
-        if (this.#receivedBytes >= windowBytes) throw new RangeError("a message has no credit");
+        if (this.#receivedBytes >= windowBytes) throw new RangeError("received a message without flow-control credit");
         return;
       case frameKind.credit:
-        if (number > this.#sentBytes) throw new RangeError("there is credit for unsent bytes");
+        if (number > this.#sentBytes) throw new RangeError("received credit for unsent bytes");
         this.#sentBytes -= number;
         this.#isStalled = false;
         this.#watchStall();
@@ -249,7 +249,7 @@ export class Link {
     this.#isClosed = true;
     this.#onChange?.();
     if (this.#error) return;
-    const text = `The connection to rank ${this.#rank} broke. That rank has failed, or the network has.`;
+    const text = `The connection to rank ${this.#rank} was lost. Either that rank or the network has failed.`;
     const error = new GangError(text, { cause });
     this.#timer?.();
     this.#timer = this.#clock.after(limits.gangBrokenMs, () => this.fail(error));
@@ -257,5 +257,5 @@ export class Link {
 }
 
 function returnedError(rank: number): GangError {
-  return new GangError(`Rank ${rank} has returned, so it sends and receives nothing more.`);
+  return new GangError(`Rank ${rank} has returned, so it can no longer send or receive.`);
 }

@@ -47,7 +47,7 @@ export async function joinRound(
     const port = `port ${round.port + identity.task}`;
     // The next round has other ports. That would not help against any other error.
     if (errno === "EADDRINUSE") {
-      const error = { name: endReasons.givenBack.name, message: `its ${port} was taken` };
+      const error = { name: endReasons.givenBack.name, message: `its ${port} was in use` };
       return { kind: "refused", reason: endReasons.givenBack, error };
     }
     const error = { name: "GangError", message: `its ${port} could not be opened: ${message}` };

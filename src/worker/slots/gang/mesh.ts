@@ -160,11 +160,11 @@ export class Mesh implements GangNetwork {
     try {
       await once(raw, "connect");
       this.#opening.get(raw)?.();
-      if (!link.isWaiting) throw new Error("the other rank called first");
+      if (!link.isWaiting) throw new Error("the other rank connected first");
       this.#greeting.add(rank);
       const socket = isNear ? raw : encryptAsCaller(raw, key).on("error", () => {});
       await greet(socket, key, this.#o.rank, rank);
-      if (!link.isWaiting) throw new Error("the link has failed meanwhile");
+      if (!link.isWaiting) throw new Error("the link has already failed");
       this.#release(raw);
       link.attach(socket);
     } catch (error) {
@@ -179,8 +179,8 @@ export class Mesh implements GangNetwork {
     const { hosts, port } = this.#o.round;
     const what = `Rank ${rank} cannot be reached on port ${port + rank} of ${hosts[rank]} (${cause.message}).`;
     const why = this.#haveAllStarted
-      ? "It has ended, or a firewall blocks the port."
-      : `It has ended, it did not start within ${this.#contactMs / 1_000} s, or a firewall blocks the port.`;
+      ? "It has exited, or a firewall is blocking the port."
+      : `It has exited, it did not start within ${this.#contactMs / 1_000} s, or a firewall is blocking the port.`;
     return new GangError(`${what} ${why}`, { cause });
   }
 
@@ -214,7 +214,7 @@ export class Mesh implements GangNetwork {
   #admit(socket: Socket): void {
     // The step that waits for the socket reports its errors.
     socket.on("error", () => {}).setKeepAlive(true, keepAliveMs);
-    const expire = () => socket.destroy(new Error("no answer"));
+    const expire = () => socket.destroy(new Error("no response"));
     this.#opening.set(socket, this.#o.clock.after(tryMs, expire));
   }
 
@@ -225,6 +225,6 @@ export class Mesh implements GangNetwork {
 
   #drop(socket: Socket): void {
     this.#release(socket);
-    socket.destroy(new Error("the connection is not wanted"));
+    socket.destroy(new Error("the connection is no longer needed"));
   }
 }

@@ -31,7 +31,7 @@ export function webhookBody(
 
 function lineOf(event: HookEvent): string {
   if ("trouble" in event) {
-    const how = event.type === "trouble.began" ? "began" : "is over";
+    const how = event.type === "trouble.began" ? "began" : "is resolved";
     return `Trouble ${quoted(event.trouble.name)} ${how}: ${quoted(event.trouble.text)}`;
   }
   const { id, task, error } = event.job;

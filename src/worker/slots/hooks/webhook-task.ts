@@ -14,7 +14,7 @@ export async function callWebhook(
   { signal }: { readonly signal: AbortSignal },
   timeoutMs: number = limits.webhookTimeoutMs,
 ): Promise<{ status: number }> {
-  if (!webhook?.url) throw failure("The hook has been removed, or has no webhook now.", true);
+  if (!webhook?.url) throw failure("The hook has been removed, or no longer has a webhook.", true);
   const body = webhookBody(events, webhook.counts);
   const id = `msg_${webhook.id}`;
   const timestamp = String(Math.floor(Date.now() / 1_000));
@@ -31,7 +31,7 @@ export async function callWebhook(
   const request = { method: "POST", headers, body, redirect: "manual", signal: either } as const;
   const response = await fetch(webhook.url, request).catch((error: unknown) => {
     signal.throwIfAborted();
-    if (late.aborted) throw failure(`The webhook did not answer within ${duration(timeoutMs)}.`);
+    if (late.aborted) throw failure(`The webhook did not respond within ${duration(timeoutMs)}.`);
     throw failure(`The webhook could not be reached${codeOf(error)}.`);
   });
   // Only the status counts, so a body that breaks off changes nothing.
@@ -40,7 +40,7 @@ export async function callWebhook(
   if (ok) return { status };
   const isRedirect = status >= 300 && status < 400;
   const why = isRedirect ? ", and redirects are not followed" : "";
-  throw failure(`The webhook answered with status ${status}${why}.`, status === 410);
+  throw failure(`The webhook responded with status ${status}${why}.`, status === 410);
 }
 
 export function signature(secret: string, id: string, timestamp: string, body: string): string {

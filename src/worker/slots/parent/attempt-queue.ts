@@ -29,7 +29,7 @@ export interface Verdict {
 /** Stopping a systemd service signals all its processes. An attempt that fails then may run elsewhere. */
 export const interrupted: Verdict = {
   code: endReasons.drained.code,
-  reason: "the service of its worker was stopped while it ran",
+  reason: "its worker's system service was stopped while it was running",
   graceMs: 0,
   overSuccess: false,
 };
@@ -37,7 +37,7 @@ export const interrupted: Verdict = {
 /** For an attempt that started in a process that was already being killed. */
 export const bystander: Verdict = {
   ...interrupted,
-  reason: "its slot was killed because the task before it had used too much memory",
+  reason: "its slot was killed because the previous task used too much memory",
 };
 
 /** An attempt that must run again may have caught the error that ended it, so its success does not count. */

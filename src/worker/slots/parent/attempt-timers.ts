@@ -139,7 +139,7 @@ export class AttemptTimers {
     const run = due(
       this.#since + this.#stalledMs + runMs,
       endReasons.runTimeout,
-      `it ran longer than its run timeout of ${runMs} ms`,
+      `it exceeded its run timeout of ${runMs} ms`,
     );
     const silence = due(
       Math.max(this.#movedAt, this.#since) + silenceMs,

@@ -13,7 +13,7 @@ export interface ExitCause {
 
 export const forcedCause: ExitCause = {
   reason: endReasons.drained,
-  message: "its slot was stopped by force",
+  message: "its slot was force-killed",
 };
 
 export interface ExitView {
@@ -68,21 +68,21 @@ export function exitCause(
   const { exit, loading, stderr, heapMiB } = view;
   if (stderr.includes("heap out of memory") || stderr.includes("Allocation failed - JavaScript")) {
     const limit = heapMiB === undefined ? "Node's default limit" : `${heapMiB} MiB`;
-    const message = `its heap outgrew ${limit}: give the task more memory (needs.memory)`;
+    const message = `its heap exceeded ${limit}: give the task more memory (needs.memory)`;
     return { reason: endReasons.outOfMemory, message };
   }
   const how = exitText(exit);
   if (loading) {
-    const message = `the process ${how} while the module was being loaded. Its top level runs in every slot`;
+    const message = `the process ${how} while the module was loading. Its top-level code runs in every slot`;
     return { reason: endReasons.load, message };
   }
-  return { reason: endReasons.crashed, message: `its process ${how} while it ran` };
+  return { reason: endReasons.crashed, message: `its process ${how} while it was running` };
 }
 
 export function exitText({ code, signal, problem }: ChildExit): string {
   if (problem !== undefined) return problem;
   if (signal === "SIGKILL") {
-    return "was killed by SIGKILL (the kernel does so when the machine is out of memory)";
+    return "was killed by SIGKILL (possibly by the kernel's OOM killer)";
   }
   return signal === null ? `exited with code ${code}` : `was killed by ${signal}`;
 }

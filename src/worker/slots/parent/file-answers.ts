@@ -139,7 +139,7 @@ export class FileAnswers {
           return await this.#wait(entry, held, question);
         default:
           question satisfies never;
-          throw new Error("This worker does not know what the task asks for: update it");
+          throw new Error("This worker does not support the task's request: upgrade it");
       }
     } finally {
       if (--held.questions === 0) this.#handlers.onWaiting(entry, false);
@@ -180,7 +180,7 @@ export class FileAnswers {
     const { blocks, bsize } = await statfs(dirname(this.#folder));
     const own = held.putBytes + bytes;
     if (!(own <= (blocks * bsize) / 2)) {
-      const message = `The worker's disk is full, and this task's ${sizeText(own)} are more than half of it.`;
+      const message = `The worker's disk is full, and this task's ${sizeText(own)} would use more than half of it.`;
       throw new SkeinError("no_room", message, { hint: "Use a worker with a larger disk." });
     }
     onUnstored(at, "its worker's disk is full");
@@ -199,7 +199,7 @@ export class FileAnswers {
       return { url, token, bundle, environment: job.environment };
     throw new SkeinError(
       "not_yet",
-      "The masters of this cluster do not take calls from tasks yet.",
+      "This cluster's masters do not support calls from tasks.",
       {
         hint: "Upgrade all masters to Skein 0.5.0 or later.",
       },
@@ -225,7 +225,7 @@ export class FileAnswers {
 export function checkedFile(said: Pick<FileRef, "hash" | "size" | "mode">): FileRef {
   const file = fileOf({ $skein: "File", ...said });
   if (file && isFileName(file.name)) return file;
-  throw new TypeError("a stored file has no valid hash, size or name");
+  throw new TypeError("a stored file has an invalid hash, size or name");
 }
 
 function releaseAll(inputs: HeldInputs): void {

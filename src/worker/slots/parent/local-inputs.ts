@@ -136,7 +136,7 @@ export class LocalInputs {
     } catch (error) {
       if (!isNoSpace(error)) throw error;
       await this.removeIdle();
-      throw new NoInputError(file.hash, `the worker's disk has no room for ${file.name}`);
+      throw new NoInputError(file.hash, `the worker's disk has no space for ${file.name}`);
     }
     entry.state = await this.#stateOf(entry);
     return true;
@@ -176,7 +176,7 @@ export class LocalInputs {
     // An input that cannot be read has changed too.
     if ((await this.#stateOf(entry).catch(() => "")) === entry.state) return true;
     const { name, hash } = entry.file;
-    this.#o.log.warn("a task changed its read-only input, so it is made again", { name, hash });
+    this.#o.log.warn("a task modified its read-only input; recreating it", { name, hash });
     return false;
   }
 

@@ -245,7 +245,7 @@ async function store(
       // Retry, so that a briefly full disk does not cost hours of work.
       const isFinal = isTooLarge(error) || isRefused(error) || isForced();
       if (tries + 1 >= storeTriesMax || isFinal || wishes.signal?.aborted) throw error;
-      log.warn("a result could not be stored; trying again", { error });
+      log.warn("failed to store a result; retrying", { error });
       await delay(backoffMs(tries, { firstMs: 500, maxMs: 10_000 }), wishes.signal);
     }
   }
@@ -281,6 +281,6 @@ function notStored(
     const message = `its result could not be stored: ${why.message}`;
     return errorItem(entry, endReasons.error.code, { name: notStoredName, message }, micros);
   }
-  const message = `the result could not be stored: ${why.message}. Look at the worker's disk and log`;
+  const message = `the result could not be stored: ${why.message}. Check the worker's disk and log`;
   return errorItem(entry, endReasons.error.code, { ...why, message }, micros);
 }

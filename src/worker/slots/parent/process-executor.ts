@@ -31,8 +31,8 @@ const recycleAfterDefault = 100_000;
 /** Very short tasks reach that count every second, and starting slots would take much of the CPU. */
 const recycleAgeMsDefault = 600_000;
 const closeMs = 10_000;
-const noPipes = "could not create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
-const noPasses = "could not open a port on loopback, so commands get no SKEIN_URL";
+const noPipes = "failed to create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
+const noPasses = "failed to open a loopback port, so commands get no SKEIN_URL";
 
 export interface ExecutorOptions {
   readonly dataDir: string;
@@ -193,7 +193,7 @@ class ProcessExecutor implements SlotExecutor {
     } catch (error) {
       // No process is running. The agent learns of the failure through the usual `onExit`.
       const reason = `the slot could not be started: ${(error as Error).message}`;
-      this.#options.log.error("a slot could not be started; look at the data directory", { error });
+      this.#options.log.error("failed to start a slot; check the data directory", { error });
       return deadSlot(id, handlers, reason);
     }
   }

@@ -251,7 +251,7 @@ export class ProcessSlot implements Slot {
     }
     if (entry) return this.#print(entry, stream, bytes);
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
-    this.#support.log.debug("a slot printed before it had work", { slot: this.id, text });
+    this.#support.log.debug("output from an idle slot", { slot: this.id, text });
   }
 
   #print(entry: SentAttempt | undefined, stream: Stream, bytes: Uint8Array): void {
@@ -332,7 +332,7 @@ export class ProcessSlot implements Slot {
     // Uploads may be pending, but the process is gone and its pid may have been reused.
     if (this.#process.isGone) return;
     if (force) {
-      this.#leaving ??= "it was stopped by force";
+      this.#leaving ??= "it was force-killed";
       this.#killer.kill();
       return;
     }

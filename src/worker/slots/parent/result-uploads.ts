@@ -93,7 +93,7 @@ export class ResultUploads {
       return;
     }
     stored.code ??= code;
-    stored.ending.abort(new Error("the result is not wanted any more"));
+    stored.ending.abort(new Error("the result is no longer needed"));
   }
 
   stall(given: SlotAttempt, on: boolean): void {

@@ -89,7 +89,7 @@ function cover(path: string): string[] {
 export function checkSandbox({ hidden }: SandboxOptions): void {
   if (process.platform !== "linux") {
     throw refusal(
-      "it needs bubblewrap, which exists only on Linux",
+      "it requires bubblewrap, which is available only on Linux",
       "Run the worker as another user",
     );
   }
@@ -99,7 +99,7 @@ export function checkSandbox({ hidden }: SandboxOptions): void {
   );
   if (around !== undefined) {
     const why = `it hides ${around}, where Skein or Node is installed`;
-    throw refusal(why, "Give the data a directory of its own with --data");
+    throw refusal(why, "Use a separate data directory with --data");
   }
   const [program, ...args] = [...bubblewrap(hidden), "--", process.execPath, "--version"];
   const trial = spawnSync(program, args, { timeout: trialMs, killSignal: "SIGKILL" });
@@ -116,8 +116,8 @@ export function checkSandbox({ hidden }: SandboxOptions): void {
 }
 
 function refusal(why: string, todo: string): SkeinError {
-  const hint = `${todo}, or leave out --sandbox.`;
-  return new SkeinError("usage", `--sandbox cannot work here: ${why}.`, { hint });
+  const hint = `${todo}, or remove --sandbox.`;
+  return new SkeinError("usage", `--sandbox is unavailable on this machine: ${why}.`, { hint });
 }
 
 /** Bubblewrap reports a death by signal as a shell does: with 128 plus the signal's number. */

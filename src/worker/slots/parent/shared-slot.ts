@@ -277,7 +277,7 @@ export class SharedSlot implements Slot {
       return this.#process.print(entry, stream, bytes);
     }
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
-    this.#support.log.info("a shared slot printed outside its attempts", { slot: this.id, text });
+    this.#support.log.info("output from a shared slot outside any attempt", { slot: this.id, text });
   }
 
   #end(seq: number): Entry | undefined {
@@ -324,7 +324,7 @@ export class SharedSlot implements Slot {
     const onOverdue = () => {
       this.#overdue.add(entry);
       const { job, task } = entry.given;
-      this.#retireSoon(`task ${job.id}/${task} (${job.task}) went on after it was aborted`);
+      this.#retireSoon(`task ${job.id}/${task} (${job.task}) kept running after it was aborted`);
     };
     this.#graces.set(entry, this.#process.stalls.afterRecording(graceMs, onOverdue, entry));
   }
@@ -335,7 +335,7 @@ export class SharedSlot implements Slot {
     const { code } = endReasons.error;
     if (entry)
       this.#abort(entry, { code, reason: error.message, error, graceMs: 0, overSuccess: true });
-    else this.#support.log.warn("a shared slot had an error outside its attempts", { ...error });
+    else this.#support.log.warn("error in a shared slot outside any attempt", { ...error });
     this.#break(error.message);
   }
 
@@ -369,7 +369,7 @@ export class SharedSlot implements Slot {
     if (this.#timeouts.isPreparing) return;
     this.#sayTaking();
     if (this.#loop.silentMs < limits.retireMs) return;
-    const message = `its process was blocked for ${limits.retireMs / 1_000} s. A task that computes for so long cannot have perSlot`;
+    const message = `its process was blocked for ${limits.retireMs / 1_000} s. A CPU-bound task that blocks this long cannot use perSlot`;
     this.#kill({ reason: endReasons.crashed, message });
   }
 
@@ -404,7 +404,7 @@ export class SharedSlot implements Slot {
 
   #retireSoon(why: string): void {
     if (this.#process.isGone) return;
-    const message = `its process was replaced, and it did not end in time. The cause: ${why}`;
+    const message = `its process was replaced, and it did not finish in time. Cause: ${why}`;
     this.#deadline ??= this.#process.stalls.afterRecording(limits.retireMs, () =>
       this.#kill({ reason: endReasons.slotDied, message }),
     );
@@ -417,7 +417,7 @@ export class SharedSlot implements Slot {
     if (this.#retiring !== undefined) return;
     this.#retiring = why;
     if (this.#open.size > 0)
-      this.#support.log.info("a shared slot retires", { slot: this.id, why });
+      this.#support.log.info("retiring a shared slot", { slot: this.id, why });
     this.#sayTaking();
   }
 

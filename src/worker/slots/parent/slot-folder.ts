@@ -30,7 +30,7 @@ const recordName = "group.json";
 const folderPattern = /^\d+-[0-9a-f]{16}$/;
 const sharedPattern = /^(?:inputs|taken-.*)$/;
 const notRemoved =
-  "files that a task left could not be removed; the next start of this worker tries again";
+  "failed to remove a task's leftover files; retrying at the next worker start";
 
 export function makeSlotFolder(dataDir: string, id: number, cookie: string): string {
   const folder = join(dataDir, "slots", `${id}-${cookie}`);
@@ -76,7 +76,7 @@ export async function removeSlotFile(folder: string, named: string): Promise<voi
 function directlyIn(folder: string, named: string): string {
   const name = basename(named);
   if (/^(?:result|output|put)-/.test(name)) return join(folder, name);
-  throw new Error(`${named} is not a file of the slot`);
+  throw new Error(`${named} does not belong to the slot`);
 }
 
 export function recordGroup(folder: string, group: number, cookie: string): void {
@@ -110,7 +110,7 @@ export function killLeftovers(dataDir: string, log: Log): number {
     const folder = join(parent, name);
     if (folderPattern.test(name) && killRecorded(folder)) {
       killed++;
-      log.warn("killed processes that the last worker in this directory left", { folder });
+      log.warn("killed processes left by the previous worker in this directory", { folder });
     }
     try {
       removeTreeSync(folder);

@@ -93,7 +93,7 @@ export class SlotStalls {
       if (!this.#hasLogged) {
         const task = `${entry.job.id}/${entry.given.task}`;
         log.warn(
-          "a slot is not stopped while a step waits for the cluster, because the step would run again",
+          "not stopping a slot while a step is waiting for the cluster, because the step would run again",
           { task, why },
         );
       }

@@ -11,5 +11,5 @@ export function issuesText(issues: readonly InputIssue[]): string {
     return at.length === 0 ? message : `${at.join(".")}: ${message}`;
   });
   const more = issues.length > shown.length ? ` (and ${issues.length - shown.length} more)` : "";
-  return `the input was refused by the task's schema: ${shown.join("; ")}${more}`;
+  return `the input does not match the task's schema: ${shown.join("; ")}${more}`;
 }

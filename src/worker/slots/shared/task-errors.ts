@@ -20,7 +20,7 @@ export function errorBytes(error: TaskError): Uint8Array {
 /** Converts any thrown value, and appends its causes to the stack. */
 export function toTaskError(thrown: unknown): TaskError {
   if (!isErrorLike(thrown)) {
-    return { name: "Error", message: `not an Error was thrown: ${shortInspect(thrown)}` };
+    return { name: "Error", message: `a non-Error value was thrown: ${shortInspect(thrown)}` };
   }
   const stack = stackOf(thrown);
   return {

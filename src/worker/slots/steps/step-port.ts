@@ -109,7 +109,7 @@ export class Suspended extends Error {
   readonly #onUncaught: (() => void) | undefined;
 
   constructor(onUncaught?: () => void) {
-    super("the task is suspended, and a later attempt continues it");
+    super("the task is suspended, and will resume in a later attempt");
     this.#onUncaught = onUncaught;
   }
 

@@ -8,18 +8,16 @@ import type { Gap } from "./step-errors.ts";
 /** The name of the record that has the input's defaults. */
 export const defaultsName = "input";
 
-const successorHint = "Let the task enqueue a successor that continues the work.";
-
 export function invalid(message: string, hint: string): SkeinError {
   return new SkeinError("invalid", message, { hint });
 }
 
 export function noFunction(name: string): SkeinError {
-  return invalid(`The step ${quoted(name)} has no function.`, "Write ctx.step(name, () => …).");
+  return invalid(`The step ${quoted(name)} has no function.`, "Use ctx.step(name, () => …).");
 }
 
 export function usedTwice(name: string): SkeinError {
-  const hint = "Give each step its own name. In a loop, add the number of the round.";
+  const hint = "Give each step a unique name. In a loop, append the iteration number.";
   return invalid(`The name ${quoted(name)} is used for two steps.`, hint);
 }
 
@@ -34,14 +32,14 @@ export function nextInsideStep(step: string): SkeinError {
 }
 
 export function tooManySteps(): SkeinError {
-  const message = `A task may have ${limits.stepsMax} steps.`;
-  return new SkeinError("too_large", message, { hint: successorHint });
+  const message = `A task can have at most ${limits.stepsMax} steps.`;
+  return new SkeinError("too_large", message, { hint: "Enqueue a follow-up job to continue the work." });
 }
 
 export function tooManyBytes(): SkeinError {
-  const message = `The steps and events of a task may have ${limits.stepBytesMax / 1_048_576} MiB of inline values.`;
+  const message = `A task's steps and events are limited to ${limits.stepBytesMax / 1_048_576} MiB of inline values.`;
   return new SkeinError("too_large", message, {
-    hint: `Return less from its steps. Or: ${successorHint}`,
+    hint: "Return smaller values from steps, or enqueue a follow-up job to continue the work.",
   });
 }
 
@@ -51,7 +49,7 @@ export function tooLate(name: string): SkeinError {
 }
 
 export function tooLateForWrap(name: string): SkeinError {
-  const message = `The app's wrap used the step or wait ${quoted(name)} after next() had ended.`;
+  const message = `The app's wrap used the step or wait ${quoted(name)} after next() had settled.`;
   const hint = "Await it before next(), or do the work without a step.";
   return new SkeinError("attempt_over", message, { hint });
 }
@@ -61,7 +59,7 @@ export function cutOff(): SkeinError {
 }
 
 export function notYet(what: string): SkeinError {
-  const message = `${what} needs masters and workers of version 0.8.0.`;
+  const message = `${what} requires version 0.8.0 on masters and workers.`;
   return new SkeinError("not_yet", message, {
     hint: "Upgrade all masters, and restart this worker.",
   });
@@ -71,7 +69,7 @@ export function unusable(name: string, why: string): SkeinError {
   const message = `The value of the step ${quoted(name)} cannot be recorded: ${why}`;
   return invalid(
     message,
-    "Return only what you need of it, such as its status or its parsed body.",
+    "Return only the parts that you need, such as its status or its parsed body.",
   );
 }
 
@@ -81,32 +79,32 @@ export function unusableWarning(name: string, why: string): string {
 
 export function diverged({ step, what }: Gap, missing: string): SkeinError {
   const message =
-    `A replay took another branch after the error of the step ${quoted(step)}, and did not reach ${quoted(missing)}. ` +
-    `The function looked for ${what}, which the recorded error lacks.`;
+    `A replay diverged after the step ${quoted(step)} failed, and did not reach ${quoted(missing)}. ` +
+    `The function checked for ${what}, which the recorded error lacks.`;
   return new SkeinError("replay_diverged", message, { hint: gapAdvice });
 }
 
 export function gapWarning({ step, what }: Gap): string {
-  return `The function looked for ${what} in the recorded error of the step ${quoted(step)}, which lacks it. ${gapAdvice}`;
+  return `The function checked for ${what} in the recorded error of the step ${quoted(step)}, which lacks it. ${gapAdvice}`;
 }
 
 const gapAdvice =
   "Declare the error's class with defineTask({ errors: [TheClass] }), or inspect the error inside the step and return what you need.";
 
 export function skippedWarning(name: string): string {
-  return `An earlier attempt called ${quoted(name)}, and this one has not. A branch must not depend on the time, on chance or on a read whose answer changes, and a read beside an open wait must end within a minute. Put such a read into a step.`;
+  return `An earlier attempt called ${quoted(name)}, but this one has not. A branch must not depend on the time, on randomness or on a read whose result can change, and a read that runs concurrently with a pending wait must finish within a minute. Move such reads into a step.`;
 }
 
 export function awaitedText(names: readonly string[]): string {
   const [first] = names;
   const next = first === undefined ? "its next step" : quoted(first);
-  return `it is replaying, and waits for the function to reach ${next}`;
+  return `it is replaying, and is waiting for the function to reach ${next}`;
 }
 
 /** An abandoned function's error does not fail the task, so it is only logged. */
 export function lateError(error: unknown): string {
   const { name, message } = toTaskError(error);
-  return `An error after the task was suspended is ignored: ${name}: ${message}`;
+  return `Ignored an error thrown after the task was suspended: ${name}: ${message}`;
 }
 
 function quoted(name: string): string {

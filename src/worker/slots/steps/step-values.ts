@@ -69,8 +69,8 @@ export function deadlineOf(name: string, when: unknown): { ms: number } | { at: 
   const what = `The wait ${JSON.stringify(name)}`;
   if (when === undefined) {
     throw invalid(
-      `${what} has no time.`,
-      'Write ctx.sleep(name, "1h") or ctx.waitFor(name, { timeout: "3d" }).',
+      `${what} has no duration or deadline.`,
+      'Use ctx.sleep(name, "1h") or ctx.waitFor(name, { timeout: "3d" }).',
     );
   }
   // A late job gets this from `due - Date.now()`.
@@ -79,7 +79,7 @@ export function deadlineOf(name: string, when: unknown): { ms: number } | { at: 
   const inText = typeof when === "string" ? exactTime(when) : undefined;
   const at = when instanceof Date ? when.getTime() : inText;
   if (Number.isNaN(at))
-    throw invalid(`${what} has an invalid date.`, "Check how the date is made.");
+    throw invalid(`${what} has an invalid date.`, "Check how the date is constructed.");
   // It refuses anything else.
   const ms = at === undefined ? parseDuration(when as Duration, what) : at - Date.now();
   if (ms > limits.stepWaitMaxMs) {
