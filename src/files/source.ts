@@ -11,7 +11,7 @@ import { type FileRef, usualFileMode } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { checkFileName } from "./file-name.ts";
 
-/** A file or folder, text, bytes, a `Blob`, or a stream. A string is the content, never a path. */
+/** A file or directory, a string, bytes, a `Blob`, or a stream. A string is the content, never a path. */
 export type PutSource =
   | { readonly path: string }
   | string
@@ -23,7 +23,7 @@ export type PutSource =
 export interface SourceOptions extends Pick<PackOptions, "onListed"> {
   /** The file's name. Defaults to the last part of the path, or to "file". */
   readonly name?: string | undefined;
-  /** The names of entries to leave out of a folder, at any depth. */
+  /** The names of entries to exclude from a directory, at any depth. */
   readonly without?: readonly string[] | undefined;
   /** Leaves out the folders inside a folder for which it returns true. It gets absolute paths. */
   readonly skipFolder?: ((folder: string) => boolean) | undefined;

@@ -23,15 +23,15 @@ export function isStoredFile(value: unknown): value is StoredFile {
   return typeof value === "object" && value !== null && fileMark in value;
 }
 
-/** A file or folder that the cluster stores. `put` makes one, and inputs and results can contain it. */
+/** A file or directory stored in the cluster. `put` creates one, and inputs and results can contain it. */
 export class StoredFile {
   /** The SHA-256 of the bytes, in hexadecimal. */
   readonly hash: string;
   /** The size in bytes. */
   readonly size: number;
-  /** A folder has the encoding "tar": its bytes are an archive. */
+  /** A directory has the encoding "tar": its bytes are an archive. */
   readonly encoding: FileRef["encoding"];
-  /** A relative path without `..`, so it is safe to append to a folder. */
+  /** A relative path without `..`, so it is safe to append to a directory. */
   readonly name: string;
   /** The permissions of a file, such as 0o755, unless they are the usual 0o644. */
   declare readonly mode?: number | undefined;
@@ -52,7 +52,7 @@ export class StoredFile {
     return isStoredFile(value);
   }
 
-  /** Reads the whole file into memory. */
+  /** Reads the entire file into memory. */
   bytes(): Promise<Uint8Array<ArrayBuffer>> {
     return this.slice().bytes();
   }
@@ -61,12 +61,12 @@ export class StoredFile {
     return this.slice().arrayBuffer();
   }
 
-  /** Reads the whole file as UTF-8. */
+  /** Reads the entire file as UTF-8. */
   text(): Promise<string> {
     return this.slice().text();
   }
 
-  /** Reads the file piece by piece, with little memory. */
+  /** Streams the file without buffering it in memory. */
   stream(): ReadableStream<Uint8Array> {
     return this.slice().stream();
   }
@@ -77,7 +77,7 @@ export class StoredFile {
   }
 
   /**
-   * Writes the file to `path`, or unpacks the folder as `path`. It creates missing parent folders. A file
+   * Writes the file to `path`, or unpacks the directory as `path`. It creates missing parent directories. A file
    * appears only when it is complete, and replaces an existing one.
    */
   save(path: string): Promise<void> {
@@ -85,7 +85,7 @@ export class StoredFile {
     return againIfDamaged(() => this.#access.save(this.slice(), path, isFolder, this.mode));
   }
 
-  /** In a task, returns the path of a read-only local copy of the file or folder. */
+  /** In a task, returns the path of a read-only local copy of the file or directory. */
   async path(): Promise<string> {
     if (this.#access.path) return this.#access.path(this);
     throw new SkeinError("usage", `${this.name} has a local path only inside a task.`, {

@@ -19,13 +19,13 @@ import { MemoryStore, openMemoryJournal } from "./memory.ts";
 import { openSqliteJournal, type SqliteJournalOptions } from "./sqlite.ts";
 
 export interface OpenJournalOptions {
-  /** The id to give a new journal, or the id that an existing journal must have. */
+  /** The id to assign to a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
   /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
   /** Defaults to the system's clock. */
   readonly clock?: Clock;
-  /** For tests of an engine only. */
+  /** Only for testing an engine. */
   readonly testing?: NonNullable<SqliteJournalOptions["testing"]>;
 }
 

@@ -41,7 +41,7 @@ import { EngineUnavailable } from "./unavailable.ts";
 export interface EtcdJournalOptions {
   /** Like "etcd://a:2379,b:2379,c:2379/skein"; see `etcd/url.ts`. */
   readonly url: string;
-  /** The id to give a new journal, or the id that an existing journal must have. */
+  /** The id to assign to a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
   /** Lowers the quota that `usage` reports. etcd only enforces its own quota. */
   readonly bytesMax?: number;
@@ -61,7 +61,7 @@ const inlineBytesMax = 4 * 1024;
 /** Allowance for the rest of the transaction when the preflight probes the request size limit. */
 const requestRoom = 1024;
 
-/** Rejects with a halt if this etcd cannot hold this journal, with `EngineUnavailable` if none answers. */
+/** Rejects with a halt if this etcd cannot store the journal, or with `EngineUnavailable` if no member responds. */
 export async function openEtcdJournal(options: EtcdJournalOptions): Promise<EtcdJournal> {
   const { url, clock = systemClock, journalId: wanted, callMs } = options;
   if (wanted !== undefined) checkJournalId(wanted);

@@ -1,5 +1,5 @@
 /**
- * The journal, for engines and tools of your own. An engine passes when every one of `journalCases` runs
+ * The journal API, for custom engines and tools. An engine passes when every one of `journalCases` runs
  * without throwing.
  *
  * @example

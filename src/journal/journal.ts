@@ -38,7 +38,7 @@ export interface BatchHeader {
   readonly journalId: string;
   /** Starts at 1. */
   readonly index: number;
-  /** The number of the leadership that wrote it. */
+  /** The term of the leader that wrote it. */
   readonly term: number;
   /** 32 hex digits, chosen by the writer so that it can recognize its own batch. */
   readonly batchId: string;
@@ -125,8 +125,8 @@ export interface Journal extends AsyncDisposable {
   /** The batch at an index, or undefined above the head and below the trim point. */
   read(index: number): Promise<StoredBatch | undefined>;
   /**
-   * The batches from `index` + 1, contiguous and checked, at least one if there is one, about
-   * `limitBytes` in all. Throws the halt `trimmed` if `index` + 1 is below the trim point.
+   * The batches from `index` + 1, contiguous and checked, at least one if there is one, about `limitBytes` in
+   * total. Throws the halt `trimmed` if `index` + 1 is below the trim point.
    */
   readAfter(index: number, limitBytes?: number): Promise<StoredBatch[]>;
   head(): Promise<Head>;
@@ -135,17 +135,17 @@ export interface Journal extends AsyncDisposable {
   /** Drops every index < `below`, in slices, and never the head. */
   trim(below: number): Promise<void>;
   usage(): Promise<JournalUsage>;
-  /** Advice for the operator, in whole sentences, from the preflight or the last trim. */
+  /** Advice for the operator, in complete sentences, from the preflight or the last trim. */
   readonly notes?: readonly string[];
   /** The name of the file system, if it is in memory. A reboot then loses the journal. */
   readonly inMemory?: string | undefined;
   /** Problems that need an operator, as of the last call to `usage`. */
   readonly warnings?: readonly EngineWarning[];
-  /** Why the engine's server has just failed, until it works again. Only an engine that can tell has this. */
+  /** The reason for the server's current failure. Present only for engines that can detect it. */
   readonly failure?: Pick<EngineWarning, "text" | "todo"> | undefined;
   /** The number of members, for engines that need a majority (etcd). */
   members?(): number | undefined;
-  /** The addresses of the members that do not answer, as of the last call to `usage`. */
+  /** The addresses of the unreachable members, as of the last call to `usage`. */
   readonly silentMembers?: readonly string[];
   /** Verifies the chain starting at `from` (default: the oldest batch). Throws a halt if it is damaged. */
   verify(from?: number): Promise<void>;

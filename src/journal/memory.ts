@@ -19,7 +19,7 @@ import type {
 } from "./journal.ts";
 
 export interface MemoryJournalOptions {
-  /** The id to give a new store, or the id that an existing store must have. */
+  /** The id to assign to a new store, or the id that an existing store must have. */
   readonly journalId?: string;
   /** A store to share with other journals. Default: a new store. */
   readonly store?: MemoryStore;
@@ -57,7 +57,7 @@ export class MemoryStore {
   }
 }
 
-/** Opens a journal that ends with the process. */
+/** Opens an in-memory journal, which is lost when the process exits. */
 export async function openMemoryJournal(
   options: MemoryJournalOptions = {},
 ): Promise<MemoryJournal> {

@@ -26,7 +26,7 @@ import { EngineUnavailable } from "./unavailable.ts";
 export interface PostgresJournalOptions {
   /** Like "postgres://user:password@host:5432/database?sslmode=require". */
   readonly url: string;
-  /** The id to give a new journal, or the id that an existing journal must have. */
+  /** The id to assign to a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
   /** The quota that `usage` reports. The engine does not enforce it. */
   readonly bytesMax?: number;

@@ -27,15 +27,15 @@ import { checkPlace } from "./sqlite/preflight.ts";
 import { WalKeeper } from "./sqlite/wal.ts";
 
 export interface SqliteJournalOptions {
-  /** The file; it and its folder are created if they are missing. */
+  /** The file; it and its directory are created if they are missing. */
   readonly path: string;
-  /** The id to give a new journal, or the id that an existing journal must have. */
+  /** The id to assign to a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
   /** The journal's quota. Default: unlimited. */
   readonly bytesMax?: number;
   /** Defaults to the system's clock. */
   readonly clock?: Clock;
-  /** For tests of the engine only. */
+  /** Only for testing the engine. */
   readonly testing?: {
     readonly synchronous?: "OFF" | "NORMAL";
     readonly fileSystemType?: number;

@@ -393,19 +393,19 @@ export interface ErrorDetails {
   readonly job?: string;
   readonly bundle?: string;
   readonly files?: readonly CommandFile[];
-  /** With `unauthorized`: the token has ended or expired, so asking again is pointless. */
+  /** With `unauthorized`: the token was revoked or has expired, so retrying will not help. */
   readonly ended?: true;
-  /** The request came from a running task, and an operator can mend the cause. So the call waits and asks again. */
+  /** The request came from a running task, and an operator can fix the cause, so the call waits and retries. */
   readonly waits?: true;
   /** With `task_failed` from a call: what the function threw. The caller gets it as the cause. */
   readonly thrown?: Thrown;
   /** With `start_failed`: the version's program `ended`, was `not_ready`, or found `no_room`. */
   readonly failure?: string;
-  /** With `not_found` for a caller's id: what the archive lacks, so the job may exist after all. */
+  /** With `not_found` for a caller-assigned id: what is missing from the archive. The job may still exist. */
   readonly partial?: string;
-  /** If a call about a named job got no answer: the caller's id, with which an enqueue is safe to repeat. */
+  /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;
-  /** From `enqueueMany`: the jobs that may not be enqueued. */
+  /** From `enqueueMany`: the jobs that may not have been enqueued. */
   readonly failed?: readonly {
     readonly index: number;
     readonly id: string;
@@ -422,7 +422,7 @@ interface Thrown {
   readonly stack?: string;
 }
 
-/** The one error class. `message` says what and why; `hint` says what to do. */
+/** The class of all Skein errors. `message` describes the failure, and `hint` suggests a fix. */
 export class SkeinError extends Error {
   override readonly name = "SkeinError";
   /** The stable name of the error. Programs should test this, and not the message. */

@@ -115,7 +115,7 @@ export const jobSpecSchema = z.strictObject({
   code: codeSchema,
   /** The queue in which the tasks wait. */
   queue: name.default("default"),
-  /** Higher goes first inside a queue. */
+  /** Higher priorities run first within a queue. */
   priority: z.int().min(-1000).max(1000).default(0),
   /** The amounts of one attempt, in thousandths, and the labels of its worker. */
   needs: needsSchema.default({ amounts: { cpu: 1000 }, required: {}, preferred: {} }),
@@ -127,14 +127,14 @@ export const jobSpecSchema = z.strictObject({
       silenceMs: milliseconds.default(0),
     })
     .default({ queuedMs: 0, runMs: 0, silenceMs: 0 }),
-  /** How often and how soon a failed task runs again. */
+  /** The retry policy for a failed task. */
   retry: retrySchema.prefault({
     attempts: 1,
     backoffMs: 1_000,
     backoffMaxMs: backoffMaxDefaultMs,
     finalErrors: [],
   }),
-  /** What happens when a task has failed for good. "ask" holds it for a manual retry. */
+  /** What happens when a task fails permanently. "ask" holds it for a manual retry. */
   onFailure: z.enum(failureModes).default("continue"),
   /** Limits the attempts of all jobs that use the same key. */
   concurrency: z
@@ -146,7 +146,7 @@ export const jobSpecSchema = z.strictObject({
   /** The tasks wait at least this long after the submit. */
   delayMs: milliseconds.default(0),
   labels: labels.default({}),
-  /** The jobs that must succeed first, or with `on: "ended"` only end. */
+  /** The jobs that must succeed first, or only finish if `on` is "ended". */
   after: z
     .array(
       z.strictObject({
@@ -158,7 +158,7 @@ export const jobSpecSchema = z.strictObject({
     .max(limits.dependenciesMax)
     .default([]),
   encoding: z.literal("json").default("json"),
-  /** What happens to an open job whose client has fallen silent. */
+  /** What happens to an open job whose client has stopped responding. */
   ifClientGone: z.enum(["close", "cancel"]).default("close"),
   namespace: name.default("default"),
   /** @deprecated It is free text that Skein only stores. Use a label. */
@@ -180,13 +180,13 @@ export const jobSpecSchema = z.strictObject({
   overlap: z.enum(overlaps).optional(),
   /** All tasks start together and restart together. */
   gang: z.boolean().optional(),
-  /** Up to this many attempts of a function run at once in one process, which `needs` then describes. */
+  /** Up to this many attempts of a function run concurrently in one process, which `needs` then describes. */
   perSlot: z.int().min(2, "at least 2; omit it for 1").max(limits.perSlotMax).optional(),
   /** The tenants of one queue and priority take turns. A child inherits the tenant of its parent. */
   tenant: z.string().min(1).max(255).optional(),
   /** The layers that a worker prepares, once, before it runs a task. */
   environment: environmentSchema.optional(),
-  /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
+  /** A task reuses the result of an identical task that was computed at most `ageMs` ago. */
   cache: z.strictObject({ ageMs: z.int().min(0) }).optional(),
   /** The function has an `undo`, which runs for each task that starts and does not succeed. */
   undo: z.boolean().optional(),

@@ -19,9 +19,9 @@ export interface Needs {
 export interface Timeouts {
   /** The longest time from ready to assigned. After it, the task fails with `queue_timeout`. */
   readonly queuedMs: number;
-  /** The longest run time of one attempt. */
+  /** The maximum run time of one attempt. */
   readonly runMs: number;
-  /** The longest time that an attempt may run without output or progress. */
+  /** The maximum time that an attempt may run without output or progress. */
   readonly silenceMs: number;
 }
 
@@ -57,7 +57,7 @@ export interface Dependency {
   readonly on?: "ended" | undefined;
 }
 
-/** What happens to a job when one of its tasks has failed for good. With `ask`, the task waits for a person. */
+/** What happens to a job when one of its tasks fails permanently. With `ask`, the task is held. */
 export const failureModes = ["continue", "stop", "ask"] as const;
 
 /** What happens to a new job while an earlier one with its unique name has not ended. */
@@ -206,7 +206,7 @@ export interface JobSpec {
   readonly task: string;
   readonly code: Code;
   readonly queue: string;
-  /** Higher goes first inside a queue; -1000 to 1000. */
+  /** From -1000 to 1000. Higher priorities run first within a queue. */
   readonly priority: number;
   readonly needs: Needs;
   readonly timeouts: Timeouts;
@@ -250,7 +250,7 @@ export interface JobSpec {
   /** The tenants of one queue and priority take turns. */
   readonly tenant?: string | undefined;
   readonly environment?: JobEnvironment | undefined;
-  /** A task reuses the result of an equal one that was computed at most `ageMs` ago. */
+  /** A task reuses the result of an identical task that was computed at most `ageMs` ago. */
   readonly cache?: { readonly ageMs: number } | undefined;
   /** The task in the bundle has an `undo`. For a named job, the current definition says so. */
   readonly undo?: boolean | undefined;
@@ -514,7 +514,7 @@ export interface Serves {
   readonly startMs: number;
   /** How long the calls of a leaving replica may take to end. */
   readonly drainMs: number;
-  /** A path that answers 2xx while the replica is healthy. If it is empty, an open port is enough. */
+  /** A path that returns 2xx while the replica is healthy. If it is empty, an open port is enough. */
   readonly health: string;
   /** All replicas of other versions end before the first of this version starts. */
   readonly stopFirst: boolean;
@@ -707,7 +707,7 @@ export interface TaskError {
   readonly hint?: string;
   /** With `no_input` and `payload_gone`: the payload that was missing. */
   readonly hash?: PayloadHash;
-  /** The error's own short strings, numbers and booleans, such as `code` and `status`. Absent without any. */
+  /** The error's own short strings, numbers and booleans, such as `code` and `status`. Absent if there are none. */
   readonly fields?: Readonly<Record<string, string | number | boolean>>;
   /** For commands. */
   readonly exitCode?: number;
@@ -793,7 +793,7 @@ export interface WorkerInfo {
   readonly devices?: Devices;
   /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
   readonly slotsMax?: number;
-  /** Absent if it takes the jobs of every queue and priority. */
+  /** Absent if it accepts jobs of every queue and priority. */
   readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once, apart from its workers. */
   readonly app?: { readonly name: string; readonly version: string };

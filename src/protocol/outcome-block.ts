@@ -36,7 +36,7 @@ export interface OutcomeItem {
    * worker.
    */
   readonly payloads?: readonly string[];
-  /** These travel beside the block too. */
+  /** These are also sent alongside the block. */
   readonly facts?: Omit<AttemptFacts, "task" | "attempt">;
   readonly suspension?: Suspension | undefined;
 }

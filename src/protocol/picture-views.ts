@@ -17,14 +17,14 @@ export const overviewSchema = z.object({
   term: z.int(),
   /** The master that responded. */
   master: z.string(),
-  /** Tasks that ended per second, over the last five seconds. */
+  /** Tasks finished per second, over the last five seconds. */
   rates: z.object({ succeeded: z.number(), failed: z.number() }),
   tasks: z.object({ waiting: z.int(), assigned: z.int() }),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
-  /** The number of services. Absent without any. */
+  /** The number of services. Absent if there are none. */
   services: z.int().optional(),
   cpu: z.object({ used: z.number(), total: z.number() }),
-  /** The wait of the task that has been ready longest, or 0 if none is ready. */
+  /** How long the oldest ready task has waited, or 0 if none is ready. */
   oldestWaitMs: z.number(),
   workers: z.object({
     total: z.int(),
@@ -71,7 +71,7 @@ export const seriesSchema = z.object({
   /** The wall-clock time of the first point, in ms. */
   from: z.number(),
   stepMs: z.int(),
-  /** Tasks that ended in the step before each point. */
+  /** Tasks that finished in the interval before each point. */
   succeeded: z.array(z.int()),
   failed: z.array(z.int()),
   /** The remaining columns are sampled at each point. */
@@ -129,7 +129,7 @@ export const gridSchema = z.object({
   perCell: z.int(),
   /** Base64 with one index into `pictureStates` per cell: the state in it that most needs attention. */
   states: z.string(),
-  /** The cells with a task that asks, if there are any. `states` counts such a task as `backoff`. */
+  /** The cells with a held task, if there are any. `states` counts such a task as `backoff`. */
   asking: z.array(z.int()).optional(),
 });
 export type GridView = z.infer<typeof gridSchema>;

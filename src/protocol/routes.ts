@@ -414,7 +414,7 @@ export const routes = {
     may: may.operate,
     summary: "Remove a worker that is lost or has left",
     params: workerPath,
-    /** Without `force`, a worker that may have the last copy of a needed blob is refused. */
+    /** Without `force`, the request fails if the worker may have the last copy of a needed blob. */
     query: z.object({ force: flag }),
     answer: z.object({ id: z.string(), done: z.literal(true) }),
   },

@@ -24,7 +24,7 @@ export const jobCountsSchema = z.object({
 export type JobCountsView = z.infer<typeof jobCountsSchema>;
 
 export const jobErrorsSchema = z.object({
-  /** The largest 100, the largest first. */
+  /** The 100 largest, in descending order. */
   groups: z.array(
     jobFailureSchema.omit({ task: true }).extend({
       count: z.int(),

@@ -31,7 +31,7 @@ export const jobSchema = z.object({
   reason: z.string().nullable(),
   task: z.string(),
   kind: z.enum(["function", "command"]),
-  /** For a named job: the app that had its task when it was made. */
+  /** For a named job: the app that provided its task when it was created. */
   app: z.string().optional(),
   /** For a command: the shell-quoted command line. A long one is truncated with "…". */
   command: z.string().optional(),
@@ -48,11 +48,13 @@ export const jobSchema = z.object({
   by: z.string(),
   parent: z.string().nullable(),
   retryOf: z.string().nullable(),
-  /** The id that the caller of an enqueue gave it. It is the job's own id if the caller gave none. */
+  /** The caller-assigned id, or the job's own id if the caller specified none. */
   callerId: z.string().optional(),
-  /** The only retry of a named job, an invoked child, or a job with unfinished invokes. It has the caller's id now. */
+  /**
+   * The only retry of a named job, an invoked child, or a job with unfinished invokes. It takes over the caller-assigned id.
+   */
   retriedBy: z.string().optional(),
-  /** In the response to a retry: what the new job will not do as its caller may expect. */
+  /** In the response to a retry: ways in which the new job may behave unexpectedly. */
   warnings: z.array(z.string()).optional(),
   after: z.array(
     z.object({ job: z.string(), mode: z.enum(["all", "each"]), on: z.literal("ended").optional() }),
@@ -74,26 +76,26 @@ export const jobSchema = z.object({
   retired: z.boolean(),
   /** The task that submitted this job as its child. */
   childOf: z.object({ job: z.string(), task: z.int() }).optional(),
-  /** The number of children that its tasks have submitted. Absent without any. */
+  /** The number of children that its tasks have submitted. Absent if there are none. */
   children: z.int().optional(),
   /** The task that this job undoes. */
   undoOf: z.object({ job: z.string(), task: z.int() }).optional(),
-  /** The undos of its tasks: up to 10, those that have not succeeded first. Absent without any, and in lists. */
+  /** The undos of its tasks: up to 10, those that have not succeeded first. Absent if there are none, and in lists. */
   undos: z.object({ total: z.int(), items: z.array(undoSchema) }).optional(),
-  /** The tasks that ask what to do, and when they end as failed. `counts` has them under `backoff`. */
+  /** The held tasks, and when they will be marked as failed. `counts` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), until: z.string() }).optional(),
-  /** The tasks that wait for children or for the store. `counts` has them under `assigned`. Absent without any. */
+  /** The tasks that wait for children or for the store. `counts` includes them under `assigned`. Absent if there are none. */
   asleep: z.int().optional(),
-  /** The tasks that wait without a process, and up to 10 waits of one of them. `counts` has them under `backoff`. */
+  /** The suspended tasks, and up to 10 waits of one of them. `counts` includes them under `backoff`. */
   suspended: z.object({ tasks: z.int(), task: z.int(), waits: z.array(waitSchema) }).optional(),
-  /** The delay that it was submitted with, and the time at which that ends. Both are absent without one. */
+  /** The delay that it was submitted with, and the time at which that ends. Both are absent if there is no delay. */
   delayMs: z.int().optional(),
   due: z.string().optional(),
   unique: z.string().optional(),
   tenant: z.string().optional(),
-  /** What the running task of a job of one task has reported last. Lists leave it out. */
+  /** The latest progress of a running single-task job. Omitted in lists. */
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
-  /** The most attempts that share one process. Absent if each has its own. */
+  /** The maximum number of attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
   environment: z
     .object({
@@ -105,7 +107,7 @@ export const jobSchema = z.object({
   memoryRaisedMiB: z.number().optional(),
   /** The successes of a job with `cache`. `unstored` of the computed ones cannot be reused. */
   cache: z.object({ reused: z.int(), computed: z.int(), unstored: z.int() }).optional(),
-  /** The schedule that made this job. */
+  /** The schedule that created this job. */
   schedule: z.string().optional(),
   /** Set for a gang. `round` is 0 until it has started. */
   gang: z.object({ size: z.int(), round: z.int() }).optional(),
@@ -162,11 +164,11 @@ export const taskSchema = z.object({
   /** In lists: the start of the error message and of the JSON input. Each is omitted if absent or unknown. */
   message: z.string().optional(),
   inputText: z.string().optional(),
-  /** It has failed for good, and waits for a person. Its state is `backoff`. */
+  /** The task is held: it has failed permanently and awaits a manual retry. Its state is `backoff`. */
   asks: z.literal(true).optional(),
-  /** It waits for children or for the store, and lends its cpu and memory meanwhile. */
+  /** The task is waiting for children or for the store, and has released its cpu and memory. */
   asleep: z.literal(true).optional(),
-  /** Set if the task is in `backoff` because it waits without a process. It has up to 10 of its waits. */
+  /** Set if the task is in `backoff` because it is suspended. Lists up to 10 of its waits. */
   suspended: z.array(waitSchema).optional(),
 });
 export type TaskView = z.infer<typeof taskSchema>;
@@ -175,7 +177,7 @@ export const taskDetailSchema = taskSchema.extend({
   attempts: z.array(attemptSchema),
   /** For a command: the shell-quoted command line, with the input filled in. */
   command: z.string().optional(),
-  /** For a command that starts in an empty folder: the names of the files that are put there. */
+  /** For a command that starts in an empty directory: the names of the files placed there. */
   sent: z.array(z.string()).optional(),
   /** For a result from the cache: the task that computed it, and when. */
   origin: z.object({ job: z.string(), task: z.int(), at: z.string() }).optional(),
@@ -200,19 +202,19 @@ export const whySchema = z.object({
       workers: z.array(z.string()),
     }),
   ),
-  /** For a ready task: the tasks that go before it in its queue. */
+  /** For a ready task: the tasks ahead of it in its queue. */
   line: z.object({ tasks: z.int(), jobs: z.int(), text: z.string() }).nullable(),
   /** The estimated time until the task starts. `ms` is null if nothing has been measured. */
   forecast: z.object({ ms: z.number().nullable(), text: z.string() }).nullable(),
   /** True if the task will not start without intervention. Older masters omit it. */
   stuck: z.boolean().optional(),
-  /** The smallest set of steps that would let the task run. Empty if waiting is enough. */
+  /** The smallest set of changes that would let the task run. Empty if waiting is enough. */
   change: z.array(z.object({ text: z.string(), command: z.string() })),
   /** How each finished attempt ended, and why the task was retried. */
   attempts: z.array(z.object({ attempt: z.int(), worker: z.string(), text: z.string() })),
   /** For a failed task: the step or wait whose recorded failure a plain retry would replay. `from` runs it again. */
   retryFrom: z.string().optional(),
-  /** With `waited=true`: what the task waited for before it started. `ms` of a reason is an estimate (X10). */
+  /** With `waited=true`: what the task waited for before it started. Each reason's `ms` is an estimate. */
   waited: z
     .object({
       ms: z.number(),
@@ -236,14 +238,14 @@ export const workerSchema = z.object({
   app: z.object({ name: z.string(), version: z.string() }).optional(),
   address: z.string(),
   pool: z.string(),
-  /** Absent if it takes the jobs of every queue and priority. */
+  /** Absent if it accepts jobs of every queue and priority. */
   takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
   amounts: z.record(z.string(), z.number()),
   /** The names of the amounts that it assigns as devices. */
   devices: devicesSchema.optional(),
   used: z.record(z.string(), z.number()),
-  /** What its slots really use, while `used` is what tasks have reserved. Only the leader knows it. */
+  /** What its slots actually use, while `used` is what tasks have reserved. Only the leader knows it. */
   measured: measuredSchema.optional(),
   assigned: z.int(),
   ahead: z.int(),
@@ -256,7 +258,7 @@ export const workerSchema = z.object({
   /** The blobs of a draining worker that still need a copy elsewhere. Only the leader knows them. */
   copying: z.object({ blobs: z.int(), bytes: z.number() }).optional(),
   /**
-   * For a worker that drains or is away: the needed blobs of which it may have the last copy. It is absent if there are
+   * For a draining or disconnected worker: the needed blobs of which it may have the last copy. It is absent if there are
    * none, and null while the responding master does not know.
    */
   lastCopies: z.int().nullable().optional(),
@@ -281,11 +283,11 @@ export const queueSchema = z.object({
   weight: z.int(),
   runningMax: z.int(),
   queuedMax: z.int(),
-  /** Jobs are deleted this long after their end. Absent if only the archive's limits count. */
+  /** Jobs are deleted this long after they finish. Absent if only the archive's limits apply. */
   keepMs: z.int().optional(),
   /** The same for failed jobs. Absent if they follow `keepMs`. */
   keepFailedMs: z.int().optional(),
-  /** At most `count` attempts start in `perMs`. Absent without a rate. */
+  /** At most `count` attempts start in `perMs`. Absent if there is no rate limit. */
   rate: z.object({ count: z.int(), perMs: z.int() }).optional(),
   /** Tasks that are not assigned: ready, in back-off, or waiting for something. */
   waiting: z.int(),
@@ -311,7 +313,7 @@ export const bulkSchema = z.object({
   matched: z.int(),
   done: z.int(),
   dryRun: z.boolean(),
-  /** Says which jobs match the filter and are left alone: versions of services, and jobs that came meanwhile. */
+  /** Describes the matching jobs that are skipped: service versions, and jobs created in the meantime. */
   note: z.string().optional(),
   /** For the dry run of a retry: the number of the newest job that matches. */
   upTo: z.int().optional(),
@@ -335,7 +337,7 @@ export const masterSchema = z.object({
   incarnation: z.string(),
   address: z.string(),
   version: z.string().nullable(),
-  /** The release of its time zone data, such as "2025c". The leader's decides when schedules run. */
+  /** The release of its time zone data, such as "2025c". Schedules use the leader's. */
   tzdata: z.string().optional(),
   /** The term that the master leads in or has last applied. */
   term: z.int().nullable(),
@@ -358,7 +360,7 @@ export const mastersSchema = z.object({
   term: z.int(),
   /** A description of the failures that the cluster can survive. */
   survives: z.string(),
-  /** Present if the masters come and go. A client then drops the addresses that are no longer listed. */
+  /** Present if the set of masters can change. A client then drops the addresses that are no longer listed. */
   disposable: z.boolean().optional(),
 });
 export type MastersView = z.infer<typeof mastersSchema>;
@@ -399,13 +401,13 @@ export const statusSchema = z.object({
   slots: z.object({ cpu: z.number(), used: z.number() }),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
-  /** The number of services in each state. Absent without any. `jobs` and `tasks` leave services out. */
+  /** The number of services in each state. Absent if there are none. `jobs` and `tasks` exclude services. */
   services: z.partialRecord(z.enum(serviceStates), z.int()).optional(),
-  /** The tasks that ask, with the ids of at most 5 of their jobs. `tasks` has them under `backoff`. */
+  /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
   snapshot: z.object({ index: z.int() }).nullable(),
-  /** Older masters give only the watermark. */
+  /** Older masters report only the watermark. */
   archive: z.object({
     watermark: z.int(),
     bytes: z.int().optional(),
@@ -415,7 +417,7 @@ export const statusSchema = z.object({
     /** True if `bytesMax` makes the archive cover less time than `archiveMs`. */
     cutBySize: z.boolean().optional(),
   }),
-  /** The first moment that this master can rebuild, and the disk space of its history (X4). */
+  /** The earliest time that this master can rebuild, and the disk space used by its history. */
   history: z
     .object({
       since: z.string(),
@@ -426,9 +428,9 @@ export const statusSchema = z.object({
       cutBySize: z.boolean().optional(),
     })
     .optional(),
-  /** Only the leader of a cluster on PostgreSQL gives this. */
+  /** Only the leader of a cluster on PostgreSQL reports this. */
   database: databaseSchema.optional(),
-  /** Only the leader of a cluster on PostgreSQL, or with a bucket, gives this. */
+  /** Only the leader of a cluster on PostgreSQL, or with a bucket, reports this. */
   store: storeSchema.optional(),
 });
 export type StatusView = z.infer<typeof statusSchema>;
@@ -448,7 +450,7 @@ export const eventSchema = z.object({
   queue: z.string().optional(),
   master: z.string().optional(),
   service: z.string().optional(),
-  /** The name of the token that asked for it. */
+  /** The name of the token that requested it. */
   by: z.string().optional(),
   /** For a lost worker: the cause (silence, exit, absence or restart), and the number of tasks that it held. */
   loss: z.object({ cause: z.string(), tasks: z.int() }).optional(),

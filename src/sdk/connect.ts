@@ -28,7 +28,7 @@ export interface ConnectOptions {
   readonly dataDir?: string | undefined;
   /**
    * Whether to start a laptop cluster if there is no address. With `false`, `connect` throws instead. With `true`,
-   * it does not warn at the start. By default it warns on stderr where such a cluster looks like a mistake.
+   * it does not warn. By default it warns on stderr if the local cluster appears to be unintended.
    */
   readonly temporary?: boolean | undefined;
   /** The number of workers in a laptop cluster. Defaults to 1. */

@@ -9,8 +9,8 @@ export interface AppOptions {
   /** The default `perSlot` of the tasks that can share a slot: those without a gang, a GPU or custom amounts. */
   readonly perSlot?: number | undefined;
   /**
-   * Surrounds the `run` of each attempt, and must call `next`. That rejects with the task's error, and resolves at a
-   * success or a suspension. A wrapper cannot change the outcome, except by throwing.
+   * Wraps each attempt's `run`, and must call `next`, which rejects with the task's error and resolves when the
+   * task succeeds or is suspended. A wrapper cannot change the outcome, except by throwing.
    */
   readonly wrap?: Wrapper["wrap"] | undefined;
 }
@@ -21,7 +21,7 @@ interface Wrapper {
 }
 
 /**
- * Gives a name and common settings to the tasks that a module exports. It is optional, and has an effect only on
+ * Sets the app name and shared settings for the tasks that a module exports. It is optional, and affects only
  * workers that load the module with `--app`.
  *
  * @example

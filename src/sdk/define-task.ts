@@ -14,7 +14,7 @@ import { parseCores, type Cores } from "../protocol/policy/units.ts";
 import { skeinCheckFlowOptions } from "./flow-options.ts";
 import type { UndoneTask } from "./undone-task.ts";
 
-/** The options of `defineTask`. That function also takes `input`: a schema, such as one of zod, that checks each input. */
+/** The options of `defineTask`. It also accepts `input`: a schema, such as a Zod schema, that validates each input. */
 export interface TaskOptions<
   Input,
   Output,
@@ -26,11 +26,11 @@ export interface TaskOptions<
   readonly name: string;
   /** Runs once per slot and bundle, before the first task. Its result becomes `ctx.setup`. */
   readonly setup?: ((ctx: SetupContext) => Setup | Promise<Setup>) | undefined;
-  /** The task's code. It gets one input, and what it returns is the result. */
+  /** The task's code. It receives one input and returns the result. */
   readonly run: (input: Input, ctx: Context) => Output | Promise<Output>;
   /**
-   * Compensates for a task that has started and then failed for good or was cancelled. It runs once, as a job of its
-   * own with steps and the task's retry policy, after the task's attempt has stopped and its children are undone.
+   * Compensates for a task that started and then failed permanently or was cancelled. It runs once, as a separate
+   * job with steps and the task's retry policy, after the task's attempt has stopped and its children are undone.
    *
    * @example
    * undo: (trip, ctx, { keyOf }) => ctx.step("release", () => hotel.cancelByKey(keyOf("book"))),
@@ -39,8 +39,9 @@ export interface TaskOptions<
     | ((input: NoInfer<Input>, ctx: NoInfer<Context>, undone: UndoneTask) => unknown)
     | undefined;
   /**
-   * The error classes that a `catch` around a step tests with `instanceof`. A replay rebuilds a step's error with its
-   * class and its own data. With this option, even an empty list, the first run gets that rebuilt error too.
+   * The error classes that a `catch` around a step tests with `instanceof`. A replay rebuilds a step's error with
+   * its class and its own properties. With this option, even an empty list, the first run gets that rebuilt error
+   * too.
    */
   readonly errors?: readonly (abstract new (...parameters: never[]) => unknown)[] | undefined;
   /** The `import.meta.url` of the module that exports the task. Needed only if Skein cannot detect it. */
@@ -118,17 +119,17 @@ interface SlotRegistry {
 export interface CommandOptions<Input, Cpu = number> extends TaskPolicy<Cpu> {
   /** Letters, digits and _ . : @ # -. */
   readonly name: string;
-  /** The program and its arguments; "{}" in one is replaced by the input. No shell is involved. */
+  /** The program and its arguments; "{}" in an argument is replaced by the input. No shell is involved. */
   readonly argv: readonly [string, ...string[]];
-  /** "fields": "{name}" in an argument is replaced by that field of the input, too. */
+  /** With "fields", "{name}" in an argument is also replaced by that field of the input. */
   readonly fill?: "fields" | undefined;
   /** The working directory on the worker. By default, each attempt gets an empty one. */
   readonly cwd?: string | undefined;
   /** Added to a clean environment. */
   readonly env?: Readonly<Record<string, string>> | undefined;
-  /** "input": the command reads the input as a line of JSON. */
+  /** With "input", the command receives the input on stdin as a line of JSON. */
   readonly stdin?: "none" | "input" | undefined;
-  /** A schema, such as one of zod, that checks each input. */
+  /** A schema, such as a Zod schema, that validates each input. */
   readonly input?: StandardSchemaV1<Input> | undefined;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Skein: tasks in TypeScript, on this laptop or on a fleet.
+ * Background jobs, durable workflows and batch compute in TypeScript, on one machine or a cluster.
  *
  * @example
  * // square.ts

@@ -35,24 +35,24 @@ import { parseDuration, type Duration } from "../protocol/policy/units.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
 
 export interface WaitOptions {
-  /** Aborts this call. The job goes on. */
+  /** Aborts this call. The job keeps running. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface MomentOptions extends WaitOptions {
-  /** Answers for this moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */
+  /** The past time to query: a Date, an ISO 8601 time with an offset, or an event id. */
   readonly at: At;
 }
 
 export interface WhyOptions extends WaitOptions {
-  /** Also say what the task waited for before it started, even if it ended long ago. */
+  /** Also report what the task waited for before it started, even if it finished long ago. */
   readonly waited?: boolean | undefined;
 }
 
 export interface ResultsOptions extends WaitOptions {
   /**
    * For a job created by `retry()`: also include the tasks that succeeded before the retry, in the order of
-   * the original inputs. Other jobs are already whole.
+   * the original inputs. It has no effect on other jobs.
    */
   readonly whole?: boolean | undefined;
 }
@@ -70,7 +70,7 @@ export interface JobProgress {
   readonly counts: JobView["counts"];
   /** Tasks that have succeeded, failed, or been cancelled. */
   readonly done: number;
-  /** For a job of one task, while that runs: what it has last given to `ctx.progress`. */
+  /** For a running single-task job: the last value passed to `ctx.progress`. */
   readonly percent?: number;
   readonly message?: string | undefined;
 }
@@ -108,11 +108,11 @@ const fetchAhead = 8;
 
 /** A submitted job, as returned by `skein.map` and `skein.job`. */
 export class JobHandle<out Output> {
-  /** The job's id, with which `skein.job` and the command line find it. */
+  /** The job's id, for use with `skein.job` and the CLI. */
   readonly id: string;
   /** A reference to all results, in order. Use it in the input of another submit, or map over it. */
   readonly outputs: OutputsRef<Output>;
-  /** False if the job existed before: it was found by its id or key, skipped to, or made by an earlier attempt. */
+  /** False if the job already existed: it was found by id, key or `overlap: "skip"`, or an earlier attempt created it. */
   readonly isNew: boolean;
   readonly #client: Client;
   readonly #onEnd: () => void;
@@ -127,7 +127,7 @@ export class JobHandle<out Output> {
     this.outputs = allOutputs(id);
   }
 
-  /** Yields every outcome in the order recorded, until the job has ended. */
+  /** Yields every outcome in the order recorded, until the job finishes. */
   async *outcomes(options: ResultsOptions = {}): AsyncGenerator<Outcome<Output>, void, undefined> {
     const { whole, ...rest } = options;
     if (whole) {
@@ -150,7 +150,7 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * Waits for the job to end and returns all results in input order.
+   * Waits for the job to finish and returns all results in input order.
    *
    * @throws SkeinError `task_failed` for the first task that did not succeed, with that task's error as the
    * cause.
@@ -180,7 +180,7 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * Waits for the job to end and returns it.
+   * Waits for the job to finish and returns it.
    *
    * @throws SkeinError `wait_expired` after `timeout`, or `unreachable` if no master responded by then
    */
@@ -220,7 +220,7 @@ export class JobHandle<out Output> {
   }
 
   // The type parameters let a mock fit both overloads, as in `MomentReads`.
-  /** Returns the job as it was at a moment. */
+  /** Returns the job as it was at a past time. */
   view<View = PastView<"job">>(options: MomentOptions): Promise<Given<View>>;
   /** Returns the job's current state. */
   view<_View = PastView<"job">>(options?: WaitOptions): Promise<JobView>;
@@ -233,7 +233,7 @@ export class JobHandle<out Output> {
     return this.#client.jobUse(this.id, options);
   }
 
-  /** Yields the task counts and the progress whenever they change, until the job has ended. `every` defaults to 500 ms. */
+  /** Yields the task counts and the progress whenever they change, until the job finishes. `every` defaults to 500 ms. */
   async *progress(
     options: WaitOptions & { readonly every?: Duration } = {},
   ): AsyncGenerator<JobProgress, void, undefined> {
@@ -259,8 +259,8 @@ export class JobHandle<out Output> {
   }
 
   /**
-   * Cancels the job, and deletes it with its children and retries. Its inputs, results and errors are gone as soon
-   * as its attempts have stopped. Deleting it again changes nothing.
+   * Cancels the job, and deletes it with its children and retries. Its inputs, results and errors are removed as
+   * soon as its attempts have stopped. Deleting is idempotent.
    *
    * @throws SkeinError `conflict` if an unfinished job needs it
    */
@@ -270,7 +270,7 @@ export class JobHandle<out Output> {
 
   /**
    * Creates a new job from the inputs whose tasks did not succeed. Its tasks are renumbered from 0, and keep
-   * their finished steps. If the job has not ended, its held tasks get another attempt instead, and the
+   * their finished steps. If the job is unfinished, its held tasks get another attempt instead, and the
    * handle is for the same job.
    *
    * @example
@@ -282,7 +282,7 @@ export class JobHandle<out Output> {
     return new JobHandle(this.#client, job.id, { isNew: !job.id.startsWith(this.id) });
   }
 
-  /** Gives one task that asks another attempt, in this job. @throws SkeinError `conflict` if it does not ask */
+  /** Retries one held task within this job. @throws SkeinError `conflict` if the task is not held */
   retryTask(task: number, options: WaitOptions = {}): Promise<TaskView> {
     return this.#client.retryTask(this.id, task, options);
   }
@@ -292,7 +292,7 @@ export class JobHandle<out Output> {
     return new JobHandle(this.#client, id);
   }
 
-  /** Explains the state that a task had at a moment. */
+  /** Explains a task's state at a past time. */
   why<View = PastView<"why">>(
     task: number,
     options: WhyOptions & MomentOptions,
@@ -339,7 +339,7 @@ export class TaskHandle<out Output> {
   readonly job: JobHandle<Output>;
   /** A reference to the result. Use it in the input of another submit. */
   readonly output: Ref<Output>;
-  /** False if the job existed before: it was found by its key, skipped to, or made by an earlier attempt. */
+  /** False if the job already existed: it was found by key or `overlap: "skip"`, or an earlier attempt created it. */
   readonly isNew: boolean;
 
   constructor(client: Client, id: string, submitted?: Submitted) {
@@ -356,7 +356,7 @@ export class TaskHandle<out Output> {
     throw taskFailed(this.id, outcome);
   }
 
-  /** Waits for the task to end and returns its outcome. */
+  /** Waits for the task to finish and returns its outcome. */
   async outcome(options: WaitOptions = {}): Promise<Outcome<Output>> {
     let found: Outcome<Output> | undefined;
     // Read to the end of the stream, which follows immediately, so that the connection can be reused.
@@ -365,7 +365,7 @@ export class TaskHandle<out Output> {
     throw new SkeinError("internal", `Job ${this.id} finished without an outcome.`);
   }
 
-  /** Waits for the task to end, and returns its job. @throws SkeinError `wait_expired` after `timeout` */
+  /** Waits for the task to finish, and returns its job. @throws SkeinError `wait_expired` after `timeout` */
   wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
     return this.job.wait(options);
   }
@@ -375,12 +375,12 @@ export class TaskHandle<out Output> {
     return this.job.cancel(reason, options);
   }
 
-  /** Gives the task another attempt if it asks. @throws SkeinError `conflict` otherwise */
+  /** Retries the task if it is held. @throws SkeinError `conflict` otherwise */
   retry(options: WaitOptions = {}): Promise<TaskView> {
     return this.job.retryTask(0, options);
   }
 
-  /** Explains the task's state, now or at a moment. */
+  /** Explains the task's state, now or at a past time. */
   why<View = PastView<"why">>(options: WhyOptions & MomentOptions): Promise<Given<View>>;
   why<_View = PastView<"why">>(options?: WhyOptions): Promise<WhyView>;
   why(options: WhyOptions = {}): Promise<AnyView<"why">> {

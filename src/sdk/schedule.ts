@@ -21,25 +21,25 @@ export type ScheduleTiming = (
       readonly every?: undefined;
     }
   | {
-      /** At least a second. It counts from when the interval was set. */
+      /** At least one second, measured from when the interval was set. */
       readonly every: Duration;
       readonly cron?: undefined;
       readonly timezone?: undefined;
     }
 ) & {
-  /** No run is earlier than this, and an interval counts from here. Text needs a zone. */
+  /** No run is earlier than this, and an interval is measured from it. A string must include a time zone. */
   readonly start?: Date | string | undefined;
   /** No run is later than this. */
   readonly end?: Date | string | undefined;
-  /** The schedule ends after this many runs. The count begins anew only with other times or another start. */
+  /** The schedule ends after this many runs. The count resets only when the timing or the start changes. */
   readonly runs?: number | undefined;
-  /** After a time without a leader, "last" (the default) makes one run for all that were missed. */
+  /** After a period without a leader, "last" (the default) coalesces all missed runs into one. */
   readonly missed?: "last" | "none" | undefined;
-  /** What happens to a run while the one before it has not ended. With "follow" (the default), it waits. */
+  /** What happens to a run while the previous one is unfinished. With "follow" (the default), it waits. */
   readonly overlap?: Overlap | "allow" | undefined;
 };
 
-/** The options of each run. Aborting `signal` ends only the request. */
+/** The options of each run. Aborting `signal` cancels only the request. */
 export type ScheduleOptions<Cpu = number> = Omit<
   SubmitOptions<Cpu>,
   (typeof notRepeated)[number] | "overlap"

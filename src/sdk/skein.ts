@@ -47,7 +47,7 @@ import type { Cores } from "../protocol/policy/units.ts";
 
 /**
  * The inputs of a map, one per task. They may be promises: the first tasks then run while later inputs are
- * still being made. With a job's `outputs`, input i is that job's result i.
+ * still being produced. With a job's `outputs`, input i is that job's result i.
  */
 export type MapInputs<Input> =
   | Iterable<WithRefs<Input> | PromiseLike<WithRefs<Input>>>
@@ -78,7 +78,7 @@ interface Setting {
 /** How long `run` waits on its submit before it waits as `result` does. */
 const runWaitMs = 10_000;
 
-/** A connection to a cluster. Made by `connect`; `await using` closes it. A task has one in `ctx.skein`. */
+/** A connection to a cluster. Created by `connect`, and closed by `await using`. Inside a task, use `ctx.skein`. */
 export class Skein implements AsyncDisposable {
   /** The low-level client, which has a method for every API route. */
   readonly client: WholeClient;
@@ -120,8 +120,8 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Submits one task and waits for its result, which comes back on the same response. Calls that wait at
-   * the same time share a few connections.
+   * Submits one task and waits for its result, which is returned in the same response. Concurrent calls share a few
+   * connections.
    *
    * @throws SkeinError `task_failed`; its cause is the task's error
    */
@@ -150,9 +150,9 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Submits a task for each input. Resolves when all inputs are stored durably. Tasks may start, and even
-   * end, before that. If an input is refused or the iterable throws, the job is cancelled. If the queue is
-   * full, `map` waits for room.
+   * Submits a task for each input. Resolves when all inputs are stored durably. Tasks may start, and even finish,
+   * before that. If an input is rejected or the iterable throws, the job is cancelled. If the queue is full, `map`
+   * waits for capacity.
    *
    * @example
    * const job = await skein.map(shade, frames, { queue: "film", priority: 10 });
@@ -222,13 +222,13 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Makes the cluster submit a task at set times, also after this program has ended. It replaces the schedule
-   * that had this name, and changes nothing if that was the same. So a program can call it at every start.
+   * Schedules a recurring task, which keeps running after this program exits. It replaces any schedule with the
+   * same name and is idempotent, so a program can call it on every startup.
    *
    * @example
    * await skein.schedule("nightly", { cron: "30 2 * * *", timezone: "Europe/Berlin" }, report, input);
    * await skein.schedule("poll", { every: "15m", overlap: "skip" }, poll, null);
-   * await skein.schedule("digest", { every: "1d" }, "sendDigest", null); // a task of an app, by its name
+   * await skein.schedule("digest", { every: "1d" }, "sendDigest", null); // an app's task, by name
    * @throws SkeinError `invalid`, `bad_input`, `bundle_failed`, `forbidden`, `unknown_task`
    */
   async schedule<Input>(
@@ -254,8 +254,8 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Deploys a module or a command as a service, and waits until it takes calls. With the name of an existing
-   * service it deploys the next version, and the settings that are left out stay as they were.
+   * Deploys a module or a command as a service, and waits until it accepts calls. If the service already exists,
+   * this deploys a new version, and omitted settings keep their current values.
    *
    * @example
    * await skein.serve("./square.ts", { replicas: "0..8" });
@@ -291,8 +291,8 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Sends an HTTP request to a service, which needs no route for this. Both bodies can be streams. Every
-   * response of the service is returned as it is: a 500, a redirect, or a compressed body.
+   * Sends an HTTP request to a service, which does not need a route. Both bodies can be streams. The service's
+   * response is returned unchanged, even if it is a 500, a redirect or compressed.
    *
    * @example
    * const users = await (await skein.fetch("web", "/users?page=2")).json();
@@ -302,7 +302,7 @@ export class Skein implements AsyncDisposable {
     return (await this.#calls()).fetch(service, path, init);
   }
 
-  /** Enqueues a job of an app by its task's name, as a producer does. `createProducer({ skein })` adds types. */
+  /** Enqueues a job by task name, as a producer does. `createProducer({ skein })` adds types. */
   async enqueue(task: string, input?: unknown, options?: EnqueueOptions): Promise<Enqueued> {
     return this.#namedJobs().enqueue(task, input, options);
   }
@@ -317,7 +317,7 @@ export class Skein implements AsyncDisposable {
     return enqueueSql(task, input, options);
   }
 
-  /** Returns a handle for the job of a named task that has the caller's id. */
+  /** Returns a handle for the named job with this caller-assigned id. */
   job<Output = unknown>(task: string, id: string): NamedJob<Output>;
   /** Returns a handle for a job that any process submitted earlier. */
   job<Output = unknown>(id: string): JobHandle<Output>;
@@ -328,7 +328,7 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Stores a file, a folder, text, bytes or a stream of any size, for use in inputs. It stays for an hour,
+   * Stores a file, a directory, a string, bytes or a stream of any size, for use in inputs. It is retained for an hour,
    * and after that for as long as a job or a name uses it.
    *
    * @example
@@ -345,8 +345,8 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Saves what a command left in `$SKEIN_OUT` below a folder, with its modes, links and empty folders. Whatever
-   * is left out or renamed is named in a warning of the process, or given to `onNote`.
+   * Saves a command's `$SKEIN_OUT` files into a directory, preserving modes, links and empty directories. Skipped
+   * or renamed entries are reported as process warnings, or passed to `onNote`.
    *
    * @example
    * await skein.saveOutputs(await skein.run(build, "release"), "dist");
@@ -362,8 +362,8 @@ export class Skein implements AsyncDisposable {
   }
 
   /**
-   * Keeps a value and its files under a name, where other programs and tasks find it. It replaces the value
-   * that had this name.
+   * Keeps a value and its files under a name, so that other programs and tasks can read it. It replaces any
+   * existing value with this name.
    *
    * @example
    * await skein.keep("genome", await skein.put({ path: "genome.fa" }), { for: "90d" });

@@ -21,15 +21,15 @@ import { checkCache } from "../protocol/compute/cache.ts";
 export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   /**
    * An idempotency key. For 24 hours, the same key and inputs return the same job, and different inputs are
-   * refused. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
+   * rejected. With a key, inputs from a slow source are sent in full parts rather than as they arrive.
    */
   readonly key?: string | undefined;
-  /** The labels of the job. Lists can filter by them, and tasks find them in `ctx.labels`. */
+  /** The job's labels. Lists can be filtered by them, and tasks can read them from `ctx.labels`. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** The tasks wait at least this long. */
   readonly delay?: Duration | undefined;
   /**
-   * Jobs that must succeed first. With `on: "ended"`, any end of that job will do. Jobs whose outputs appear
+   * Jobs that must succeed first. With `on: "ended"`, that job only has to finish, in any state. Jobs whose outputs appear
    * in the inputs are added automatically.
    */
   readonly after?:
@@ -38,19 +38,19 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
   /** Your jobs with this name run one at a time. */
   readonly unique?: string | undefined;
   /**
-   * What happens while an earlier job with the same `unique` name has not ended. With "follow" (the default),
-   * the new job waits, and replaces one that has not begun. "replace" cancels the earlier job. "skip" submits
+   * What happens while an earlier job with the same `unique` name is unfinished. With "follow" (the default), the
+   * new job waits, and replaces one that has not started. "replace" cancels the earlier job. "skip" submits
    * nothing, and returns the earlier job with `isNew: false`.
    */
   readonly overlap?: Overlap | undefined;
   /**
-   * Whose work this is, such as a customer's id. The tenants of one queue and priority take turns, so one with
-   * many jobs does not hold up the others. A child inherits the tenant of its parent.
+   * The tenant that the job runs for, such as a customer id. Tenants in the same queue and priority are served
+   * round-robin, so one with many jobs cannot starve the others. A child inherits its parent's tenant.
    */
   readonly tenant?: string | undefined;
-  /** Inside a task: the job is not its child, so it goes on if the task fails. The task cannot wait for it. */
+  /** Inside a task: the job is not its child, so it keeps running if the task fails. The task cannot wait for it. */
   readonly detached?: boolean | undefined;
-  /** The older name of `detached`. */
+  /** The former name of `detached`. */
   readonly outlive?: boolean | undefined;
   /** Aborting it cancels the job. */
   readonly signal?: AbortSignal | undefined;

@@ -5,13 +5,13 @@ import type { SubmitOptions } from "./spec.ts";
 import type { Task } from "./task.ts";
 import type { Json } from "./values/types.ts";
 
-/** The options of a child that `ctx.invoke` or `ctx.invokeAll` makes. */
+/** The options of a child that `ctx.invoke` or `ctx.invokeAll` creates. */
 export type InvokeOptions = Omit<
   SubmitOptions<Cores>,
   "key" | "unique" | "overlap" | "detached" | "outlive" | "signal"
 >;
 
-/** A step returns its value as a result arrives, so a Date becomes text. Only undefined stays as it is. */
+/** A step's value is serialized like a result, so a Date becomes a string. The exception is undefined, which is preserved. */
 export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
 
 /**
@@ -21,7 +21,7 @@ export type StepValue<Value> = Value extends void ? undefined : Json<Value>;
  */
 export interface StepContext {
   /**
-   * Runs `run` and records its value, which may be whatever a result may be. If it throws, the task is retried
+   * Runs `run` and records its value, which supports the same types as a result. If it throws, the task is retried
    * before a `catch` can begin another step. Each step gets the task's `retry.attempts`.
    *
    * @example
@@ -38,8 +38,8 @@ export interface StepContext {
    */
   readonly stepKey: (name: string) => string;
   /**
-   * Waits for a duration, or until a date or its text with a zone, up to 5 years.
-   * The end is recorded once, by the leader's clock.
+   * Waits for a duration, or until a Date or a timestamp string with a time zone, for up to 5 years.
+   * The wake-up time is recorded once, using the leader's clock.
    *
    * @example
    * await ctx.sleep("before-review", "7d");
@@ -57,8 +57,9 @@ export interface StepContext {
     options: { readonly timeout: Duration | Date },
   ) => Promise<Value | null>;
   /**
-   * Closes the wait for an event, as after a race that it has lost. It returns the event if that has arrived, and
-   * the task must then handle it. Otherwise it returns null, as does the wait itself, and any sender gets `late`.
+   * Stops waiting for an event, for example after the wait has lost a race. It returns the event if it has already
+   * arrived, and the task must then handle it. Otherwise it returns null, as does the wait itself, and any sender
+   * gets `late`.
    *
    * @example
    * const payment = await ctx.stopWaiting<Payment>("paid");

@@ -12,7 +12,7 @@ import type { StepContext } from "./step-context.ts";
 /** Writes lines to the attempt's log: debug, info, warn, error. */
 export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
 
-/** Given to `setup`, once per slot and bundle. */
+/** Passed to `setup`, once per slot and bundle. */
 export interface SetupContext extends Added<SetupCalls> {
   /** Aborted when the slot stops. */
   readonly signal: AbortSignal;
@@ -24,27 +24,27 @@ export interface SetupContext extends Added<SetupCalls> {
 
 interface SetupCalls {
   /**
-   * Returns the value that is kept under a name, or undefined. Each call asks the cluster, so read what all
-   * tasks need in `setup`. A `path()` from `setup` is valid as long as the slot, and one from `run` as long as
-   * the attempt.
+   * Returns the value that is kept under a name, or undefined. Each call queries the cluster, so read shared values
+   * once in `setup`. A `path()` from `setup` is valid for the slot's lifetime, and one from `run` for the
+   * attempt's.
    */
   readonly kept: <Value = unknown>(name: string) => Promise<Value | undefined>;
 }
 
-/** Given to `run` with each input. For a unit test, `fakeTaskContext` of skein/testing makes one. */
+/** Passed to `run` with each input. In unit tests, create one with `fakeTaskContext` from skein/testing. */
 export interface TaskContext<Setup = undefined> extends SetupContext, Added<TaskCalls> {
-  /** Aborted when this attempt is cancelled or runs out of time; its process is killed soon after. */
+  /** Aborted when this attempt is cancelled or times out; its process is killed soon after. */
   readonly signal: AbortSignal;
   /** Reports progress from 0 to 100, with an optional status. It also resets the idle timeout. */
   progress(percent: number, message?: string): void;
   /** The job's id. */
   readonly job: string;
-  /** Labels of the job. */
+  /** The job's labels. */
   readonly labels: Readonly<Record<string, string>>;
   /** The task's number within the job, from 0. */
   readonly task: number;
   /**
-   * Starts at 1 and grows with every assignment to a worker. A task that was moved to another worker before it
+   * Starts at 1 and increases with every assignment to a worker. A task that was moved to another worker before it
    * started has a higher number in its first run, so this does not count runs or failures.
    */
   readonly attempt: number;
@@ -64,15 +64,16 @@ interface TaskCalls extends StepContext {
   /** The name of the task. */
   readonly name: string;
   /**
-   * Stores a copy of a file, a folder, text, bytes or a stream, and resolves once it is on this worker's disk.
-   * The file outlasts the attempt only if the result contains it.
+   * Stores a copy of a file, a directory, a string, bytes or a stream, and resolves once it is on this worker's disk.
+   * The file outlives the attempt only if the result contains it.
    */
   readonly put: (source: PutSource, options?: SourceOptions) => Promise<StoredFile>;
   /** The other tasks of a job with `gang: true`. Any other task is rank 0 of a gang of one. */
   readonly gang: Gang;
   /**
-   * The task's connection to its cluster. What it submits are children: a later attempt finds them again, and
-   * they are cancelled if this task fails for good. While the task waits for one, others use its cpu and memory.
+   * The task's connection to its cluster. Jobs submitted through it are children: a later attempt reuses them, and
+   * they are cancelled if this task fails permanently. While the task waits for a child, other tasks can use its
+   * cpu and memory.
    *
    * @example
    * const frames = await ctx.skein.map(shade, shot.frames);
@@ -80,33 +81,34 @@ interface TaskCalls extends StepContext {
    */
   readonly skein: Skein;
   /**
-   * Saves a value for this task's next attempt, and resolves once it is durable. The value may be whatever a
-   * result may be, and is copied at once. Steps are whole numbers from 0, and must not go down.
+   * Saves a value for this task's next attempt, and resolves once it is durable. The value supports the same types
+   * as a result, and is copied immediately. `step` is the checkpoint number, a non-negative integer that must not
+   * decrease.
    *
    * @example
    * let { step, value: model } = (await ctx.lastCheckpoint<Model>()) ?? { step: 0, value: start };
    * while (step < 100) await ctx.checkpoint(++step, (model = train(model)));
    */
   readonly checkpoint: (step: number, value: unknown) => Promise<void>;
-  /** Returns this task's last checkpoint, or undefined. In a gang, it is the newest step that all ranks have. */
+  /** Returns this task's last checkpoint, or undefined. In a gang, it is the latest checkpoint that all ranks have saved. */
   readonly lastCheckpoint: <Value = unknown>() => Promise<Saved<Value> | undefined>;
   /**
-   * Whether an error would fail the task for good. `attempt` does not tell, because it also counts attempts that
+   * Whether an error would fail the task permanently. Do not infer this from `attempt`, because it also counts attempts that
    * were not failures.
    */
   readonly isLastAttempt: boolean;
   /**
    * Returns an error to throw. The task then runs again after the given time, at most a day later, and holds no
-   * process meanwhile. Its first 100 such retries use no attempt. If the time is missing or cannot be read, the
+   * process meanwhile. The first 100 such retries do not count as attempts. If the time is missing or cannot be parsed, the
    * task waits for its usual backoff.
    *
    * @example
    * if (response.status === 429) throw ctx.retryAfter(response.headers.get("retry-after"), { pauseKey: true });
    */
   readonly retryAfter: (when: RetryTime, options?: RetryAfterOptions) => Error;
-  /** The older name of `checkpoint`. */
+  /** The former name of `checkpoint`. */
   readonly save: TaskCalls["checkpoint"];
-  /** The older name of `lastCheckpoint`. */
+  /** The former name of `lastCheckpoint`. */
   readonly saved: TaskCalls["lastCheckpoint"];
 }
 
@@ -122,7 +124,7 @@ export interface Gang {
   /** For each rank, the host at which the others reach its machine. */
   readonly hosts: readonly string[];
   /**
-   * Sends a Buffer or a typed array of up to 256 MiB. Do not change it until the promise has resolved. The call
+   * Sends a Buffer or a typed array of up to 256 MiB. Do not modify it until the promise has resolved. The call
    * waits while the other rank has 32 MiB from this one that it has not received.
    *
    * @example
@@ -130,12 +132,12 @@ export interface Gang {
    */
   readonly send: (rank: number, bytes: ArrayBufferView) => Promise<void>;
   /**
-   * Returns the next message from a rank. The message fills its `buffer`.
+   * Returns the next message from a rank. The message spans its entire `buffer`.
    *
    * @example
    * const numbers = new Float64Array((await gang.receive(0)).buffer);
    */
   readonly receive: (rank: number) => Promise<Uint8Array<ArrayBuffer>>;
-  /** Resolves when every rank has called it as often as this one. */
+  /** Resolves when every rank has called it as many times as this one. */
   readonly barrier: () => Promise<void>;
 }

@@ -14,6 +14,6 @@ export interface UndoneTask {
   readonly values: Readonly<Record<string, unknown>>;
   /** The job ids of the children that the task has invoked, by name. One may have succeeded without being in `values`. */
   readonly children: Readonly<Record<string, string>>;
-  /** Returns what `ctx.stepKey(name)` returned in the task. The undo's own `ctx.stepKey` gives other keys. */
+  /** Returns what `ctx.stepKey(name)` returned in the task. The undo's own `ctx.stepKey` returns different keys. */
   readonly keyOf: (name: string) => string;
 }

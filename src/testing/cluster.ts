@@ -21,9 +21,9 @@ export interface TestClusterOptions {
   readonly workers?: number | readonly TestWorker[] | undefined;
   /** The CPUs that each worker offers. Defaults to 2. */
   readonly cpus?: number | undefined;
-  /** The module of an app that every worker loads, as with `--app`. Its tasks can be enqueued by name at once. */
+  /** The module of an app that every worker loads, as with `--app`. Its tasks can be enqueued by name immediately. */
   readonly app?: string | WorkerApp | undefined;
-  /** Gets the logs of the master and the workers. By default they are dropped. */
+  /** Receives the logs of the master and the workers. By default they are dropped. */
   readonly log?: Log | undefined;
 }
 
@@ -37,14 +37,14 @@ export interface TestWorker extends PrepareOptions {
 type FirstOfMaster = "url" | "token" | "closed" | "stop" | typeof Symbol.asyncDispose;
 
 interface TestGateway {
-  /** Where the routes of services answer, such as "http://127.0.0.1:40123". */
+  /** The base URL of service routes, such as "http://127.0.0.1:40123". */
   readonly gatewayUrl: string;
 }
 
 export interface TestCluster extends AsyncDisposable, Added<TestGateway> {
   /** A connection, closed with the cluster. */
   readonly skein: Skein;
-  /** The master's address, for clients of your own. */
+  /** The master's address, for your own clients. */
   readonly url: string;
   /** The cluster's own token. */
   readonly token: string;

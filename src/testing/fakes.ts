@@ -20,9 +20,9 @@ import type { CommandResult, Saved, StepValue, TaskContext } from "../sdk/index.
 import { SlotGang } from "../worker/slots/gang/gang.ts";
 
 /**
- * Makes the context of a first attempt, with the members in `given` instead of its own. `put` and
- * checkpoints work in memory, nothing is kept under any name, and the log is dropped. `skein` must be given.
- * A step just runs, a sleep ends at once, and no event comes. `runTask` also has events, children and restarts.
+ * Creates the context of a first attempt. Members of `given` override the defaults. `put` and
+ * checkpoints work in memory, nothing is kept under any name, and the log is dropped. `skein` must be supplied.
+ * Steps run directly, sleeps return immediately, and no events arrive. `runTask` also supports events, children and restarts.
  *
  * @example
  * const ctx = fakeTaskContext({ attempt: 2, setup: { model } });
@@ -95,7 +95,7 @@ export interface FakeCommandResult {
 }
 
 /**
- * Makes the result of a command. Its outputs are stored files that are read from memory.
+ * Creates a command result. Its outputs are stored files that are read from memory.
  *
  * @example
  * const result = fakeCommandResult({ stdout: "done\n", outputs: { "a.txt": "hello" } });

@@ -1,5 +1,5 @@
 /**
- * A cluster inside one process, on the memory journal: for tests of programs that use Skein.
+ * An in-process cluster with an in-memory journal, for testing programs that use Skein.
  *
  * @example
  * import { startTestCluster } from "skein/testing";

@@ -77,7 +77,7 @@ export class MemorySteps implements StepPort {
     );
   }
 
-  /** Ends the next wait. Given events and children take no time, so they go before any deadline. */
+  /** Ends the next wait. Given events and children take no time, so they precede any deadline. */
   async advance(): Promise<void> {
     const { events } = this.#around;
     const atOnce = ({ type, name }: StepRecord) =>

@@ -38,8 +38,8 @@ export interface RunTaskOptions {
   /** The events that the job gets, by name. Each arrives while the task waits for it. Any other wait times out. */
   readonly events?: Readonly<Record<string, unknown>> | undefined;
   /**
-   * Stands in for the children of `ctx.invoke` and `ctx.invokeAll`, by the name of the step or of the task. It is
-   * called once for each input. Any other child is run as this task is.
+   * Stubs the children of `ctx.invoke` and `ctx.invokeAll`, by the name of the step or of the task. It is
+   * called once for each input. Other children run for real, like this task.
    */
   readonly children?: Readonly<Record<string, (input: never) => unknown>> | undefined;
   /**
@@ -47,40 +47,44 @@ export interface RunTaskOptions {
    * still finish. The undos then run, and `runTask` rejects with `task_failed`.
    */
   readonly cancelAt?: string | undefined;
-  /** Members of the context that replace those of `fakeTaskContext`. With `setup`, the task's own does not run. */
+  /**
+   * Members of the context that replace those of `fakeTaskContext`. If `setup` is set, the task's own `setup` does not run.
+   */
   readonly context?: Partial<TaskContext<unknown>> | undefined;
 }
 
-/** A step or a wait that has ended. */
+/** A finished step or wait. */
 export interface RanStep {
   readonly name: string;
   readonly kind: "step" | "sleep" | "event" | "child";
   /** What the call returned. It is null for an event that timed out. */
   readonly value?: unknown;
-  /** What the call threw, if the task survived that. */
+  /** What the call threw, if the task recovered from it. */
   readonly error?: Error;
 }
 
 export interface RanTask<Output> {
   readonly result: Output;
-  /** In the order in which they ended. */
+  /** In completion order. */
   readonly steps: readonly RanStep[];
-  /** The jobs that the task and its children have enqueued by name. One without an `id` shows each time. */
+  /**
+   * The jobs that the task and its children have enqueued by name. A job without an `id` is listed each time it is enqueued.
+   */
   readonly enqueued: readonly JobToEnqueue[];
-  /** How often the function was started. */
+  /** The number of times that the function was started. */
   readonly attempts: number;
   /** The virtual time that its sleeps and timeouts took. */
   readonly elapsedMs: number;
 }
 
 /**
- * Runs a task to its end, with its retries. Waits take no real time, and the function is restarted at each of them.
- * So a test shows code that should be in a step, or that leaves something open. If the task fails for good, its
+ * Runs a task to completion, including retries. Waits take no real time, and the function is restarted at each of them.
+ * This exposes code that should be in a step or that leaks resources. If the task fails permanently, its
  * `undo` runs before the promise rejects.
  *
  * @example
  * const { result, steps } = await runTask(order, { id: 7 }, { events: { paid: payment }, children: { invoice: () => pdf } });
- * @throws the error with which the task fails for good, or SkeinError `bad_input`, or `task_failed` after a cancel or a failed undo
+ * @throws the error with which the task fails permanently, or SkeinError `bad_input`, or `task_failed` after a cancel or a failed undo
  */
 export async function runTask<Input, Output>(
   task: Task<Input, Output>,

@@ -13,14 +13,14 @@ interface Homes {
   readonly owners: ReadonlyMap<string, Export>;
 }
 
-const groups = ["Functions", "Classes", "Constants", "Options", "Types", "Answers"] as const;
+const groups = ["Functions", "Classes", "Constants", "Options", "Types", "Responses"] as const;
 
 function groupOf({ kind, name }: Export): (typeof groups)[number] {
   if (kind === "function") return "Functions";
   if (kind === "class") return "Classes";
   if (kind === "constant") return "Constants";
   if (name.endsWith("Options")) return "Options";
-  return name.endsWith("View") ? "Answers" : "Types";
+  return name.endsWith("View") ? "Responses" : "Types";
 }
 
 export function sdkPage(): string {
@@ -31,9 +31,9 @@ export function sdkPage(): string {
   return page(
     "SDK",
     "the exports of the package and their doc comments",
-    `This page has everything that a program can import. [The guide](../guide.md) teaches it by example. A \`?\` marks an optional member.
-Types that end in \`View\` are answers of the HTTP API, and every master describes their nested fields at \`/v1/reference\`.
-That page also has the query and the body of each route, which the signatures of the client name by that route.`,
+    `This page lists everything that a program can import. [The guide](../guide.md) teaches it by example. A \`?\` marks an optional member.
+Types that end in \`View\` are HTTP API responses, and every master describes their nested fields at \`/v1/reference\`.
+That page also documents the query and body of each route, which the client's signatures refer to by route name.`,
     table(
       ["module", "purpose"],
       entries.map(({ name, comment }) => [link(code(name), `Module ${name}`), summaryOf(comment)]),

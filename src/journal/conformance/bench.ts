@@ -3,9 +3,9 @@
 import type { OpenJournalOptions } from "../engines.ts";
 import type { Journal } from "../journal.ts";
 
-/** One empty journal of an engine, and the means to damage it. */
+/** An empty journal of the engine under test, with hooks to corrupt it. */
 export interface JournalBench {
-  /** Opens the same journal every time; several may be open at once. */
+  /** Opens the same journal every time; several may be open concurrently. */
   open(options?: { readonly journalId?: string }): Promise<Journal>;
   /** Flips a bit of a stored batch behind the engine's back. */
   flip(index: number): Promise<void>;
@@ -21,7 +21,7 @@ export interface DurableBench {
   /** How another process opens the same journal. */
   readonly url: string;
   readonly options: OpenJournalOptions;
-  /** A folder for the suite's own files, separate from the journal's folder. */
+  /** A directory for the suite's own files, separate from the journal's. */
   readonly scratch: string;
   /** Whether the engine is configured to fsync. Only used if fsyncs cannot be counted. */
   claimsToSync(): Promise<boolean>;

@@ -23,7 +23,7 @@ export interface EtcdSettings {
   readonly quotaBytes: number;
   /** etcd accepted a request of this size. */
   readonly requestBytes: number;
-  /** Advice for the operator, in whole sentences. */
+  /** Advice for the operator, in complete sentences. */
   readonly notes: readonly string[];
 }
 

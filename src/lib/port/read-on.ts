@@ -1,6 +1,6 @@
 // Keeps a socket readable after a write has failed.
 //
-// A server may answer 413 and close while the upload goes on. Node would destroy the socket at the failed write,
+// A server may answer 413 and close while the upload is in progress. Node would destroy the socket at the failed write,
 // with that answer unread.
 
 import type { Socket } from "node:net";

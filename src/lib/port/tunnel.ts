@@ -1,4 +1,4 @@
-// A port on 127.0.0.1 whose connections go on to the leader by TLS. It serves clients that can neither check a pin
+// A port on 127.0.0.1 whose connections are forwarded to the leader over TLS. It serves clients that can neither check a pin
 // nor find the leader: the browser of `skein ui`, and `curl` or `fetch` in a replica.
 //
 // - The tunnel only carries bytes. It has no token, so it opens nothing to other users of this machine (D10).
@@ -24,7 +24,7 @@ export interface TunnelOptions {
   /** It is read for each connection. `left` aborts when `address` changes. */
   readonly leader: { readonly address: string; readonly left: AbortSignal };
   readonly connectionsMax: number;
-  /** A connection that begins with TLS goes on as it is, because a token with a pin travels in no other way. */
+  /** A connection that begins with TLS is forwarded unchanged, because a token with a pin travels in no other way. */
   readonly passesTls?: boolean;
 }
 

@@ -45,7 +45,7 @@ export interface PackOptions {
 export interface Listing {
   /** The timeline of the files (ages.ts). */
   readonly times: readonly number[];
-  /** A socket has no contents, and its server makes it anew. So it is left out, as tar does. */
+  /** A socket has no contents, and its server recreates it. So it is left out, as tar does. */
   readonly sockets: readonly string[];
 }
 

@@ -76,7 +76,7 @@ export class Picker {
     source.kind = kind;
   }
 
-  /** Its open requests go on. */
+  /** Its open requests continue. */
   removePeer(id: string): void {
     this.setPeer(id, "partial");
     this.#sources.delete(id);

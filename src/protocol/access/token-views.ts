@@ -8,16 +8,16 @@ export const roleSchema = z.enum(tokenRoles);
 
 export const tokenSchema = z.object({
   name: z.string(),
-  /** For an invitation: the role that it gives. */
+  /** For an invitation: the role that it grants. */
   role: roleSchema,
   invitation: z.boolean(),
   /** Present if any number of workers or gateways may use the token. */
   shared: z.boolean().optional(),
-  /** How often an invitation can still be used. It is null for a token, and if there is no limit. */
+  /** The invitation's remaining uses. Null for a token, or if there is no limit. */
   usesLeft: z.int().nullable(),
   /** The machine that joined with this token. */
   on: z.string().nullable(),
-  /** The name of whoever made the token or its invitation. */
+  /** The name of whoever created the token or its invitation. */
   by: z.string(),
   created: z.string(),
   expires: z.string().nullable(),
@@ -62,16 +62,16 @@ export type JoinedView = z.output<typeof joinedSchema>;
 
 export const endedTokensSchema = z.object({
   name: z.string(),
-  /** The tokens and invitations that ended. A repeated request lists the same ones. */
+  /** The tokens and invitations that were revoked. A repeated request lists the same ones. */
   ended: z.array(tokenSchema),
-  /** The newest unfinished jobs of this name, which go on. `jobsTotal` counts all of them. */
+  /** This name's newest unfinished jobs, which keep running. `jobsTotal` counts all of them. */
   jobs: z.array(z.object({ id: z.string(), name: z.string() })),
   jobsTotal: z.int(),
-  /** The services whose replicas act in this name. They go on, but their passes are refused. */
+  /** The services whose replicas run under this name. They keep running, but their passes are rejected. */
   services: z.array(z.string()).optional(),
-  /** The schedules of this name. Their runs are skipped while it has no token. Absent without any. */
+  /** The schedules owned by this name. Their runs are skipped while it has no token. Absent if there are none. */
   schedules: z.array(z.string()).optional(),
-  /** The tokens and invitations that this name has made, and that still work. */
+  /** The tokens and invitations created by this name that are still valid. */
   made: z.array(tokenSchema),
 });
 export type EndedTokensView = z.output<typeof endedTokensSchema>;

@@ -24,22 +24,22 @@ export const slotUseSchema = z.object({
 
 export const jobUseSchema = z.object({
   reserved: amounts,
-  /** For a named task: the figures are those of this many of its latest jobs. */
+  /** For a named task: the number of recent jobs that the figures are based on. */
   jobs: z.int().optional(),
-  /** Medians are those of the latest 1,000 measured attempts. */
+  /** Medians are computed over the latest 1,000 measured attempts. */
   cpu: z.object({ medianCores: z.number(), attempts: z.int() }).optional(),
-  /** `job` and `task` had the largest peak of all. */
+  /** `job` and `task` identify the attempt with the highest peak. */
   memory: z
     .object({ medianBytes: whole, peakBytes: whole, job: z.string(), task: whole })
     .optional(),
   ranOutOfMemory: z.boolean(),
-  /** With `perSlot`: the busiest slot of the last hour, or null if the responding master knows none. */
+  /** With `perSlot`: the busiest slot of the last hour, or null if the responding master has no data. */
   slot: slotUseSchema.nullable().optional(),
   advice: z
     .object({
       /** All amounts, including those that stay. */
       amounts,
-      /** How often the reserved and the advised amounts fit on the suitable workers. Absent without any. */
+      /** How often the reserved and the advised amounts fit on the suitable workers. Absent if there are none. */
       room: z.object({ now: z.int(), advised: z.int() }).optional(),
     })
     .optional(),

@@ -5,12 +5,12 @@ import { z } from "zod";
 export const nameSchema = z.object({
   name: z.string(),
   kind: z.enum(["file", "folder", "value"]),
-  /** The size of a file or folder. For a value: the size of its JSON and of all its files. */
+  /** The size of a file or directory. For a value: the size of its JSON and of all its files. */
   size: z.number(),
   files: z.int(),
   /** The name of the token that kept it. */
   by: z.string(),
-  /** ISO 8601 times. `until` is null if the value stays until somebody removes it. */
+  /** ISO 8601 times. `until` is null if the value is kept until it is removed. */
   kept: z.string(),
   until: z.string().nullable(),
 });
@@ -18,14 +18,14 @@ export type NameView = z.infer<typeof nameSchema>;
 
 export const copiesSchema = z.object({
   hash: z.string(),
-  /** Null if nobody has reported a copy. */
+  /** Null if no copy has been reported. */
   size: z.number().nullable(),
   /** The connected workers and the masters that have a copy. */
   workers: z.array(z.string()),
   masters: z.array(z.string()),
   /** The workers that had a copy when they were last connected. */
   away: z.array(z.string()),
-  /** Where the store keeps it, if it does. All other copies are then caches. */
+  /** Its location in the store, if any. All other copies are then caches. */
   store: z.enum(["database", "bucket"]).optional(),
 });
 export type CopiesView = z.infer<typeof copiesSchema>;
@@ -42,7 +42,7 @@ export const blobsSchema = z.object({
   /** False after an election, until all workers have listed their blobs. */
   complete: z.boolean(),
   names: z.int(),
-  /** The blobs that are in use, and their size without further copies. */
+  /** The blobs that are in use, and their size excluding extra copies. */
   blobs: z.int(),
   bytes: z.number(),
   /** The blobs that should have two copies and have one, and those that have none. */
@@ -50,9 +50,9 @@ export const blobsSchema = z.object({
   noCopy: z.int(),
   /** At most 100 of those blobs. */
   atRisk: z.array(copiesSchema),
-  /** With a store: the blobs, other than scratch data, that only machines hold. */
+  /** With a store: the blobs, other than scratch data, that are not yet in the store. */
   unstored: z.int().optional(),
-  /** The sentences of `skein status` about blobs. */
+  /** The blob messages shown by `skein status`. */
   notes: z.array(z.string()),
   workers: z.array(
     z.object({
@@ -71,10 +71,10 @@ export type BlobsView = z.infer<typeof blobsSchema>;
 
 export const freedSchema = z.object({
   job: z.string(),
-  /** The stored payloads that go, and the size of the blobs among them. */
+  /** The stored payloads that are freed, and the size of the blobs among them. */
   payloads: z.int(),
   bytes: z.number(),
-  /** The payloads that stay, because a name or another job uses them. */
+  /** The payloads that are retained, because a name or another job uses them. */
   shared: z.int(),
 });
 export type FreedView = z.infer<typeof freedSchema>;

@@ -3,7 +3,7 @@
 
 import { SkeinError } from "../errors.ts";
 
-/** Milliseconds, or text: "500ms", "10s", "5min", "1h30m", "1.5 hours", "2d", "1w", "01:30:00". */
+/** Milliseconds, or a string such as "500ms", "10s", "5min", "1h30m", "1.5 hours", "2d", "1w", "01:30:00". */
 export type Duration = number | string;
 
 /** The units in which Skein writes durations. */
@@ -24,7 +24,7 @@ const unitNames: readonly (readonly [RegExp, number])[] = [
 ];
 
 /**
- * Milliseconds of a duration, as a whole number.
+ * Parses a duration into an integer number of milliseconds.
  *
  * @example
  * parseDuration("1h30m"); // 5400000

@@ -8,15 +8,15 @@ import { fileOf, type FileRef, parseTags } from "./values.ts";
 export type LayoutEntry =
   /** One of the `outputs`. Without a `mode`, it has 644. The file with the lower `age` is newer. */
   | { readonly kind: "file"; readonly name: string; readonly mode?: number; readonly age?: number }
-  /** A folder that has no file, or an unusual mode. */
+  /** A directory that is empty or has a non-default mode. */
   | { readonly kind: "folder"; readonly name: string; readonly mode: number }
   | { readonly kind: "link"; readonly name: string; readonly target: string }
-  /** Something that was left out or renamed. `text` continues a sentence that begins with the name. */
+  /** An entry that was skipped or renamed. `text` continues a sentence that begins with the name. */
   | { readonly kind: "note"; readonly name: string; readonly text: string };
 
 export interface LaidOut<File = FileRef> {
   readonly outputs: Readonly<Record<string, File>>;
-  /** The modes, links and empty folders of `$SKEIN_OUT`, and the order of its times, if there are any. */
+  /** The modes, links, empty directories and modification-time order of the entries in `$SKEIN_OUT`, if any. */
   readonly layout?: readonly LayoutEntry[] | undefined;
 }
 

@@ -5,11 +5,11 @@ import { duration } from "../text.ts";
 import { msOfWords, type Duration } from "./duration.ts";
 import { exactTime } from "./time.ts";
 
-/** A duration, a date, or the text of a `Retry-After` header. A number is milliseconds, and "120" is seconds. */
+/** A duration, a date, or the value of a `Retry-After` header. A number is milliseconds, and "120" is seconds. */
 export type RetryTime = Duration | Date | null | undefined;
 
 export interface RetryAfterOptions {
-  /** No job with this job's concurrency key starts until then. Without a key, only this task waits. */
+  /** Pauses all jobs with this job's concurrency key until then. Without a key, only this task waits. */
   readonly pauseKey?: boolean | undefined;
 }
 

@@ -23,7 +23,7 @@
 
 import { hashPattern, type PayloadHash } from "../ids.ts";
 
-/** The fields of a File tag. A folder has the encoding "tar". */
+/** The fields of a File tag. A directory has the encoding "tar". */
 export interface FileRef {
   readonly hash: PayloadHash;
   readonly size: number;

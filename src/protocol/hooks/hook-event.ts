@@ -14,7 +14,9 @@ import type { Labels, TaskError } from "../model.ts";
  */
 export type HookEvent<Input = unknown> = JobHookEvent<Input> | TroubleHookEvent;
 
-/** A job has ended. For a job of many tasks, `input`, `reason` and `error` are those of the first that ended so. */
+/**
+ * A job has finished. If it has several tasks, `input`, `reason` and `error` come from the first that finished in that state.
+ */
 export interface JobHookEvent<Input = unknown> {
   readonly type: "job.failed" | "job.succeeded" | "job.cancelled";
   /** The name of the hook. */
@@ -41,7 +43,7 @@ export interface JobHookEvent<Input = unknown> {
   };
 }
 
-/** A problem that `skein status` reports has lasted, or is over. */
+/** A problem that `skein status` reports has persisted, or has been resolved. */
 export interface TroubleHookEvent {
   readonly type: "trouble.began" | "trouble.ended";
   /** The name of the hook. */

@@ -12,9 +12,9 @@ const eventType = z.enum(hookEventTypes);
 
 const settingsSchema = z.strictObject({
   on: z.array(eventType).min(1).max(20),
-  /** Only the jobs of these tasks count. It does not narrow troubles. */
+  /** Limits job events to these tasks. It does not filter troubles. */
   for: z.array(name).max(limits.hookTasksMax).optional(),
-  /** Give either the name of an app's task, or the `url` of a webhook. */
+  /** Specify either the name of an app's task, or the `url` of a webhook. */
   task: name.optional(),
   url: z.string().max(2_048).optional(),
   /** Signs the calls: "whsec_" and 24 to 64 bytes in base64. */
@@ -24,22 +24,22 @@ export type HookSettingsInput = z.input<typeof settingsSchema>;
 
 const hookSchema = z.object({
   name: z.string(),
-  /** The owner, in whose name the jobs are submitted. */
+  /** The owner, on whose behalf the jobs are submitted. */
   by: z.string(),
   on: z.array(eventType),
   for: z.array(z.string()),
-  /** Null for a webhook. No view has its URL. */
+  /** Null for a webhook. Its URL is never returned. */
   task: z.string().nullable(),
   signed: z.boolean(),
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
-  /** Why the hook cannot do its work, although nobody has paused it. */
+  /** Why the hook cannot run even though it is not paused. */
   stopped: z.object({ why: z.string(), hint: z.string().nullable() }).nullable(),
   /** The occurrences that have no job yet. */
   waiting: z.int(),
-  /** Those that will get none, because too many waited. */
+  /** The occurrences that were dropped because too many were pending. */
   lost: z.int(),
-  /** All jobs that it has made, and those that have failed since the last one that succeeded. */
+  /** All jobs that it has created, and those that have failed since the last one that succeeded. */
   jobs: z.int(),
   failures: z.int(),
   last: z.object({ job: z.string(), created: z.string() }).nullable(),

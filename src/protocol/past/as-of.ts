@@ -9,16 +9,16 @@ export const atHeader = "skein-at";
 /** A time in ms since 1970, which means the last batch at or before it, or a batch. */
 export type When = { readonly wall: number } | { readonly index: number };
 
-/** The field `asOf` of an answer about a moment. */
+/** The `asOf` field of a point-in-time response. */
 export interface AsOf {
-  /** The moment that was asked for, in ISO 8601. For a batch, it is `recorded`. */
+  /** The requested time, in ISO 8601. For a batch, it is `recorded`. */
   readonly time: string;
-  /** The last batch at or before that moment, and when it was made. */
+  /** The last batch at or before that time, and when it was written. */
   readonly batch: number;
   readonly recorded: string;
-  /** Set if the next batch is an election after a silence: the cluster may have been down until then. */
+  /** Set if the next batch is an election after a gap: the cluster may have been down until then. */
   readonly silentUntil?: string;
-  /** Set, as a sentence, if a digest in the history differs from the rebuilt state's. */
+  /** A message that is set if a digest in the history differs from the rebuilt state's. */
   readonly contradiction?: string;
 }
 

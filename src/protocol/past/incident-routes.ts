@@ -23,7 +23,7 @@ const incidentSchema = z.object({
   /** The index of the batch that recorded its beginning. */
   id: z.string(),
   since: z.string(),
-  /** Null while it goes on. */
+  /** Null while it is ongoing. */
   until: z.string().nullable(),
   /** When the last of its findings stopped, while `until` is still null. */
   stopped: z.string().optional(),
@@ -46,9 +46,9 @@ const reportSchema = z.object({
   jobs: z.array(z.object({ id: z.string(), created: z.string() })).optional(),
   proof: z.array(z.string()),
   errors: z.array(z.object({ count: z.int(), message: z.string() })),
-  /** The changes of the ten minutes before. They are not named as the cause. */
+  /** Changes in the preceding ten minutes. They are not necessarily the cause. */
   before: z.array(z.object({ at: z.string(), text: z.string() })),
-  /** The changes while it went on. */
+  /** Changes during the incident. */
   during: z.array(z.object({ at: z.string(), text: z.string() })),
   /** What the history cannot show. */
   unknown: z.array(z.string()),

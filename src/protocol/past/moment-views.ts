@@ -98,12 +98,12 @@ interface Answers {
 /** The part of a route's answer that the state fills. */
 export type StateView<Name extends MomentRoute> = Lacking<Answers[Name], Absent<Name>>;
 
-/** A route's answer about a moment: `PastView<"status">`. */
+/** A route's point-in-time response: `PastView<"status">`. */
 export type PastView<Name extends MomentRoute> = StateView<Name> & { readonly asOf: AsOf };
 
-/** A route's answer about now or about a moment, for code that shows both. */
+/** A route's current or point-in-time response, for code that handles both. */
 export type AnyView<Name extends MomentRoute> = StateView<Name> & { readonly asOf?: AsOf };
 
-/** An item of a list about now or about a moment: `AnyItem<"workers">`. */
+/** An item of a current or point-in-time list: `AnyItem<"workers">`. */
 export type AnyItem<Name extends MomentRoute> =
   StateView<Name> extends { readonly items: readonly (infer Item)[] } ? Item : never;

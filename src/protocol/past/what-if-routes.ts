@@ -28,7 +28,7 @@ const whatIfSchema = z.object({
   until: z.string(),
   really: runSchema,
   replayed: runSchema,
-  /** Null if no change was asked for, or if `refused` says why it is not shown (X24). */
+  /** Null if no change was requested, or if `refused` is set. */
   changed: runSchema.extend({ text: z.string() }).nullable(),
   refused: z.string().nullable(),
   assumed: z.array(z.string()),
@@ -36,13 +36,13 @@ const whatIfSchema = z.object({
 export type WhatIfView = z.infer<typeof whatIfSchema>;
 
 const whatIfBody = z.strictObject({
-  /** The beginning of the span. By default the span is 24 hours long. */
+  /** The start of the time range, which is 24 hours long by default. */
   since: when.optional(),
-  /** The end of the span. The default is now. */
+  /** The end of the time range. The default is now. */
   until: when.optional(),
-  /** How many workers are added, or removed if it is negative. */
+  /** The number of workers to add, or to remove if negative. */
   workers: z.int().min(-1_000).max(1_000).optional(),
-  /** Other settings for queues, by name. */
+  /** Queue setting overrides, by queue name. */
   queues: z
     .record(
       name,

@@ -2,7 +2,7 @@
 
 import type { Duration, Size } from "./units.ts";
 
-/** The resources that one attempt uses, and the workers that may run it. Skein takes `TaskNeeds<Cores>`. */
+/** The resources that one attempt uses, and the workers that may run it. Skein accepts `TaskNeeds<Cores>`. */
 export interface TaskNeeds<Cpu = number> {
   /** Cores, which may be a fraction such as 0.5 or "500m". Defaults to 1. */
   readonly cpu?: Cpu | undefined;
@@ -25,27 +25,27 @@ export interface TaskNeeds<Cpu = number> {
 
 /** The time limits of a task. By default it has none. */
 export interface TaskTimeouts {
-  /** The longest time that a ready task may wait to start. */
+  /** The maximum time that a ready task may wait to start. */
   readonly queued?: Duration | undefined;
-  /** The longest run time of one attempt. */
+  /** The maximum run time of one attempt. */
   readonly run?: Duration | undefined;
-  /** The longest time that an attempt may run without output or progress. */
+  /** The maximum time that an attempt may run without output or progress. */
   readonly idle?: Duration | undefined;
-  /** The older name of `idle`. */
+  /** The former name of `idle`. */
   readonly silence?: Duration | undefined;
 }
 
-/** How often and how soon a failed task runs again. */
+/** The retry policy for a failed task. */
 export interface TaskRetry {
   /** The total number of attempts. Defaults to 1, which means no retry. Losing a worker never counts. */
   readonly attempts?: number | undefined;
   /** The delay before the second attempt, which doubles with each failure up to `backoffMax`. Defaults to "1s". */
   readonly backoff?: Duration | undefined;
-  /** The longest delay. Defaults to "1m", or to `backoff` if that is longer. */
+  /** The maximum delay. Defaults to "1m", or to `backoff` if that is longer. */
   readonly backoffMax?: Duration | undefined;
   /** Names of errors that are never retried. */
   readonly finalErrors?: readonly string[] | undefined;
-  /** A task that outgrows `needs.memory` runs again with twice as much, up to this. A number means MiB. */
+  /** A task that exceeds `needs.memory` is retried with twice as much, up to this limit. A number means MiB. */
   readonly memoryMax?: Size | number | undefined;
 }
 
@@ -53,23 +53,23 @@ export interface TaskRetry {
 export interface TaskConcurrency {
   /** Any name, such as that of the API that the tasks call. */
   readonly key: string;
-  /** At most this many attempts run at once. It may be left out if there is a rate. */
+  /** The maximum number of concurrent attempts. Optional if there is a rate. */
   readonly limit?: number | undefined;
-  /** At most this many attempts start in a period, evenly spread: "500/1m". Retries count. */
+  /** The maximum number of attempts started per period, evenly spaced: "500/1m". Retries count. */
   readonly rate?: string | undefined;
 }
 
-/** The programs and packages that each worker installs once. A relative path starts in the current folder. */
+/** The programs and packages that each worker installs once. Relative paths are resolved from the current directory. */
 export interface EnvironmentOptions {
   /** conda packages, such as ["ffmpeg", "python=3.12"], or one file that lists them. */
   readonly conda?: string | readonly string[] | undefined;
   /** A requirements file or a uv.lock, which uv installs. */
   readonly python?: string | undefined;
-  /** A shell command. What it puts into `bin` is on the PATH of the tasks. */
+  /** A shell command. Programs that it installs in `bin` are on the tasks' PATH. */
   readonly prepare?: string | undefined;
-  /** The files and folders that `prepare` finds in its working folder. */
+  /** The files and directories to copy into the working directory of `prepare`. */
   readonly prepareIn?: string | readonly string[] | undefined;
-  /** Any text. Change it to build anew. */
+  /** Any string. Change it to force a rebuild. */
   readonly revision?: string | undefined;
   /** The time limit for each build. Defaults to "30m". */
   readonly timeout?: Duration | undefined;
@@ -84,30 +84,30 @@ interface LimitAsNumber {
 /** Programs of earlier releases read `onFailure` as one of three words, so only what Skein takes has the fourth. */
 type Hold<Cpu> = Cpu extends string ? "hold" : never;
 
-/** The settings for running a task. A submit can override each of them. Skein takes `TaskPolicy<Cores>`. */
+/** The settings for running a task. A submit can override each of them. Skein accepts `TaskPolicy<Cores>`. */
 export interface TaskPolicy<Cpu = number> {
   /** The queue in which its tasks wait. Defaults to "default". */
   readonly queue?: string | undefined;
-  /** Higher goes first inside a queue; -1000 to 1000. */
+  /** From -1000 to 1000. Higher priorities run first within a queue. */
   readonly priority?: number | undefined;
   /** The cpu, memory and other resources of one attempt, and the labels of its worker. */
   readonly needs?: TaskNeeds<Cpu> | undefined;
   /** What a worker installs before it runs the task. A child inherits it. Named tasks cannot have it. */
   readonly environment?: EnvironmentOptions | undefined;
   /**
-   * Reuses your earlier result for the same code and input, if it is at most `age` old. That defaults to "7d", and 0
-   * computes again. A child does not inherit this. Named tasks and gangs cannot have it.
+   * Reuses your earlier result for the same code and input, if it is at most `age` old. `age` defaults to "7d", and
+   * 0 forces a recomputation. A child does not inherit this. Named tasks and gangs cannot have it.
    */
   readonly cache?: boolean | { readonly age?: Duration | undefined } | undefined;
   /** How long a task may wait, run, or be idle. */
   readonly timeouts?: TaskTimeouts | undefined;
-  /** How often and how soon a failed task runs again. By default it does not. */
+  /** The retry policy for a failed task. By default it is not retried. */
   readonly retry?: TaskRetry | undefined;
   /** Limits the attempts of all jobs that use the same key. */
   readonly concurrency?: (TaskConcurrency & LimitAsNumber) | undefined;
   /**
-   * What happens when a task has failed for good. "continue" (the default) lets the others go on, and "stop"
-   * cancels them. With "hold", the task waits up to 7 days for somebody to retry or cancel it. "ask" is the older
+   * What happens when a task fails permanently. "continue" (the default) lets the others keep running, and "stop"
+   * cancels them. With "hold", the task waits up to 7 days for a manual retry or cancellation. "ask" is the former
    * name of "hold".
    */
   readonly onFailure?: "continue" | "stop" | Hold<Cpu> | "ask" | undefined;
@@ -118,7 +118,7 @@ export interface TaskPolicy<Cpu = number> {
   /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */
   readonly scratch?: boolean | undefined;
   /**
-   * Up to this many attempts run at once in one process, and share what `setup` returned. BullMQ calls this
+   * Up to this many attempts run concurrently in one process and share the `setup` result. BullMQ calls this
    * `concurrency`. `needs` then describes the process. If it dies, its attempts run again, even without retries.
    * Defaults to 1. Commands and gangs cannot have it.
    */

@@ -4,15 +4,15 @@ import { notA } from "../data/duration.ts";
 
 export { parseDuration, type Duration } from "../data/duration.ts";
 
-/** Text such as "512MiB", "512Mi", "8G", "1.5GiB", "200MB", "4096B". */
+/** A string such as "512MiB", "512Mi", "8G", "1.5GiB", "200MB", "4096B". */
 export type Size = string;
 
-/** A number of cores, or thousandths of one as Kubernetes writes them: "500m". */
+/** A number of cores, or millicores as in Kubernetes: "500m". */
 export type Cores = number | `${number}m` | `${number}`;
 
 /**
- * Bytes of a size, as a whole number. KB, MB, GB, TB count in 1000. KiB and Ki count in 1024, and so does a
- * bare K, as for Docker, Slurm and systemd. Upper and lower case mean the same.
+ * Parses a size into an integer number of bytes. KB, MB, GB and TB are powers of 1000. KiB, Ki and a bare K are
+ * powers of 1024, as in Docker, Slurm and systemd. Units are case-insensitive.
  *
  * @example
  * parseSize("1.5GiB"); // 1610612736

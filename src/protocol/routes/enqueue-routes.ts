@@ -56,7 +56,7 @@ const enqueuedSchema = z.object({
   /** False if the id had a job already. */
   created: z.boolean(),
   state: z.enum(jobStates),
-  /** With `overlap: "skip"`: this is the earlier job of the `unique` name, and the id stays free. */
+  /** With `overlap: "skip"`: this is the earlier job of the `unique` name, and the id remains unused. */
   skipped: z.literal(true).optional(),
 });
 export type EnqueuedView = z.infer<typeof enqueuedSchema>;
@@ -69,11 +69,11 @@ const changeSchema = z
 export const namedRetryFields = {
   /** The new job repeats the steps that the old one had finished. It still gets the events. */
   fromStart: z.boolean().optional(),
-  /** Also runs a job that has succeeded, from its start. */
+  /** Also reruns a job that has succeeded, from the beginning. */
   again: z.boolean().optional(),
   /** Runs this step or wait again. Its records and all later ones are discarded, except events. */
   from: z.string().min(1).max(limits.stepNameCharsMax).optional(),
-  /** What becomes of the steps that succeeded after `from`. It is required if there are any. */
+  /** What to do with the steps that succeeded after `from`. It is required if there are any. */
   later: z.enum(["keep", "repeat"]).optional(),
 };
 

@@ -24,27 +24,27 @@ const zonedTime = z
 const specSchema = jobSpecSchema.omit({ after: true, overlap: true });
 
 export const scheduleSettingsSchema = z.strictObject({
-  /** Give either `cron` or `everyMs`. */
+  /** Specify either `cron` or `everyMs`. */
   cron: z.string().trim().min(1).max(256).optional(),
   /** Only for `cron`. The default is UTC. */
   timezone: z.string().max(64).optional(),
   /** The interval, which is at least a second. */
   everyMs: milliseconds.optional(),
-  /** No run is earlier than this. An interval counts from here. */
+  /** No run is earlier than this. An interval is measured from it. */
   start: zonedTime.optional(),
   /** No run is later than this. */
   end: zonedTime.optional(),
-  /** The schedule ends when this many of its times have made a job. */
+  /** The schedule ends after it has created this many jobs. */
   runs: z.int().min(1).optional(),
-  /** After a time without a leader, "last" makes one run for all that were missed. */
+  /** After a period without a leader, "last" coalesces all missed runs into one. */
   missed: missed.default("last"),
-  /** What happens to a run while the one before it has not ended. With "follow", it waits. */
+  /** What happens to a run while the previous one is unfinished. With "follow", it waits. */
   overlap: overlap.default("follow"),
-  /** The settings of each run's job. Give either `spec` or `task`. */
+  /** The settings of each run's job. Specify either `spec` or `task`. */
   spec: specSchema.optional(),
   /** The name of an app's task. Each run reads its current definition. */
   task: name.optional(),
-  /** Only for `task`: the settings that go before those of the definition. */
+  /** Only for `task`: settings that override the task's defaults. */
   options: givenSchema.omit({ after: true, overlap: true }).optional(),
   /** Each run has one task for each input. The default is one task with the input null. */
   inputs: z.array(z.unknown()).min(1).optional(),
@@ -66,12 +66,12 @@ export interface NamedScheduleInput extends Omit<AnyInput, "spec"> {
 
 export const scheduleSchema = z.object({
   name: z.string(),
-  /** The owner, in whose name the jobs are submitted. */
+  /** The owner, on whose behalf the jobs are submitted. */
   by: z.string(),
   cron: z.string().nullable(),
   timezone: z.string().nullable(),
   everyMs: z.int().nullable(),
-  /** Set if the expression or the zone may mean other times than its author thinks. */
+  /** Set if the expression or time zone may not mean what its author intended. */
   warning: z.string().optional(),
   missed,
   overlap,
@@ -79,24 +79,24 @@ export const scheduleSchema = z.object({
   end: z.string().optional(),
   runs: z.int().optional(),
   runsLeft: z.int().optional(),
-  /** Set once it is past its end, or has made all its runs. */
+  /** Set once it is past its end, or has completed all its runs. */
   ended: z.literal(true).optional(),
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
   ...jobSchema.pick({ task: true, kind: true, queue: true, labels: true }).shape,
-  /** The app of a task by name. */
+  /** For a named task: its app. */
   app: z.string().optional(),
   /** As for a job. Only a request for one schedule has `argv`, `env` (the names) and `cwd`. */
   ...jobSchema.pick({ command: true, argv: true, env: true, cwd: true }).shape,
-  /** The times of the next three runs. It is empty during a pause, and after the end. */
+  /** The times of the next three runs. Empty if the schedule is paused or has ended. */
   next: z.array(z.string()),
-  /** The newest run. `ended` is null while its job goes on. */
+  /** The newest run. `ended` is null while its job is unfinished. */
   last: z
     .object({ job: z.string(), scheduled: z.string(), ended: z.enum(endStates).nullable() })
     .nullable(),
   /** The runs that have failed since the last one that succeeded. */
   failures: z.int(),
-  /** Set if the last time that came due made no job. */
+  /** Set if the last due run did not create a job. */
   skipped: z
     .object({
       scheduled: z.string(),

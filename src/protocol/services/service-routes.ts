@@ -21,7 +21,7 @@ const thousandths = z
   .min(0)
   .max(10 ** 12);
 
-/** What is left out stays as it was. */
+/** Omitted settings keep their current values. */
 export const serviceChangeSchema = z.strictObject({
   // Each of these makes a new version, if it differs.
   code: codeSchema.optional(),
@@ -55,7 +55,7 @@ export const serviceChangeSchema = z.strictObject({
     .strictObject({ min: replicaCount, max: replicaCount })
     .refine(({ min, max }) => min <= max, "min must not exceed max")
     .optional(),
-  /** "HOST/PATH", "HOST" or "/PATH". The list is replaced as a whole. */
+  /** "HOST/PATH", "HOST" or "/PATH". Replaces the entire list. */
   routes: z.array(z.string().max(512)).max(limits.routesMax).optional(),
   /** Goes back to a kept version. It cannot be combined with what makes a new one. */
   version: z.int().min(1).optional(),

@@ -28,14 +28,14 @@ export const serviceSchema = z.object({
   state: z.enum(serviceStates),
   /** The name of the token that created it. */
   by: z.string(),
-  /** The version that has proven itself, and the one that is being deployed. */
+  /** The last successfully deployed version, and the one that is being deployed. */
   current: z.int().nullable(),
   next: z.int().nullable(),
   replicas: z.object({ min: z.int(), max: z.int(), wanted: z.int(), ready: z.int() }),
-  /** As they are typed: "/", "api.localhost/v1". */
+  /** As entered by the user: "/", "api.localhost/v1". */
   routes: z.array(z.string()),
   functions: z.array(z.string()),
-  /** Rates are of the last 10 s. Only the leader knows them, so they are null on a standby. */
+  /** Rates cover the last 10 s. Only the leader knows them, so they are null on a standby. */
   calls: callsSchema.extend({ running: z.int(), waiting: z.int(), sockets: z.int() }).nullable(),
   /** Where its replicas listen beyond loopback. It is absent if none does, and on a standby. */
   exposed: z.array(z.object({ worker: z.string(), address: z.string() })).optional(),
@@ -84,9 +84,9 @@ const replicaSchema = z.object({
   state: z.enum(replicaStates),
   worker: z.string().nullable(),
   zone: z.string().nullable(),
-  /** An ISO 8601 time: since when it has been in this state. */
+  /** When it entered this state, in ISO 8601. */
   since: z.string(),
-  /** How often it has ended by itself in a row, and the last reason. */
+  /** The number of consecutive unexpected exits, and the last reason. */
   ends: z.int(),
   lastEnd: z.string().nullable(),
   calls: z.int().nullable(),
@@ -97,11 +97,11 @@ export const serviceDetailSchema = serviceSchema.extend({
   /** Newest first. */
   versions: z.array(versionSchema),
   replicaList: z.array(replicaSchema),
-  /** The version that a rollback without a number goes to. */
+  /** The default target version of a rollback. */
   rollbackTo: z.int().nullable(),
   /** The first sentence of `why`. */
   verdict: z.string(),
-  /** The last 15 minutes in steps of 5 s, oldest first, as far as this leader has seen them. */
+  /** The last 15 minutes in 5 s intervals, oldest first, as far as this leader has seen them. */
   series: z.array(callsSchema.extend({ wall: z.number(), replicas: z.int() })),
 });
 export type ServiceDetailView = z.infer<typeof serviceDetailSchema>;

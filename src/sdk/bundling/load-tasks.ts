@@ -12,13 +12,13 @@ import { type Bundle, bundleFile, keepBundle, withoutNatives } from "./bundle.ts
 import { isTask, withModule, type Task } from "../task.ts";
 
 /**
- * The tasks that a file exports, by export name. Runs the module's top level in this process.
+ * Returns the tasks that a file exports, by export name. Runs the module's top-level code in this process.
  *
  * @example
  * const tasks = await loadTasks("./square.ts");
  * const square = tasks.get("square");
- * @throws SkeinError `bundle_failed`, also when the module throws; `inside_task` when it connects;
- * `unknown_task` when it exports no task; `invalid` when two have one name.
+ * @throws SkeinError `bundle_failed`, also if the module throws; `inside_task` if it connects;
+ * `unknown_task` if it exports no task; `invalid` if two tasks have the same name.
  */
 export async function loadTasks(
   path: string,

@@ -1,6 +1,6 @@
 // Downloads a stored file, or a part of it.
 //
-// - A download that is cut off goes on at the same byte, through whichever master answers.
+// - A download that is interrupted resumes at the same byte, through whichever master responds.
 // - A whole file is compared with its hash before its last chunk is handed out. A part has no hash.
 
 import { createHash } from "node:crypto";

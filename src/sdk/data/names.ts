@@ -16,7 +16,7 @@ import { filesOf } from "./files.ts";
 import { put } from "./put.ts";
 
 export interface KeepOptions {
-  /** How long the value is kept. By default, it stays until it is removed. */
+  /** How long the value is kept. By default, it is kept until it is removed. */
   readonly for?: Duration | undefined;
   /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;

@@ -15,18 +15,18 @@ import { Semaphore } from "./semaphore.ts";
 export interface PutOptions {
   /** The file's name. Defaults to the last part of its path, or to "file". */
   readonly name?: string | undefined;
-  /** The names of entries to leave out of a folder, at any depth, such as "node_modules". */
+  /** The names of entries to exclude from a directory, at any depth, such as "node_modules". */
   readonly without?: readonly string[] | undefined;
   /** Aborts the upload. */
   readonly signal?: AbortSignal | undefined;
-  /** Is called again and again while the bytes are hashed and sent. */
+  /** Called repeatedly while the bytes are hashed and sent. */
   readonly onProgress?: ((progress: PutProgress) => void) | undefined;
 }
 
 export interface PutProgress {
   readonly name: string;
   readonly step: "hashing" | "sending";
-  /** The bytes that this step has handled so far. */
+  /** The bytes processed so far in this phase. */
   readonly bytes: number;
   /** Undefined while the size is not known. */
   readonly size: number | undefined;

@@ -25,7 +25,7 @@ export type CommandOutputs = LaidOut<Omit<FileRef, "name">>;
 export interface SaveOutputsOptions {
   /** Aborts the download. */
   readonly signal?: AbortSignal | undefined;
-  /** Gets a sentence for each thing that was left out or renamed. */
+  /** Called with a message for each entry that was skipped or renamed. */
   readonly onNote?: ((text: string) => void) | undefined;
 }
 

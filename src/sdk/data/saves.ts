@@ -8,7 +8,7 @@ import { lineFor } from "./names.ts";
 
 /** What a task has saved with `ctx.checkpoint`. */
 export interface Saved<Value = unknown> {
-  /** The step that the task gave with the value. */
+  /** The checkpoint number that the task saved with the value. */
   readonly step: number;
   readonly value: Value;
 }

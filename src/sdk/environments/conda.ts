@@ -1,4 +1,4 @@
-// The recipe for conda packages. Any change to the script makes every worker build such layers anew.
+// The recipe for conda packages. Any change to the script makes every worker rebuild such layers.
 
 import { invalid, readText, type LayerPlan } from "./layer-plan.ts";
 
@@ -23,7 +23,7 @@ const printVariables = String.raw`BEGIN {
 }`;
 
 // The layer has files already, which `create` refuses. An empty history makes it a prefix for `install`.
-// With --quiet, micromamba would not say why it fails. Its `run` goes on after a failed activation.
+// With --quiet, micromamba would not say why it fails. Its `run` continues after a failed activation.
 const script = `set -e
 export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" CONDA_REGISTER_ENVS=false MAMBA_REGISTER_ENVS=false
 install="install -y" settings="config list"

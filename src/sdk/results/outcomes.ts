@@ -29,7 +29,7 @@ interface Logged {
   readonly logBytes: number;
 }
 
-/** How a task ended: recorded once, never changed. */
+/** How a task finished. It is recorded once and never changes. */
 export type Outcome<Output> =
   | (Ended & { readonly state: "succeeded"; readonly value: Output })
   | (Ended & { readonly state: "failed" | "cancelled"; readonly error: TaskError });

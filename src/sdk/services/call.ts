@@ -16,9 +16,9 @@ import type { GatewayCalls } from "./gateway-calls.ts";
 
 /** The options of `call`. */
 export interface FunctionCallOptions {
-  /** The longest time that the whole call may take. The service's own timeout applies too. */
+  /** The timeout for the entire call. The service's own timeout applies too. */
   readonly timeout?: Duration | undefined;
-  /** Aborting it aborts `ctx.signal` of the function. */
+  /** Aborting it aborts the function's `ctx.signal`. */
   readonly signal?: AbortSignal | undefined;
 }
 

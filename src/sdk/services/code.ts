@@ -28,9 +28,9 @@ export interface ServedCode {
 }
 
 export interface CommandFolder {
-  /** The command runs in a copy of this folder. By default, its folder is empty. */
+  /** The command runs in a copy of this directory. By default, it runs in an empty one. */
   readonly dir?: string | undefined;
-  /** The names of entries to leave out of `dir`, at any depth. */
+  /** The names of entries to exclude from `dir`, at any depth. */
   readonly exclude?: readonly string[] | undefined;
   /** Each worker installs the npm packages of `dir` once, and its node_modules is not sent. */
   readonly npm?: boolean | undefined;

@@ -13,7 +13,7 @@ import { serviceNameProblem } from "../../protocol/services/names.ts";
 import type { Exchange } from "../exchange.ts";
 import type { GatewayCall, GatewayCalls } from "./gateway-calls.ts";
 
-/** As for the global `fetch`. A `Request` will do, too. */
+/** The same options as for the global `fetch`. A `Request` is also accepted. */
 export interface FetchInit extends Pick<RequestInit, "method" | "headers" | "signal"> {
   /** The body of the request, which may also be an async iterable of bytes. */
   readonly body?: RequestInit["body"] | AsyncIterable<Uint8Array>;

@@ -1,7 +1,7 @@
 // The gateways that this program can reach, and its connections to them.
 //
 // - Only the first call waits for a master. Later the list is renewed in the background, and kept if no master
-//   answers, so calls go on while all masters are dead (P10).
+//   answers, so calls continue while all masters are dead (P10).
 // - The key goes over plain HTTP only to a gateway on this machine (D5).
 
 import { setMaxListeners } from "node:events";

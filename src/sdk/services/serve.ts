@@ -20,9 +20,9 @@ export type Servable = string | URL | readonly [program: string, ...args: string
 export interface ServeOptions<Cpu = number> extends ServiceSettings<Cpu>, CommandFolder {
   /** A command needs a name. A module's default is the name of its file, without the extension. */
   readonly name?: string | undefined;
-  /** What each worker installs before it starts a replica. Like `dir`, it must be given with each deploy. */
+  /** What each worker installs before it starts a replica. Like `dir`, it must be specified on every deploy. */
   readonly environment?: EnvironmentOptions | undefined;
-  /** Aborting it ends the wait. A deploy that the cluster has stored goes on. */
+  /** Aborts the wait. A deploy that the cluster has already stored continues. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -32,11 +32,11 @@ export interface Served {
   readonly version: number;
   /** False if nothing differed from what was running. */
   readonly changed: boolean;
-  /** An address for each route. It is empty if the leader hears from no gateway. */
+  /** An address for each route. It is empty if no gateway is connected to the leader. */
   readonly urls: readonly string[];
   /** The names of the tasks that `call` can run. */
   readonly functions: readonly string[];
-  /** What `skein serve` warns of, such as a replica that listens beyond loopback. It is absent if all is well. */
+  /** The warnings that `skein serve` prints, such as for a replica that listens beyond loopback. Absent if there are none. */
   readonly warnings?: readonly string[];
 }
 

@@ -9,27 +9,27 @@ import type { TaskNeeds } from "../../protocol/policy/policy.ts";
 import { amountsOf, defined, ms } from "../../protocol/policy/policy-spec.ts";
 import type { Cores, Duration } from "../../protocol/policy/units.ts";
 
-/** The settings of a service. What is left out stays as it was. */
+/** The settings of a service. Omitted settings keep their current values. */
 export interface ServiceSettings<Cpu = number> {
-  /** A number, or a range such as "1..10" that follows the load. A new service has 1. */
+  /** A number, or a range such as "1..10" to scale with load. Defaults to 1. */
   readonly replicas?: number | `${number}..${number}` | undefined;
-  /** Where browsers reach it: "/", "api.example.com", "example.com/v1". The list is replaced as a whole. */
+  /** Where browsers reach it: "/", "api.example.com", "example.com/v1". Replaces the entire list. */
   readonly routes?: readonly string[] | undefined;
-  /** The calls that one replica has at a time. A new service has 100. */
+  /** The maximum number of concurrent calls per replica. Defaults to 100. */
   readonly concurrency?: number | undefined;
-  /** The longest wait between the end of a request and the beginning of its response. "60s" at first. */
+  /** The maximum time between the end of a request and the start of its response. Defaults to "60s". */
   readonly timeout?: Duration | undefined;
-  /** How long a replica may take to become ready. "60s" at first. */
+  /** How long a replica may take to become ready. Defaults to "60s". */
   readonly start?: Duration | undefined;
-  /** How long the calls of a replica may take to end before it is stopped. "30s" at first. */
+  /** How long a replica's in-flight calls may take to finish before it is stopped. Defaults to "30s". */
   readonly drain?: Duration | undefined;
-  /** A path that answers 2xx while a replica is healthy. With "", an open port is enough. */
+  /** A path that returns 2xx while a replica is healthy. With "", an open port is enough. */
   readonly health?: string | undefined;
   /** Environment variables. Every value is kept secret, and null removes a variable. */
   readonly env?: Readonly<Record<string, string | null>> | undefined;
   /** Stops the old version before the new one starts. */
   readonly stopFirst?: boolean | undefined;
-  /** What each replica needs. Unlike a task, a replica takes no `cpu` unless it asks for some. */
+  /** What each replica needs. Unlike a task, a replica reserves no `cpu` by default. */
   readonly needs?: TaskNeeds<Cpu> | undefined;
 }
 

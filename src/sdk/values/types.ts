@@ -6,7 +6,7 @@ import type { Added } from "../../protocol/added.ts";
 import type { LaidOut } from "../../protocol/data/layout.ts";
 import type { CommandResult as CommandJson, StoredPayload } from "../../protocol/model.ts";
 
-/** The result of a successful command. For a unit test, `fakeCommandResult` of skein/testing makes one. */
+/** The result of a successful command. In unit tests, create one with `fakeCommandResult` from skein/testing. */
 export interface CommandResult extends Omit<CommandJson, "outputs">, Pick<LaidOut, "layout"> {
   /** The files that the command left in `$SKEIN_OUT`, by name. */
   readonly outputs: CommandOutputs;
@@ -15,8 +15,9 @@ export interface CommandResult extends Omit<CommandJson, "outputs">, Pick<LaidOu
 /**
  * Stored files by name. A hand-written output may be a plain `{ hash, size, encoding }`, as in 0.1.0.
  *
- * The compiler checks a written output against each side alone, but a read has the type of both sides at once.
- * No plain output fits both at once, because their private members conflict. So a read gives a `StoredFile`.
+ * The compiler checks an assigned output against each side of the intersection separately, but a read has the type
+ * of both sides. No plain output satisfies both, because their private members conflict, so a read returns a
+ * `StoredFile`.
  */
 export interface CommandOutputs extends BothSides {}
 
@@ -45,8 +46,8 @@ type Method = (...args: never) => unknown;
 type Refused = PromiseLike<unknown> | RegExp | { readonly [Symbol.toStringTag]: string };
 
 /**
- * The type in which a result arrives. Maps, Sets, bigints, typed arrays, errors and files keep their types.
- * The rest is as in JSON: a Date becomes text, an object loses its methods, and undefined becomes null.
+ * The type of a result after serialization. Maps, Sets, bigints, typed arrays, errors and files keep their types.
+ * Everything else follows JSON: a Date becomes a string, an object loses its methods, and undefined becomes null.
  */
 export type Json<T> = unknown extends T
   ? T
@@ -71,7 +72,7 @@ export type Json<T> = unknown extends T
                   ? { [Key in keyof T]: Field<T[Key]> } & StillError<T>
                   : never;
 
-/** In 0.1.0 a Buffer arrived as its JSON, so it still has these fields. */
+/** In 0.1.0 a Buffer was serialized as its JSON form, so it still has these fields. */
 export interface BufferJson extends Added<{ readonly type: "Buffer"; readonly data: number[] }> {}
 
 /** The compiler expands `X[]` lazily, which a recursive type needs. Only a mapped type keeps a tuple. */
@@ -95,7 +96,7 @@ export interface CannotBeSent<Why extends string> {
 }
 
 /**
- * The values that are still a `T` when they arrive. Use it to let the compiler check an input.
+ * The values that are still a `T` after serialization. Use it to type-check an input.
  *
  * @example
  * await skein.run(greet, row satisfies Sendable<Row>);

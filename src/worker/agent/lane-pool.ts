@@ -202,7 +202,7 @@ export class LanePool {
     lane.slot?.sleep?.(sleeper, true);
   }
 
-  /** The attempt goes on at once, even if its amounts are in use. */
+  /** The attempt resumes immediately, even if its amounts are in use. */
   wake(lane: Lane): void {
     const { sleeper } = lane;
     if (!sleeper) return;

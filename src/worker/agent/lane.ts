@@ -91,7 +91,7 @@ export class Lane {
     return this.#stalled > 0 || this.copying.some(({ owner }) => owner !== job);
   }
 
-  /** Notes whether a result waits for a store that fails. What waits in a full slot would hold the amounts in vain. */
+  /** Notes whether a result waits for a store that fails. What waits in a full slot would hold the amounts needlessly. */
   stall(given: SlotAttempt, on: boolean): void {
     this.#stalled += on ? 1 : -1;
     this.slot?.stall?.(given, on);

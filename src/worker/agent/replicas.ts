@@ -250,7 +250,7 @@ export class WorkerReplicas {
   }
 }
 
-/** A server may go on working after its last response, so a planned stop gives it its drain time again (V8). */
+/** A server may keep working after its last response, so a planned stop gives it its drain time again (V8). */
 function graceMsOf({ job, serving }: Replica, code: number): number {
   const { killGraceMs, serves } = job.descriptor;
   // One that hangs would only keep its successor from a GPU.

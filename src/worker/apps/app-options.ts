@@ -12,13 +12,13 @@ export interface WorkerApp {
   readonly dir?: string | undefined;
   /** The default is a hash of the lockfile and of the module's own files. */
   readonly version?: string | undefined;
-  /** Modules that Node imports first, as with its `--import`. They are found from `dir`. */
+  /** Modules that Node imports first, as with its `--import`. They are resolved from `dir`. */
   readonly imports?: readonly string[] | undefined;
   /** Files with variables for the tasks, as with Node's `--env-file`. */
   readonly envFiles?: readonly string[] | undefined;
   /** Reloads as soon as a file changes. Otherwise the worker notices a change when it starts a slot. */
   readonly watch?: boolean | undefined;
-  /** How long attempts may go on after a change, before they restart with the new code. The default is 10,000. */
+  /** How long attempts may keep running after a change, before they restart with the new code. The default is 10,000. */
   readonly graceMs?: number | undefined;
 }
 

@@ -2,7 +2,7 @@
 //
 // - A slot runs attempts only if the files were those of the announced version before and after it loaded them.
 // - All slots of the old version have exited before the new one is loaded. The worker is ailing meanwhile, so it gives
-//   back what has not started. Replicas and the running attempts of other jobs go on.
+//   back what has not started. Replicas and the running attempts of other jobs keep running.
 // - A module that cannot be loaded fails no attempt. The worker stays ailing and tries again. Only a task whose own memory
 //   limit is the cause fails, because it would wait forever.
 

@@ -49,7 +49,7 @@ export class BlobIndex {
   }
 
   /**
-   * Returns one message's worth of blobs that were not used for `ageMs`. Each call goes on where the last one
+   * Returns one message's worth of blobs that were not used for `ageMs`. Each call resumes where the last one
    * stopped, so that old blobs which must stay do not hide the others.
    */
   nextOldest(

@@ -206,7 +206,7 @@ export class Fetches {
     return sum;
   }
 
-  /** How many bytes must go before the first transfer that waits for room can start. */
+  /** How many bytes must be freed before the first transfer that waits for space can start. */
   get lackingBytes(): number {
     const [first] = this.#withoutRoom;
     return first ? this.#lacks(first) : 0;

@@ -3,7 +3,7 @@
 // - A caller names a replica, never an address. Only what the main thread has listed can be reached (D13).
 // - The 101 follows the connection to the replica. After any other answer, no byte has reached a replica, so the
 //   gateway may send its call elsewhere (G5).
-// - Nothing here asks a master or looks at a clock, so calls go on while all masters are dead (P10).
+// - Nothing here asks a master or looks at a clock, so calls continue while all masters are dead (P10).
 
 import { STATUS_CODES, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";

@@ -59,7 +59,7 @@ export class AttemptLogs {
   onGrown: (bytes: number) => void = () => {};
   readonly #o: Required<Omit<AttemptLogsOptions, "segmentBytes">>;
   readonly #open = new Map<string, AttemptLog>();
-  /** Logs are mostly read just after their end. And an attempt whose slot died may go on in another. */
+  /** Logs are mostly read just after their end. And an attempt whose slot died may continue in another. */
   #recent = {
     newer: new Map<string, AttemptLog>(),
     older: new Map<string, AttemptLog>(),

@@ -113,7 +113,7 @@ export class LogShipper {
     return [...new Set([...this.#kept, ...this.#o.masters()])];
   }
 
-  /** Goes on with the present masters, because the leader closes the session of a worker that said goodbye. */
+  /** Keeps the current masters, because the leader closes the session of a worker that said goodbye. */
   keepMasters(): void {
     this.#kept = this.#o.masters();
   }

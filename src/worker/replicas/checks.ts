@@ -5,7 +5,7 @@ import { connect, type NetConnectOpts } from "node:net";
 import { healthHeader } from "./wire.ts";
 
 export interface Fault {
-  /** `late`: nothing came in time. `closed`: nothing listens. `refused`: a 3xx or 4xx, which time will not mend. */
+  /** `late`: nothing came in time. `closed`: nothing listens. `refused`: a 3xx or 4xx, which waiting will not fix. */
   readonly kind: "late" | "closed" | "refused" | "failed";
   readonly text: string;
 }

@@ -40,7 +40,7 @@ export class HttpPool {
     return this.#agent.request(options);
   }
 
-  /** Sends further requests on new connections. Those under way go on, because they may merely be slow. */
+  /** Sends further requests on new connections. Those in flight continue, because they may merely be slow. */
   renew(): void {
     if (this.#ending.signal.aborted) return;
     const old = this.#agent;

@@ -70,7 +70,7 @@ export class CallContext {
     return new RetryAfter(when, options, Date.now());
   }
 
-  /** A call has no next attempt that could go on from a checkpoint. */
+  /** A call has no next attempt that could resume from a checkpoint. */
   get save(): () => Promise<void> {
     return async () => {};
   }

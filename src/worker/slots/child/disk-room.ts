@@ -1,5 +1,5 @@
 // Lets a slot's own writes wait while the worker's disk is full. That is not the task's fault, and it may have
-// computed for hours. The worker decides how long a wait lasts, and refuses one that would be in vain.
+// computed for hours. The worker decides how long a wait lasts, and refuses one that cannot succeed.
 
 import { systemCode } from "../../../lib/files/no-space.ts";
 import type { Question } from "../shared/file-questions.ts";

@@ -36,7 +36,7 @@ export async function* readStored(
   }
 }
 
-/** The worker gets a copy, because the task may go on writing to its file. */
+/** The worker gets a copy, because the task may keep writing to its file. */
 export async function putSource(
   asker: Asker,
   given: PutSource,
@@ -67,7 +67,7 @@ async function writeCopy(asker: Asker, source: Source, path: string): Promise<vo
   if (after.size !== size || after.mtimeMs !== before.mtimeMs) throw sourceChanged(source.name);
 }
 
-/** A stream can be read only once, so a write that found no room goes on where it stopped. */
+/** A stream can be read only once, so a write that found no space resumes where it stopped. */
 async function writeChunks(asker: Asker, source: Source, path: string): Promise<void> {
   await using handle = await whenRoom(asker, 0, () => open(path, "w"));
   let size = 0;

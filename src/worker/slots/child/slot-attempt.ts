@@ -163,7 +163,7 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
   }));
 }
 
-/** Whether a suspension has left behind the code that is being executed. A `wrap` goes on until the attempt ends. */
+/** Whether a suspension has left behind the code that is being executed. A `wrap` continues until the attempt ends. */
 export function isLeftBehind(host: AttemptHost, attempt: RunnerAttempt): boolean {
   return attempt.suspended !== undefined && !(isWrapOf(attempt) && host.isRunning(attempt));
 }

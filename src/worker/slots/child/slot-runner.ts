@@ -341,7 +341,7 @@ export class Runner implements AttemptHost {
     this.#flushScheduled = true;
     setImmediate(() => {
       this.#flushScheduled = false;
-      // If the loop is about to go on, the rows share a message with those of the next job.
+      // If the loop is about to continue, the rows share a message with those of the next job.
       if (!this.#runScheduled) this.outbox.flush();
     });
   }

@@ -35,7 +35,7 @@ export interface SlotSkeinOptions {
   readonly isReplica?: boolean;
   /** Only a retry has invoked children that are retries. Finding that out costs a request for each. */
   readonly mayBeRetry?: boolean;
-  /** After a suspension, returns the connection that takes this one's place, if the caller may go on. */
+  /** After a suspension, returns the connection that takes this one's place, if the caller may continue. */
   readonly successor?: () => SlotSkein | undefined;
 }
 

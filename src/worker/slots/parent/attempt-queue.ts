@@ -53,7 +53,7 @@ export interface SentAttempt {
   readonly job: JobDescriptor;
   done: boolean;
   logBytes: number;
-  /** Set at the first output. The process may go on printing long after the attempt has ended. */
+  /** Set at the first output. The process may keep printing long after the attempt has ended. */
   log?: AttemptLog;
   used?: SlotUsed;
   /** The most that the memory watch saw. Unlike the slot, it sees orphans, and it outlives a kill. */

@@ -56,7 +56,7 @@ export class AttemptTimers {
     this.#movedAt = this.#options.clock.now();
   }
 
-  /** An attempt that waits is not silent, and its `setup` is not slow. Its run timeout goes on. */
+  /** An attempt that waits is not silent, and its `setup` is not slow. Its run timeout keeps running. */
   waiting(entry: SentAttempt, what: Wait, isWaiting: boolean): void {
     const now = this.#options.clock.now();
     if (isWaiting && this.#waiter !== entry) {

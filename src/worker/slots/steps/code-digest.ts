@@ -4,7 +4,7 @@
 import { hash } from "node:crypto";
 import { hostname } from "node:os";
 
-/** Skein, systemd and shells set these anew for each process. */
+/** Skein, systemd and shells set these separately for each process. */
 const volatile =
   /^(SKEIN_.*|.*_VISIBLE_DEVICES|INVOCATION_ID|JOURNAL_STREAM|SYSTEMD_EXEC_PID|NOTIFY_SOCKET|TMPDIR|OLDPWD|SHLVL|NODE_OPTIONS|_)$/;
 

@@ -19,7 +19,7 @@ const finalCodes: readonly ErrorCode[] = [
   "replay_diverged",
 ];
 
-/** Marks an error of Skein that no retry can mend. */
+/** Marks an error of Skein that no retry can fix. */
 export function finalIfLasting(error: unknown): unknown {
   const lasts = error instanceof SkeinError && finalCodes.includes(error.code);
   return lasts ? Object.assign(error, { final: true }) : error;
