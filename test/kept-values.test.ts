@@ -68,17 +68,17 @@ test("a long value is stored, and its name keeps the files inside it", async () 
 });
 
 test.each([
-  ["cafe", "1", "beginning of a job's id"],
+  ["cafe", "1", "job id prefix"],
   ["..%2Fx", "1", "mistaken for a path"],
   ["a%0Ab", "1", "control characters"],
-  ["x?for=soon", "1", "not a duration"],
+  ["x?for=soon", "1", "not a valid duration"],
   ["x?for=0", "1", "no time"],
   ["x?until=1d", "1", "unknown field: until"],
   ["x", "{", "not JSON"],
   ["x", "", "not JSON"],
   ["x", " ".repeat(5 * 2 ** 20), "at most 4 MiB"],
   ["x?as=line", '@{"value":1,"refs":[]}', "stored is missing"],
-  ["x", JSON.stringify(tag("../up", "")), "cannot be the name of a file"],
+  ["x", JSON.stringify(tag("../up", "")), "is not a valid file name"],
   ["x", JSON.stringify(tag("genome.fa", "never")), "genome.fa is no longer stored."],
 ])("a bad request to keep %s is refused with its reason (%#)", async (path, body, why) => {
   expect((await put(path, body)).json["detail"]).toContain(why);

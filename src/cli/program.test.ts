@@ -214,7 +214,7 @@ describe("one job", () => {
       {
         "code": 3,
         "stderr": "error: There is no job beef.
-        fix  Check the id; \`skein job list\` shows what is there.
+        fix  Check the id; \`skein job list\` lists the jobs.
       ",
         "stdout": "",
       }
@@ -230,7 +230,7 @@ describe("one job", () => {
         "code": 5,
         "stderr": "error: The prefix matches several ids
         why  4f2a may be 4f2a0000, 4f2a1111.
-        fix  Give more characters.
+        fix  Use a longer prefix.
         more skein explain ambiguous
       ",
         "stdout": "",
@@ -302,7 +302,7 @@ describe("job cancel and retry", () => {
         "code": 8,
         "stderr": "✖ beef
       error: There is no GET /v1/jobs/beef here.
-        fix  Check the id; \`skein job list\` shows what is there.
+        fix  Check the id; \`skein job list\` lists the jobs.
       ✔ Job 4f2a91c0: 12 tasks cancelled.   see: skein job get 4f2a91c0
       ",
         "stdout": "",

@@ -63,5 +63,5 @@ test("no link in the destination leads a write outside it", async () => {
 
 test("a name that leaves its folder or that no disk takes is refused", async () => {
   for (const name of ["../a", "a/../../b", "/a", "", ".", "a/", "a\0", "x".repeat(300)])
-    await expect(pathBelow("out", name)).rejects.toThrow("cannot be the name of a file");
+    await expect(pathBelow("out", name)).rejects.toThrow("is not a valid file name");
 });

@@ -142,7 +142,7 @@ describe("an input", () => {
     [new AbortController(), "class AbortController"],
     [{ f: () => 1 }, ".f is a function"],
     [{ $skein: "Map", of: [] }, '"$skein"'],
-    [circle, "contains itself"],
+    [circle, "circular reference"],
   ])("that JSON would change is refused with its place: %#", async (input, place) => {
     const message = expect.stringContaining(place);
     expect(await ended(producer([accept]).enqueue("t", input))).toMatchObject({

@@ -36,7 +36,7 @@ describe("a body of pieces", () => {
         if (one.bytes.length === 0) return;
         body[index] = (body[index] ?? 0) ^ by;
         expect(() => decodePieces(body, crc32)).toThrow("CRC");
-        expect(() => decodePieces(body.subarray(0, -1), crc32)).toThrow("within a piece");
+        expect(() => decodePieces(body.subarray(0, -1), crc32)).toThrow("last piece is truncated");
       }),
     );
   });

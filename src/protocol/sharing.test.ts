@@ -18,7 +18,7 @@ test.each([
   [{ code: { kind: "command", argv: ["true"] } }, "A command cannot have perSlot"],
   [{ gang: true }, "A gang cannot have perSlot"],
   [{ needs: { amounts: { gpu: 1_000 } } }, "only cpu and memory, not gpu"],
-  [{ perSlot: 1 }, "leave it out for 1"],
+  [{ perSlot: 1 }, "omit it for 1"],
 ])("perSlot is refused with %j", (more, text) => {
   expect(() => sharedNeeds(specWith(more))).toThrow(text);
 });

@@ -13,8 +13,8 @@ test.each([
   [{}, { NODE_ENV: "production" }, "NODE_ENV is production"],
   [{}, { SKEIN_TOKEN: "secret" }, "SKEIN_TOKEN is set"],
   [{}, { SKEIN_URL: " " }, "SKEIN_URL is empty"],
-  [{ url: "" }, {}, "The option url is empty"],
-  [{ token: "secret" }, {}, "A token was given"],
+  [{ url: "" }, {}, "The url option is empty"],
+  [{ token: "secret" }, {}, "A token was passed"],
 ])("a temporary cluster says once what it is for %j and %j", (asked, env, reason) => {
   const lines = linesOf(asked, env, "A job has a delay");
   expect(lines).toEqual([expect.stringMatching(`^skein: ${reason}.*temporary cluster.*\n$`)]);

@@ -20,8 +20,8 @@ test.each([
 
 test.each([
   [{ A: "given", A_FILE: full }, "Both A and A_FILE are set."],
-  [{ A_FILE: empty }, "The file that A_FILE names is empty."],
-  [{ A_FILE: "the secret itself" }, "The file that A_FILE names cannot be read (ENOENT)."],
+  [{ A_FILE: empty }, "The file specified by A_FILE is empty."],
+  [{ A_FILE: "the secret itself" }, "The file specified by A_FILE cannot be read (ENOENT)."],
 ])("an unclear secret is refused, and not shown: %#", (env, message) => {
   expect(() => secretVariable(env, "A")).toThrow(expect.objectContaining({ message }));
 });

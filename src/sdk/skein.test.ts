@@ -175,10 +175,10 @@ describe("map", () => {
   });
 
   it.each([
-    ["a function", () => 1, /Input 1 cannot be serialised: it is a function/],
-    ["undefined", undefined, /Input 1 cannot be serialised: it is undefined/],
-    ["a Blob", { a: new Blob([]) }, /Input 1 cannot be serialised: at \.a: it is a Blob/],
-    ["a circle", circle(), /Input 1 cannot be serialised: .*circular/],
+    ["a function", () => 1, /Input 1 cannot be serialized: it is a function/],
+    ["undefined", undefined, /Input 1 cannot be serialized: it is undefined/],
+    ["a Blob", { a: new Blob([]) }, /Input 1 cannot be serialized: at \.a: it is a Blob/],
+    ["a circle", circle(), /Input 1 cannot be serialized: .*circular/],
   ])("refuses %s, naming the input", async (_, input, message) => {
     const { master, skein } = await connected();
     const error = await skein.map(echo, [0, input]).catch((caught: unknown) => caught);
@@ -195,7 +195,7 @@ describe("map", () => {
     expect(error).toMatchObject({
       code: "bad_input",
       message: expect.stringMatching(
-        /^Input 0 was refused by the task's schema at \/frame\/size: /,
+        /^Input 0 does not match the task's schema at \/frame\/size: /,
       ),
       details: { fields: [{ pointer: "/frame/size" }] },
     });
@@ -303,7 +303,7 @@ describe("a map with a key", () => {
     const again = skein.map(echo, numbers(100_000), { key: "once" });
     await expect(again).rejects.toMatchObject({
       code: "conflict",
-      message: `Job ${first.id}, which the key "once" stands for, was cancelled.`,
+      message: `Job ${first.id}, which has the key "once", was cancelled.`,
     });
   });
 });

@@ -159,9 +159,9 @@ describe("a spec", () => {
     const task = defineCommand({ name: "t", argv: ["true"], needs: { cpu: -1 } });
     expect(() => toSpec(task, code, {})).toThrow("needs.cpu: -1 is not a valid amount.");
     const misspelt: object = { attempts: 3 };
-    expect(() => toSpec(task, code, misspelt)).toThrow("There is no option attempts.");
+    expect(() => toSpec(task, code, misspelt)).toThrow("Unknown option attempts.");
     const deeper: object = { retry: { attempt: 3 } };
-    expect(() => toSpec(task, code, deeper)).toThrow("There is no retry.attempt.");
+    expect(() => toSpec(task, code, deeper)).toThrow("Unknown option retry.attempt.");
     expect(() => toSpec(task, code, { needs: { cpu: 1, memory: "lots" } })).toThrow(
       'needs.memory: "lots" is not a size.',
     );

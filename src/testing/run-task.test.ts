@@ -192,8 +192,8 @@ interface SkeinFailure {
 test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   ["used for two steps", (ctx) => Promise.all([ctx.step("a", () => 1), ctx.sleep("a", 1)])],
   ["waits inside the step", (ctx) => ctx.step("a", () => ctx.sleep("b", 1))],
-  ["cannot be the name", (ctx) => ctx.step("", () => 1)],
-  ["has no time", (ctx) => ctx.waitFor("a", undefined as never)],
+  ["is not a valid step or event name", (ctx) => ctx.step("", () => 1)],
+  ["has no duration or deadline", (ctx) => ctx.waitFor("a", undefined as never)],
   ["is not a duration", (ctx) => ctx.sleep("a", "soon")],
   ["longer than 5 years", (ctx) => ctx.sleep("a", "2000d")],
   ["cannot be recorded", (ctx) => ctx.step("a", () => () => {})],

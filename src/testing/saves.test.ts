@@ -31,8 +31,8 @@ describe("saves", { timeout: 120_000 }, () => {
   test("that are wrong are refused, and lose nothing", async () => {
     expect(await skein.run(tasks.savesWrongly, null)).toEqual({
       messages: [
-        "The step of a checkpoint must be a whole number from 0.",
-        "The value of step 6 cannot be saved: it is a function",
+        "The checkpoint number must be a non-negative integer.",
+        "Checkpoint 6 cannot be saved: it is a function",
         "Step 4 comes too late: step 5 is saved.",
       ],
       saved: { step: 5, value: null },

@@ -59,8 +59,8 @@ test("a command that does not start rejects with its last words, and mistakes ar
     code: "start_failed",
     message: expect.stringContaining("no database"),
   });
-  await expect(skein.serve(["true"])).rejects.toThrow(/needs a name/);
-  await expect(skein.serve(file, { dir })).rejects.toThrow(/has no folder/);
+  await expect(skein.serve(["true"])).rejects.toThrow(/name is required/);
+  await expect(skein.serve(file, { dir })).rejects.toThrow(/has no directory/);
   // @ts-expect-error the option is "routes"
   await expect(skein.serve(file, { route: "/" })).rejects.toThrow(/no option route/);
 });

@@ -39,7 +39,7 @@ function last(): SlotHandlers {
 }
 const trials = (): number => started.filter(({ job }) => job === 0).length;
 const gone = "could not be started: spawn /old/node ENOENT";
-const ailment = "/old/node is gone; start the worker again with the Node that is there";
+const ailment = "/old/node no longer exists; restart the worker with the installed Node";
 
 test("a worker whose slots all fail says why, and is well again by itself", () => {
   start().onExit(gone);
@@ -74,7 +74,7 @@ test("a slot that gives back its work, and runs none, is a doubt too", () => {
     const slot = start();
     slot.onReady();
     slot.onDropped([{ job: jobOf(1), task: 0, attempt: 1, fence: 1, input: new Uint8Array() }]);
-    slot.onExit("a command's folder could not be made");
+    slot.onExit("failed to create the command's directory");
   }
   expect(trials()).toBe(1);
 });
@@ -100,15 +100,15 @@ test("a worker that ends makes no more trials", () => {
 test.each([
   [
     "its process could not be started: spawn /opt/node 20/bin/node ENOENT",
-    "/opt/node 20/bin/node is gone; start the worker again with the Node that is there",
+    "/opt/node 20/bin/node no longer exists; restart the worker with the installed Node",
   ],
   [
-    "a command's folder could not be made: Error: ENOSPC: no space left on device, mkdir '/d/slots/4-ab/a1'",
+    "failed to create the command's directory: Error: ENOSPC: no space left on device, mkdir '/d/slots/4-ab/a1'",
     "its disk is full, or has no inodes left",
   ],
   [
     "its process was killed by SIGABRT: node[18411]: pthread_create: Resource temporarily unavailable",
-    "no more processes can be started there (ulimit -u, or memory)",
+    "it cannot start more processes (ulimit -u, or memory)",
   ],
 ])("%s", (reason, said) => {
   expect(ailmentOf(reason)).toBe(said);

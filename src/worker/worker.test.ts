@@ -174,7 +174,7 @@ test("drained, it says goodbye and ends with code 0", async () => {
   await writeFile(file, "");
   await master.until(() => ends().length === 1);
   recordAll();
-  expect(await worker.closed).toEqual({ code: 0, reason: "told to leave" });
+  expect(await worker.closed).toEqual({ code: 0, reason: "drain requested" });
   expect(master.received.at(-1)).toMatchObject({ kind: "goodbye" });
 });
 

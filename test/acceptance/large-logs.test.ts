@@ -65,13 +65,13 @@ describe.skipIf(chromiumFound === undefined)("large logs (skipped without Chromi
     for await (const { bytes } of client.logs(ids.huge, 0, { tail: 2 })) {
       tail.push(Buffer.from(bytes).toString());
     }
-    expect(tail.join("")).toContain("the output was cut here");
+    expect(tail.join("")).toContain("output truncated");
     // A killed worker is not a master error. A stalled loop would have lost the worker earlier.
     expect(cluster.errors).toEqual([]);
   });
 
   test.each([
-    ["huge", "the output was cut here"],
+    ["huge", "output truncated"],
     ["binary", "yyyyyyyy"],
     ["gaudy", "xxxxxxxx"],
   ] as const)("%s: the page takes a part, says so, and can be used", async (kind, shown) => {

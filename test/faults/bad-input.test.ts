@@ -39,7 +39,7 @@ test.each([
   [
     "connects at its top level",
     `${task} await connect();`,
-    "Define tasks in a module of their own",
+    "Define tasks in a separate module",
   ],
   ["exports no task", "export const n = 1;", "exports no task; it exports n"],
   [
@@ -105,7 +105,7 @@ test("a need that does not exist is refused, not forgotten: the task would run a
     // A program that is not type-checked can pass these values.
     const submitted = skein.submit(square, 1, { needs: needs as object });
     await expect(submitted).rejects.toMatchObject({ code: "invalid", kind: { exit: 2 } });
-    await expect(submitted).rejects.toThrow(/There is no needs\.\S+\./);
+    await expect(submitted).rejects.toThrow(/Unknown option needs\.\S+\./);
   }
 });
 

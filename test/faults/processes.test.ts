@@ -98,7 +98,7 @@ test("a worker with a wrong token ends, and says what opens the door", async () 
 test("a worker that reaches nobody says so, and goes on trying", async () => {
   const env = { SKEIN_URL: "http://127.0.0.1:1", SKEIN_TOKEN: "any" };
   const worker = new Said(["worker", "--data", folder, "--id", "lonely"], env);
-  await worker.says(/a master does not answer[^]*ECONNREFUSED/);
+  await worker.says(/master unreachable[^]*ECONNREFUSED/);
   expect(worker.child.exitCode).toBeNull();
   worker.child.kill("SIGTERM");
   expect(await worker.ended(15_000)).toBe(0);

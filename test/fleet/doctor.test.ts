@@ -38,7 +38,7 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
   test.each([
     ["a name that does not resolve", "nowhere.invalid", /name does not resolve/],
     ["a machine where nothing listens", "10.77.0.2", /connection refused.*--listen/],
-    ["another key", "10.77.0.1", /another cluster, or a proxy reads along/],
+    ["another key", "10.77.0.1", /a different cluster, or a proxy is intercepting TLS/],
   ])("names %s", async (_what, address, words) => {
     const env = { SKEIN_URL: address, SKEIN_TOKEN: newToken("1".repeat(32)) };
     expect((await doctor(laptop, [], env))["masters"]).toMatch(words);

@@ -18,7 +18,7 @@ describe("an invitation", () => {
     await desk.says(
       line.join(" "),
       7,
-      /proxy reads along. The token was not sent[^]*new key[^]*--via/,
+      /proxy is intercepting TLS. The token was not sent[^]*new key[^]*--via/,
     );
     const careless = new Said(line, { ...desk.env, NODE_TLS_REJECT_UNAUTHORIZED: "0" });
     expect(await careless.ended()).toBe(7);
@@ -29,8 +29,8 @@ describe("an invitation", () => {
   test("is not sent to another cluster, and still works at its own", async () => {
     const [one, other, desk] = [await listeningCluster(), await listeningCluster(), new Desk()];
     const token = await one.token("invite ana");
-    await desk.says(`join ${other.address} ${token} --debug`, 7, "It is another cluster");
-    await desk.says(`join http://${other.address} ${token}`, 7, "It is another cluster");
+    await desk.says(`join ${other.address} ${token} --debug`, 7, "It is a different cluster");
+    await desk.says(`join http://${other.address} ${token}`, 7, "It is a different cluster");
     await desk.says(`join ${one.address} ${token}`, 0, "ana may submit");
     expect(desk.files()).toEqual([`.config/skein/${one.address}.json`]);
     expect(statSync(join(desk.home, ...desk.files())).mode & 0o777).toBe(0o600);
@@ -147,7 +147,7 @@ describe("a joined worker", () => {
     await (await desk.work(await one.invite())).stop();
     const line = await other.invite("--uses 1");
     await desk.says(line, 5, /another cluster[^]*skein leave/);
-    await desk.says(`join ${other.address}`, 7, "It is another cluster");
+    await desk.says(`join ${other.address}`, 7, "It is a different cluster");
     await desk.says("leave", 0, "The token is revoked");
     await desk.work(line);
     expect(await one.holders()).toEqual([]);

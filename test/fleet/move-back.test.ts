@@ -111,7 +111,7 @@ describe.skipIf(findEtcd() === undefined)(
       await Promise.all([etcd.kill(1), etcd.kill(2)]);
       const change = () => first.client.setQueue("q", { paused: true }, { retryMs: 0 });
       const hint = () => change().catch((error: SkeinError) => error.hint);
-      await expect.poll(hint).toMatch(/gone for good, see `skein journal move/);
+      await expect.poll(hint).toMatch(/permanently lost, see `skein journal move/);
       await first.stop();
       await etcd.forceAlone(0);
       const payloads = join(a.dataDir, "masters", "m1", "payloads");

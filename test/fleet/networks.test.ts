@@ -22,7 +22,7 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     await expectTransfer(a, 1);
 
     nat.forget();
-    await worker.says(/lost a master/);
+    await worker.says(/lost connection to a master/);
     await expectTransfer(a, 2);
     expect(await task.finish()).toEqual(["borealis"]);
   });

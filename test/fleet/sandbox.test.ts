@@ -106,7 +106,7 @@ describe.skipIf(!mayNetwork)("a task that looks for tokens (needs root and names
     // The host's fake boot id covers a part of /proc, as a container does. The kernel then forbids a sandbox.
     const refused = boxed();
     expect(await refused.ended()).toBe(2);
-    expect(refused.stderr).toContain("--sandbox cannot work here");
+    expect(refused.stderr).toContain("--sandbox is unavailable on this machine");
     a.sh("umount /proc/sys/kernel/random/boot_id");
     await boxed().says(/works for/);
     expect(await foundOn("is=boxed")).toEqual([]);

@@ -20,10 +20,10 @@ test("with two joined clusters a command asks for --url, which takes a name or a
   await desk.says("leave", 2, "`skein leave film` or `skein leave lab`");
   await desk.says("status --json --url film", 0, film.id);
   await desk.says(`status --json --url ${lab.address}`, 0, lab.id);
-  await desk.says("status --url flim", 4, "not among the clusters joined here: film, lab");
+  await desk.says("status --url flim", 4, "not one of the clusters that this machine has joined: film, lab");
   await desk.says("__complete -- status --url f", 0, /^film\t.*\n$/);
   const mixed = { SKEIN_URL: "film", SKEIN_TOKEN: await lab.token("token create ci") };
-  expect((await desk.skein("status", mixed)).stderr).toContain("It is another cluster");
+  expect((await desk.skein("status", mixed)).stderr).toContain("It is a different cluster");
   await desk.says("leave lab", 0);
   await desk.says("status --json", 0, film.id);
 });
@@ -73,7 +73,7 @@ test("another cluster among the addresses does not stop a command or a program",
   await expect(connect({ url: other.address, token })).rejects.toMatchObject({
     code: "other_cluster",
   });
-  await expect(connect({ url, token: token.slice(0, -3) })).rejects.toThrow("not copied correctly");
+  await expect(connect({ url, token: token.slice(0, -3) })).rejects.toThrow("token is malformed");
 });
 
 test("a forwarded port keeps working when the master's own address is unreachable", async () => {

@@ -75,7 +75,7 @@ describe.skipIf(!mayNetwork).concurrent("a worker elsewhere (needs root and name
     expect(refused.stderr).toMatch(
       /"borealis" is used at 10\.77\.0\.2:\d+ and at 10\.77\.0\.3:\d+/,
     );
-    expect(refused.stderr).toMatch(/join again on the copy.*Do not run `skein leave`/);
+    expect(refused.stderr).toMatch(/rejoin on the clone.*Do not run `skein leave`/);
 
     const second = await joinAsWorker(copy, [...line, "--id", "copy"]);
     expect(await task.finish()).toEqual(["borealis"]);

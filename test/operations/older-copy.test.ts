@@ -97,7 +97,7 @@ test("after an older copy is put back, a new job gets no other job's outcome, an
   worker.child.kill("SIGCONT");
   await skein("job", "get", job, "--wait");
   expect(JSON.parse(await skein("results", job))).toMatchObject({ stdout: "NEW\n" });
-  await worker.says(/stopping its tasks and restarting/);
+  await worker.says(/stopping tasks and restarting/);
   expect(await waits.ended(), waits.stderr).toBe(5);
   expect(waits.stderr).toMatch(/older copy of .* data was put back/);
   const [aside = ""] = readdirSync(join(dir, "worker", "workers", "w1", "set-aside"));

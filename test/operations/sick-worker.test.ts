@@ -54,7 +54,7 @@ test.skipIf(!mayPlugIn)(
       "-c",
       "head -c 150000000 /dev/zero > $SKEIN_OUT/x",
     );
-    const said = "the master's disk has no room for its 143 MiB";
+    const said = "the master's disk has no space for its 143 MiB";
     await until(async () => (await verdictOf(skein)).includes(said));
     expect((await run(cluster, "run", "--", "echo", "another")).stdout).toBe("another\n");
     const id = (await skein.client.jobs()).items.find(({ state }) => state === "running")?.id ?? "";

@@ -67,7 +67,7 @@ test("tasks run in the worker's directory, with their variables, imports and wra
 });
 
 test("an exported child runs by name, and another one is refused with the reason", async () => {
-  const refusal = "The app acme-shop does not export this task hidden.";
+  const refusal = "The app acme-shop does not export the task hidden.";
   expect(await resultOf("parent")).toEqual([1, refusal]);
   const { items } = await skein.client.jobs({ filter: "task:quote" });
   expect(items).toMatchObject([{ app: "acme-shop", state: "succeeded" }]);
@@ -89,7 +89,7 @@ test("a worker that has loaded its app keeps no process of esbuild", async () =>
 test("a job waits while the module is broken, and the fix reaches it under a new version", async () => {
   const { pid } = (await worker()) ?? {};
   await terminal.write("price.js", "export const price = ;");
-  await up.prints(/cannot be loaded.*price\.js:1:/s);
+  await up.prints(/failed to load the app.*price\.js:1:/s);
   const job = await enqueue("quote");
   const why = async () => (await terminal.ok(`skein why ${job.id}`)).stdout;
   await expect.poll(why).toMatch(/cannot\s+load\s+the\s+app/);
@@ -101,7 +101,7 @@ test("a job waits while the module is broken, and the fix reaches it under a new
 });
 
 test.each([
-  ["absent.js", undefined, 1, /There is no file .*absent\.js/],
+  ["absent.js", undefined, 1, /File not found: .*absent\.js/],
   ["throws.js", 'throw new Error("no database")', 1, /Error: no database/],
   ["exits.js", 'console.error("set DB_URL"); process.exit(3)', 1, /code 3.*set DB_URL/s],
   ["typed.ts", "export const n: number = 1", 1, /Install tsx|exports no task/],

@@ -27,7 +27,7 @@ test("braces of a command that has no input are its own", async () => {
 
 test("what cannot be started has the exit code that a shell gives", async () => {
   const none = await skein(["run", "--", "no-such-tool"]);
-  expect([none.code, none.stderr]).toEqual([127, expect.stringContaining("no such program")]);
+  expect([none.code, none.stderr]).toEqual([127, expect.stringContaining("program not found")]);
   const plain = await skein(["run", "--", "/etc/passwd"]);
   expect([plain.code, plain.stderr]).toEqual([126, expect.stringContaining("chmod +x")]);
 });

@@ -16,11 +16,11 @@ test("--device may be repeated, and names may be paths and ids", () => {
 test.each([
   ["lacks a kind or names", ["gpu"]],
   ["lacks a kind or names", ["gpu="]],
-  ['"" cannot be a kind', ["=0"]],
-  ['"cpu" cannot be a kind', ["cpu=0,1"]],
-  ['"" cannot be the name', ["gpu=0,"]],
-  ['"fpga=a" cannot be the name', ["gpu=0,fpga=a"]],
-  ["gpu 0 is named twice", ["gpu=0,1", "gpu=0"]],
+  ['"" is not a valid device kind', ["=0"]],
+  ['"cpu" is not a valid device kind', ["cpu=0,1"]],
+  ['"" is not a valid device name', ["gpu=0,"]],
+  ['"fpga=a" is not a valid device name', ["gpu=0,fpga=a"]],
+  ["gpu 0 is listed twice", ["gpu=0,1", "gpu=0"]],
   ["share the variable SKEIN_DEVICES_A_B", ["a-b=0", "a.b=1"]],
   ["gpu has 65", [`gpu=${numbers(65).join()}`]],
   ["at most 64 kinds", numbers(65).map((n) => `k${n}=0`)],
@@ -33,7 +33,7 @@ test("an amount may repeat the number of devices, but not contradict it", () => 
   const offer = (gpu: number) => () =>
     checkOffer({ id: "w", amounts: { gpu }, devices: { gpu: ["0"] } });
   expect(offer(1_000)).not.toThrow();
-  expect(offer(4_000)).toThrow("differs from the number of its devices");
+  expect(offer(4_000)).toThrow("does not match its device count");
 });
 
 test("skein up gives no device to two workers", () => {

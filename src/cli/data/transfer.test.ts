@@ -124,7 +124,7 @@ describe.each(["SDK", "CLI"])("an upload by the %s", (kind) => {
   test("of a long stream stores nothing if the stream or the connection ends early", async () => {
     const { skein, store } = await start(kind);
     store.faults.push(hangUp);
-    await expect(skein.put(streamOf(large))).rejects.toThrow("The upload of file broke off");
+    await expect(skein.put(streamOf(large))).rejects.toThrow("The upload of file was interrupted");
     await expect(skein.put(streamOf(large, new Error("gone")))).rejects.toThrow(
       "failed after 1000000 bytes: gone",
     );
@@ -175,10 +175,10 @@ test("a file that is larger than any disk is refused before it is read", async (
 test("what cannot be read is refused with the reason", async () => {
   const { skein } = await start();
   const path = (await folderWith())("none");
-  await expect(skein.put({ path })).rejects.toThrow("no such file or folder");
+  await expect(skein.put({ path })).rejects.toThrow("no such file or directory");
   await expect(skein.put(createReadStream(path))).rejects.toThrow("ENOENT");
   await expect(skein.put(new PassThrough().destroy())).rejects.toThrow("Premature close");
-  await expect(skein.put("a", { name: "../a" })).rejects.toThrow("cannot be the name");
+  await expect(skein.put("a", { name: "../a" })).rejects.toThrow("is not a valid file name");
   await expect(skein.put(Promise.resolve("a") as never)).rejects.toThrow("Await it");
 });
 
@@ -213,7 +213,7 @@ test("a damaged download is repeated once, and never saved", async () => {
   const at = await folderWith();
   const file = await skein.put("right", { name: "a" });
   for (let i = 0; i < 3; i++) store.faults.push((_, response) => response.end("wrong"));
-  await expect(file.save(at("a"))).rejects.toThrow("a arrived damaged");
+  await expect(file.save(at("a"))).rejects.toThrow("a was corrupted in transit");
   expect(await readdir(at())).toEqual([]);
   await file.save(at("a"));
   expect(await readFile(at("a"), "utf8")).toBe("right");

@@ -88,7 +88,7 @@ test("an error of ours and one that is a bug differ in text and exit code", () =
   });
   expect(exitCodeOf(ours)).toBe(2);
   expect(describeError(ours, plain, false)).toMatchInlineSnapshot(`
-    "error: An input was refused
+    "error: Invalid input
       why  Input 3 was refused at /size: too big
            /name  missing
       fix  Correct the input.

@@ -126,5 +126,5 @@ test("an enqueue with the option gets a slot of its own, and cannot ask to share
   expect(() => enqueue(cluster, "fit", { retry, perSlot: 5 })).toThrow("perSlot");
   expect(() => enqueue(cluster, "fit", { retry, gang: true })).toThrow("gang");
   expect(() => enqueue(cluster, "fit", { retry: { memoryMax: 1_000 } })).toThrow("below");
-  expect(() => enqueue(cluster, "mail", { retry })).toThrow("a memory to begin with");
+  expect(() => enqueue(cluster, "mail", { retry })).toThrow("an initial memory size");
 });

@@ -29,16 +29,16 @@ test.each([
   ["https://data.example/a", "does not name a bucket"],
   ["s3://Data", "does not name a bucket"],
   ["s3://data:9000/a", "does not name a bucket"],
-  ["s3://id:se/cret@data", "must not hold keys"],
-  ["s3://data?endpoint=http://id:secret%40host", "must not hold keys"],
+  ["s3://id:se/cret@data", "must not contain credentials"],
+  ["s3://data?endpoint=http://id:secret%40host", "must not contain credentials"],
   ["s3://data?secret=1", "has an unknown or repeated parameter"],
   ["s3://data?region=a&region=b", "has an unknown or repeated parameter"],
-  ["s3://data/../b", "has an unusable prefix"],
-  ["s3://data?endpoint=minio:9000", "has a wrong value for endpoint"],
-  ["s3://data?endpoint=http://minio:99999", "has an unusable endpoint"],
-  ["s3://data?credentials=secret", "has a wrong value for credentials"],
+  ["s3://data/../b", "has an invalid prefix"],
+  ["s3://data?endpoint=minio:9000", "has an invalid value for endpoint"],
+  ["s3://data?endpoint=http://minio:99999", "has an invalid endpoint"],
+  ["s3://data?credentials=secret", "has an invalid value for credentials"],
 ])("%j is refused without being quoted", (url, fault) => {
   const hint = expect.not.stringContaining("cret");
-  const error = expect.objectContaining({ message: `The URL of --store ${fault}.`, hint });
+  const error = expect.objectContaining({ message: `The --store URL ${fault}.`, hint });
   expect(() => parseBucketUrl(url)).toThrow(error);
 });

@@ -187,7 +187,7 @@ describe("a packed folder", () => {
     const chunks = packFolder(folder);
     await chunks.next();
     change(join(folder, name));
-    await expect(buffer(chunks)).rejects.toThrow(`/${name}" changed while it was read`);
+    await expect(buffer(chunks)).rejects.toThrow(`/${name}" changed while it was being read`);
   });
 
   test.each([2 ** 33 - 1, 2 ** 33, 2 ** 40])("can have a file of %d bytes", async (size) => {
@@ -211,21 +211,21 @@ describe("a packed folder", () => {
 describe("an archive is refused", () => {
   const self = { path: "self", target: "." };
   test.each<[string, TestEntry[]]>([
-    ['"../x" is outside the folder', [{ path: "../x" }]],
-    ['"a/../../x" is outside the folder', [{ path: "a/../../x" }]],
-    ['/x" is outside the folder', [{ path: join(top, "x") }]],
+    ['"../x" is outside the directory', [{ path: "../x" }]],
+    ['"a/../../x" is outside the directory', [{ path: "a/../../x" }]],
+    ['/x" is outside the directory', [{ path: join(top, "x") }]],
     ['"l" is a link to "/', [{ path: "l", target: top }]],
     ['"a/l" is a link to "../.."', [{ path: "a/l", target: "../.." }]],
     ['"././l" is a link to ".."', [{ path: "././l", target: ".." }]],
     ['"l" is a link to "self/.."', [self, { path: "l", target: "self/.." }]],
-    ['"self/l" collides', [self, { path: "self/l", target: ".." }]],
-    ['"l" collides', [{ path: "l", target: "x" }, { path: "l" }]],
-    ['"a" collides', [{ path: "a" }, { path: "./a" }]],
+    ['"self/l" conflicts', [self, { path: "self/l", target: ".." }]],
+    ['"l" conflicts', [{ path: "l", target: "x" }, { path: "l" }]],
+    ['"a" conflicts', [{ path: "a" }, { path: "./a" }]],
     ['"h" is a hard link', [{ path: "h", type: entryType.hardLink, target: "../x" }]],
     ['"dev" is not a file', [{ path: "dev", type: "3" }]],
     ['nnn" has a name of more than 255 bytes', [{ path: "n".repeat(300) }]],
-    ['"a\\u0000b" has no valid name', [{ path: "a\0b" }]],
-    ['"." has no valid name', [{ path: "." }]],
+    ['"a\\u0000b" has an invalid name', [{ path: "a\0b" }]],
+    ['"." has an invalid name', [{ path: "." }]],
     ["header at byte 0 cannot be read", [{ path: "p", type: entryType.pax, size: 2 ** 32 }]],
   ])("with: %s", async (message, entries) => {
     await expect(unpack(archiveOf(...entries))).rejects.toThrow(message);
@@ -234,14 +234,14 @@ describe("an archive is refused", () => {
   const good = archiveOf({ path: "a", text: "1" }, { path: long, text: "2" });
 
   test.each([0, 100, 512, 513, 1_024, 1_600, 3_072])("if it ends after %d bytes", async (size) => {
-    await expect(unpack(good.subarray(0, size))).rejects.toThrow(`ends early, after ${size} bytes`);
+    await expect(unpack(good.subarray(0, size))).rejects.toThrow(`is truncated after ${size} bytes`);
   });
 
   test("if a header is damaged or zeroed", async () => {
     await expect(unpack(Buffer.from(good).fill(1, 1_030, 1_031))).rejects.toThrow(
       'no valid header at byte 1024. Its last entry is "a".',
     );
-    await expect(unpack(Buffer.from(good).fill(0, 1_024, 1_536))).rejects.toThrow("after its end");
+    await expect(unpack(Buffer.from(good).fill(0, 1_024, 1_536))).rejects.toThrow("trailing data");
   });
 
   test("if its source fails after the last entry, as for a wrong hash", async () => {

@@ -258,7 +258,7 @@ describe("a cursor", () => {
 describe("a list is refused", () => {
   test("with a parameter that it does not have, whatever it would show", async () => {
     const answer = problem(await world.get("/v1/jobs?state=failed"));
-    expect(answer).toContain("400 bad_request The query: there is no parameter state here");
+    expect(answer).toContain("400 bad_request The query: unknown parameter state here");
     expect(answer).toContain("?filter=NAME:VALUE");
     expect((await world.get("/v1/jobs?atLeast=1&limit=1")).status).toBe(200);
   });
@@ -266,11 +266,11 @@ describe("a list is refused", () => {
   test("with a filter that says nothing, and says what would", async () => {
     const answer = await jobs("stat:failed");
     expect(problem(answer)).toBe(
-      '400 bad_request filter: there is no field "stat" here. Did you mean state? ' +
-        "Fields here: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
+      '400 bad_request filter: unknown field "stat". Did you mean state? ' +
+        "Valid fields: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
     );
     expect(answer.json["errors"]).toEqual([
-      { pointer: "/filter", detail: 'there is no field "stat" here' },
+      { pointer: "/filter", detail: 'unknown field "stat"' },
     ]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");
     expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("the limit is 2,000");

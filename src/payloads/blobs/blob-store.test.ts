@@ -33,8 +33,8 @@ describe("storing", () => {
 
   it("wrong bytes, too many bytes and a source that breaks leave nothing", async () => {
     const { store, filesIn } = await newStore();
-    await expect(store.put(bytes.subarray(1), { hash })).rejects.toThrow("are not payload");
-    await expect(store.put(bytes.subarray(1), blob)).rejects.toThrow("5242880 were sent");
+    await expect(store.put(bytes.subarray(1), { hash })).rejects.toThrow("do not match payload");
+    await expect(store.put(bytes.subarray(1), blob)).rejects.toThrow("received 5242880");
     await expect(store.put(bytes, { maxBytes: 5 * mib })).rejects.toHaveProperty("code", "no_room");
     await expect(store.put(endsEarly())).rejects.toThrow(/^the source broke$/);
     expect([store.list(), filesIn("incoming")]).toEqual([[], []]);

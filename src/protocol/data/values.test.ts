@@ -132,9 +132,9 @@ describe("what would be lost", () => {
     ["at .body: it is a stream", { body: new ReadableStream() }],
     ["at [0]: it is a Blob. Store it with put()", [new Blob(["a"])]],
     ["at [0]: it is an iterator", [new Map().keys()]],
-    ["at [0]: it is an object of the class Secret", [new Secret()]],
-    ["at [0]: it is an object of the class WeakMap", [new WeakMap()]],
-    ["at .all[0]: it is circular", circle],
+    ["at [0]: it is an instance of Secret", [new Secret()]],
+    ["at [0]: it is an instance of WeakMap", [new WeakMap()]],
+    ["at .all[0]: it contains a circular reference", circle],
     ["at .a: it is a Promise", { a: { toJSON: async () => 1 } }],
     ["at .a: not now", { a: { toJSON: () => expect.fail("not now") } }],
     ["at .a: it refers to a job's output", { a: { [referenceMark]: true, toJSON: () => 1 } }],
@@ -152,14 +152,14 @@ describe("what would be lost", () => {
     const warnings = warn.mock.calls.map(([text]) => String(text));
     warn.mockRestore();
     expect(warnings.filter((text) => text.includes("Wallet"))).toEqual([
-      expect.stringContaining('The field "wallet" arrives empty'),
+      expect.stringContaining('The field "wallet" is serialized as empty'),
     ]);
     const arrived = decodeValue(json, (file) => file) as typeof value;
     expect(arrived).toEqual(JSON.parse(JSON.stringify(value)));
     expect(toPlain(json)).toBe(JSON.stringify(value));
-    expect(() => arrived.signal.aborted).toThrow("This AbortSignal arrived empty");
-    expect(() => arrived.wallet.n).toThrow("This Wallet arrived empty");
-    expect(() => "x".replace(arrived.rules[0] ?? "", "")).toThrow("This RegExp arrived empty");
+    expect(() => arrived.signal.aborted).toThrow("This AbortSignal was serialized as empty");
+    expect(() => arrived.wallet.n).toThrow("This Wallet was serialized as empty");
+    expect(() => "x".replace(arrived.rules[0] ?? "", "")).toThrow("This RegExp was serialized as empty");
   });
 });
 
@@ -188,7 +188,7 @@ describe("JSON that no encoder wrote", () => {
 
   it.each(["../x", "a/../../x", "/etc/x", "..", ""])("cannot name a file %j", (name) => {
     const json = JSON.stringify([fileTag({ ...ref, name })]);
-    expect(() => decode(json)).toThrow(/at \[0\]: .* cannot be the name of a file/);
+    expect(() => decode(json)).toThrow(/at \[0\]: .* is not a valid file name/);
     expect(() => toPlain(json, (file) => file.name)).toThrow(BadValue);
     expect(shownInput(json)).toBe(json);
   });

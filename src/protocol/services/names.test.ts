@@ -14,7 +14,7 @@ describe("the name of a service", () => {
   );
 
   it.each(["cafe", "1234", "facade"])("cannot be %s, which looks like a job's id", (name) => {
-    expect(serviceNameProblem(name)).toContain("job's id");
+    expect(serviceNameProblem(name)).toContain("job id prefix");
   });
 
   it.each([
@@ -43,7 +43,7 @@ describe("a route", () => {
 
   it.each([
     ["", "empty"],
-    ["https://example.com/", 'Leave out "https://"'],
+    ["https://example.com/", 'Remove "https://"'],
     ["localhost:8080/api", "port"],
     ["*.example.com", "wildcard"],
     ["/api/*", "wildcard"],

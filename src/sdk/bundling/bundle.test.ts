@@ -223,8 +223,8 @@ describe("loadTasks", () => {
       const error: unknown = await loadTasks(await source(name, text)).catch((e: unknown) => e);
       return (error as { hint?: string }).hint;
     };
-    expect(await hintOf("syntax.ts", "export const a = (1;")).toBe("Correct the syntax there.");
-    expect(await hintOf("gone.ts", 'import "no-such-package";')).toMatch(/Install the package/);
+    expect(await hintOf("syntax.ts", "export const a = (1;")).toBe("Fix the syntax error.");
+    expect(await hintOf("gone.ts", 'import "no-such-package";')).toMatch(/Install the missing package/);
     await source("there.ts", "export const a = 1;");
     expect(await hintOf("name.ts", 'import { b } from "./there.ts"; b();')).toBe(
       "Correct the named import.",
@@ -253,7 +253,7 @@ describe("loadTasks", () => {
     const throws = await source("throws.ts", 'throw new TypeError("no");');
     await expect(loadTasks(throws)).rejects.toMatchObject({
       code: "bundle_failed",
-      message: `${throws} threw while it was loaded: TypeError: no`,
+      message: `${throws} threw while loading: TypeError: no`,
     });
     const file = await source("top.ts", 'import { connect } from "skein"; await connect();');
     await expect(loadTasks(file)).rejects.toMatchObject({ code: "inside_task" });

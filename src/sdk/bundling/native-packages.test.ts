@@ -101,7 +101,7 @@ test("the first error stands if the second try fails too, or is refused", async 
   ).rejects.toMatchObject({ message });
   await expect(loaded({ ...files, ...locked({ version: "1.1.0" }) })).rejects.toMatchObject({
     message,
-    hint: expect.stringContaining("disagrees"),
+    hint: expect.stringContaining("is out of sync"),
   });
 });
 
@@ -139,10 +139,10 @@ const asking = (pic: string) => ({
 });
 test.each<[string, Files]>([
   ["it has pic 1.1.0, but 1.0.0 is installed", locked({ version: "1.1.0" })],
-  ["asks for another version of pic", { ...locked({}), ...asking("^2") }],
+  ["requires a different version of pic", { ...locked({}), ...asking("^2") }],
   ["it lacks gone", locked({ dependencies: { gone: "1" } })],
-  ["cannot be read as JSON", { "package-lock.json": "<<< sesame" }],
-  ["package.json cannot be read as JSON", { "package.json": "<<< sesame" }],
+  ["is not valid JSON", { "package-lock.json": "<<< sesame" }],
+  ["package.json is not valid JSON", { "package.json": "<<< sesame" }],
   ["local patch", { "patches/pic+1.0.0.patch": "" }],
   ["local patch", { ...locked({}), "patches/wrap++pic+1.0.0+001+fix.patch": "" }],
   ["local path", locked({ link: true })],
@@ -150,7 +150,7 @@ test.each<[string, Files]>([
   ["local path", asking("workspace:*")],
   ["password", locked({ resolved: address })],
   ["password", asking(address)],
-  ["names pci, which is not installed", setting({ install: ["pic", "pci"] })],
+  ["lists pci, which is not installed", setting({ install: ["pic", "pci"] })],
   ["not a list of packages", setting({ install: ["../pic"] })],
   ["skein.install and skein.external", setting({ install: ["pic"], external: ["pic"] })],
   [
@@ -163,7 +163,7 @@ test.each<[string, Files]>([
   ],
   ["does not exist", withFiles("absent")],
   ["not inside the project", withFiles("..")],
-  ["is a pattern", withFiles("*.html")],
+  ["is a glob pattern", withFiles("*.html")],
   ["never sent", withFiles(".npmrc")],
 ])("a project is refused before any upload: %s", async (text, files) => {
   const bundle = bundleOf({ ...listed, ...files });

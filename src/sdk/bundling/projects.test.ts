@@ -105,10 +105,10 @@ test("a .wasm file is imported as its bytes, and a listed package can be loaded 
 const withRequire =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 test.each([
-  ['export default new URL("./a.txt", import.meta.url);', /^main.ts looks for a file .*a\.txt/],
-  ["export default `${import.meta.dirname}/a.txt`;", /^main.ts looks for a file/],
+  ['export default new URL("./a.txt", import.meta.url);', /^main.ts reads a file .*a\.txt/],
+  ["export default `${import.meta.dirname}/a.txt`;", /^main.ts reads a file/],
   ["export default `${__dirname}/a.txt`;", /__dirname/],
-  [`${withRequire} export default require("./a.json");`, /looks for a file .*a\.json/],
+  [`${withRequire} export default require("./a.json");`, /reads a file .*a\.json/],
   [`${withRequire} export default require("tiny");`, /loads "tiny" with createRequire/],
   [`${withRequire} export default [require("fs"), import.meta.url];`, /^$/],
 ])("code that would fail on a worker gets a warning: %s", async (code, warning) => {
@@ -134,7 +134,7 @@ const inTask = frame("run (/w/bundles/tasks.ts");
 test.each([
   ["no luck", "", inPackage("@a/pic") + frame("__require (file:///w/bundles/b.mjs"), '["@a/pic"]'],
   ["no bindings file", "", inPackage("bindings") + inPackage("db") + inTask, '["db"]'],
-  ["open '/w/bundles/a.txt'", "ENOENT", inTask, "Files beside a module"],
+  ["open '/w/bundles/a.txt'", "ENOENT", inTask, "Files next to a module"],
   ["Cannot find module 'a'", "MODULE_NOT_FOUND", inTask, '"external"'],
   ["open '/data/a.txt'", "ENOENT", inPackage("fs-extra") + inTask, undefined],
   ["wrong input", "", inPackage("zod") + inTask, undefined],

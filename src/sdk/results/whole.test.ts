@@ -16,7 +16,7 @@ test("results of a job that the cluster has forgotten are said to be gone", asyn
   });
   await expect(job.results({ whole: true })).rejects.toMatchObject({
     code: "not_found",
-    message: `Job ${gone}, which job ${job.id} retries, is no longer kept.`,
+    message: `Job ${gone}, which job ${job.id} retries, is no longer retained.`,
   });
   expect(await job.results()).toEqual([1]);
 });

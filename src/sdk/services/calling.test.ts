@@ -190,7 +190,7 @@ describe("the choice of a gateway", () => {
       { network: "x", url: listed.localUrl },
     ];
     const { skein } = await connected(lists.map((more) => ({ listed: { ...listed, ...more } })));
-    await expect(skein.call("echo", 1)).rejects.toThrow(/listens only on its own machine/);
+    await expect(skein.call("echo", 1)).rejects.toThrow(/listens only on loopback/);
     expect(seen.connections).toBe(0);
   });
 
@@ -288,7 +288,7 @@ describe("fetch", () => {
       response.on("close", gone.resolve).writeHead(999).write("without end");
     });
     const { skein } = await connected([odd]);
-    await expect(skein.fetch("web")).rejects.toThrow(/web answered with the status 999/);
+    await expect(skein.fetch("web")).rejects.toThrow(/web responded with the invalid HTTP status 999/);
     await gone.promise;
     expect(odd.seen.calls).toBe(1);
   });

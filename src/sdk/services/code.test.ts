@@ -48,7 +48,7 @@ test("a folder is sent with its packages, and without any folder that holds a cl
   onTestFinished(() => void vi.unstubAllEnvs());
   const { text } = await packed(dir);
   expect(text.match(/KEPT-\d|SECRET/g)).toEqual(["KEPT-1", "KEPT-2", "KEPT-3"]);
-  await expect(packed(join(dir, "deep/state"))).rejects.toThrow(/holds the tokens of a cluster/);
+  await expect(packed(join(dir, "deep/state"))).rejects.toThrow(/contains cluster tokens/);
 });
 
 test("the same files give the same code, wherever and whenever they were written", async () => {

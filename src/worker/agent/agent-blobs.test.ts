@@ -13,7 +13,7 @@ function keeping(): World {
       return blobs;
     },
     resolveInput: (_job, _line, done) => {
-      done({ kind: "away", hash: blob(7).hash, message: "nobody could send it" });
+      done({ kind: "away", hash: blob(7).hash, message: "no peer could send it" });
       return () => {};
     },
   });

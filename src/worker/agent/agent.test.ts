@@ -557,7 +557,7 @@ describe("drain", () => {
     world.agent.leave("a signal", 0);
     world.slots[0]?.finish();
     world.clock.pass(10_000);
-    expect(world.exit).toBe("a signal; 1 reports stay in the spool");
+    expect(world.exit).toBe("a signal; 1 reports remain in the spool");
     expect(world.spooled).toHaveLength(1);
   });
 

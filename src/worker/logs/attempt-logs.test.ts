@@ -174,7 +174,7 @@ describe.each([
     held = false;
     const read = reading({ job: "../../../../etc" });
     await read.ended();
-    expect(read.parts.at(-1)?.problem).toMatch(/no output is kept here/);
+    expect(read.parts.at(-1)?.problem).toMatch(/no output is available/);
   });
 
   test("is no longer sent to a reader who stopped", async () => {
@@ -196,7 +196,7 @@ describe.each([
     end();
     const read = reading();
     await read.ended();
-    expect(read.text()).toMatch(/^x{90}y{10}!\n\[skein\] the output was cut here.*100 bytes\n$/);
+    expect(read.text()).toMatch(/^x{90}y{10}!\n\[skein\] output truncated.*100 bytes\n$/);
   });
 
   describe("on a disk that was full", () => {
@@ -226,7 +226,7 @@ describe.each([
       end();
       const read = reading();
       await read.ended();
-      expect(read.text()).toMatch(/^a\n!\n\[skein\] output is missing here.*\nb\n$/);
+      expect(read.text()).toMatch(/^a\n!\n\[skein\] output missing.*\nb\n$/);
       await logs.close();
       logs = new AttemptLogs({ dataDir, log: silentLog });
       const fromDisk = reading();
@@ -244,7 +244,7 @@ describe.each([
       end();
       const read = reading();
       await read.ended();
-      expect(read.text()).toMatch(/^a\n!\n\[skein\] output is missing here.*\n$/);
+      expect(read.text()).toMatch(/^a\n!\n\[skein\] output missing.*\n$/);
     });
 
     test("ends when the disk stays full", async () => {

@@ -189,7 +189,7 @@ test("a leader that has no room for it is lost patience with, and nothing of it 
   await expect.poll(() => said.length).toBeGreaterThan(0);
   // Meanwhile it holds up no other work.
   expect(results.bytes).toBe(0);
-  const why = "the master's disk has no room for its 2.9 MiB";
+  const why = "the master's disk has no space for its 2.9 MiB";
   await expect(storing).rejects.toMatchObject({ code: "journal_full", message: why });
   expect(new Set(said)).toEqual(new Set([why]));
   await settled();

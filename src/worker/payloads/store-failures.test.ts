@@ -14,7 +14,7 @@ function patient(size = 400_000_000) {
 
 test("a full disk is waited for, with words, and then no more", () => {
   const { clock, said, patience } = patient();
-  const why = "the master's disk has no room for its 381 MiB";
+  const why = "the master's disk has no space for its 381 MiB";
   for (let ms = 0; ms < limits.storePatienceMs; ms += 5_000) {
     patience.failed(full);
     clock.pass(5_000);

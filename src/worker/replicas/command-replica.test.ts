@@ -113,7 +113,7 @@ describe("a command as a replica", () => {
     await trial.prints("check 4");
     trial.cancel(endReasons.notReady);
     expect((await trial.ended())?.message).toContain(
-      "not ready after 60 s: /up answers 404 for the host localhost. --health needs a path",
+      "not ready after 60 s: /up returns 404 for the host localhost. Set --health to a path",
     );
     expect(trial.states).toEqual([]);
   });
@@ -123,7 +123,7 @@ describe("a command as a replica", () => {
     ["is killed", ["sh", "-c", "echo up; kill -9 $$"], "exit", /killed by SIGKILL/, undefined],
     ["fails", ["sh", "-c", "echo a; echo no URL >&2; exit 3"], "exit", /code 3/, "no URL"],
     ["throws", node('throw new Error("no URL")'), "exit", /code 1/, "Error: no URL"],
-    ["does not exist", ["no-such-server"], "load_error", /no such program/, undefined],
+    ["does not exist", ["no-such-server"], "load_error", /program not found/, undefined],
   ])("that %s ends with the reason as its last words", async (_, argv, reason, message, last) => {
     await using trial = new ReplicaTrial({ argv });
     const end = await trial.ended();

@@ -224,7 +224,7 @@ describe("a module that exports tasks", () => {
       expect(problem).toMatchObject({ code, detail: expect.stringContaining(detail) });
     }
     await trial.prints("aborted: slow ran longer");
-    await trial.prints("a call of fails failed: RangeError: too far");
+    await trial.prints("a call to fails failed: RangeError: too far");
     expect((await trial.call("half", "2")).status).toBe(200);
   });
 
@@ -234,7 +234,7 @@ describe("a module that exports tasks", () => {
     const call = trial.call("waits", "null", client.signal).catch(() => "left");
     await trial.prints("waits");
     client.abort();
-    await trial.prints("aborted: the caller has left");
+    await trial.prints("aborted: the caller disconnected");
     expect(await call).toBe("left");
   });
 

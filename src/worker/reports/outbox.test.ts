@@ -254,6 +254,6 @@ test("to the deadline of its drain: then they stay in the spool", () => {
   world.clock.pass(50_000);
   expect(world.exit).toBeUndefined();
   world.clock.pass(20_000);
-  expect(world.exit).toBe("told to leave; 1 reports stay in the spool");
+  expect(world.exit).toBe("told to leave; 1 reports remain in the spool");
   expect(endsIn(world.spooled)).toEqual(["1/0#1 128"]);
 });

@@ -104,7 +104,7 @@ test("a file that is no spool is set aside, never deleted", async () => {
   await writeFile(file, "what is this?");
   expect(await load()).toEqual(nothing);
   const [aside] = await readdir(folder);
-  expect(aside).toMatch(/damaged/);
+  expect(aside).toMatch(/corrupt/);
 });
 
 test("no file is no problem", async () => {

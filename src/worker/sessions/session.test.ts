@@ -386,7 +386,7 @@ test("a worker whose own token is unknown says so once and keeps asking, until t
   using side = new Side([master.url], null, clock, newToken(undefined));
   await side.redial(clock, 3);
   expect(side.refusals).toEqual([]);
-  expect(side.warnings).toEqual([expect.stringMatching(/keeps asking.*answer 1/)]);
+  expect(side.warnings).toEqual([expect.stringMatching(/and retrying.*answer 1/)]);
   ended = true;
   clock.pass(5_000);
   await master.until(() => side.refusals.length > 0);

@@ -94,10 +94,10 @@ test("the links of several results in an input lead to their own files", async (
 });
 
 test.each([
-  ["bad_input", '"../x" cannot be the name of a file', { ...clip, name: "../x" }],
+  ["bad_input", '"../x" is not a valid file name', { ...clip, name: "../x" }],
   ["bad_input", "its name is too long", { ...clip, name: "n".repeat(300) }],
   ["bad_input", '"l" is a link to ".."', store.folder("d", { path: "l", target: ".." })],
-  ["bad_input", "The archive is broken", { ...clip, encoding: "tar" }],
+  ["bad_input", "The archive is corrupt", { ...clip, encoding: "tar" }],
   ["no_input", "nobody has away", new FakeStore().file("away", "?")],
 ])("a command does not start, and ends with %s: %s", async (reason, message, file) => {
   const value = { message: expect.stringContaining(message) };

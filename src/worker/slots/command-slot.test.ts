@@ -49,7 +49,7 @@ describe("a command", () => {
     await using trial = new Trial({ command: { argv: ["no-such-tool"], env: {}, stdin: "none" } });
     const { reason, value } = await trial.one();
     expect(reason).toBe("load_error");
-    expect(value.message).toMatch(/"no-such-tool" could not be started: there is no such program/);
+    expect(value.message).toMatch(/"no-such-tool" could not be started: program not found/);
     expect(value.exitCode).toBe(127);
     await trial.until(() => folders(trial).length === 0);
   });
@@ -64,7 +64,7 @@ describe("a command", () => {
     expect(await one("/etc/passwd")).toEqual([126, expect.stringMatching(/chmod \+x/)]);
     expect(await one("/none/x")).toEqual([127, expect.stringMatching(/no such file on this/)]);
     const [code, text] = await one("./nightly.sh");
-    expect([code, text]).toEqual([127, expect.stringMatching(/an empty folder of its own/)]);
+    expect([code, text]).toEqual([127, expect.stringMatching(/its own empty directory/)]);
     expect(text).not.toContain("PATH");
     expect(await one("./none.sh", { cwd: "/etc" })).toEqual([
       127,
@@ -72,7 +72,7 @@ describe("a command", () => {
     ]);
     expect(await one("pwd", { cwd: "/none" })).toEqual([
       126,
-      expect.stringMatching(/no folder \/none/),
+      expect.stringMatching(/directory \/none does not exist/),
     ]);
   });
 

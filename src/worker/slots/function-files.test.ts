@@ -28,7 +28,7 @@ describe("a function", () => {
 
   test("gets an error for a file that is shorter than its size says", async () => {
     const { message } = await valueOf("return file.text()", { ...digits, size: 11 });
-    expect(message).toBe("a/digits.txt ends after 10 of 11 bytes");
+    expect(message).toBe("a/digits.txt is truncated at 10 of 11 bytes");
   });
 
   test("gets a path with the file's name, or saves its own copy", async () => {
@@ -58,7 +58,7 @@ describe("a function", () => {
     const end = await run("await file.path()", store.folder("bad", { path: "../x" }));
     expect([end.reason, end.value.message]).toEqual([
       "final_error",
-      `The archive's entry "../x" is outside the folder.`,
+      `The archive entry "../x" is outside the directory.`,
     ]);
   });
 

@@ -66,7 +66,7 @@ it.each([
   await once(squatter, "listening");
   expect(await runMember(trial, round, 1)).toMatchObject({
     reason: "given_back",
-    value: { message: `its port ${round.port + 1} was taken` },
+    value: { message: `its port ${round.port + 1} was in use` },
   });
   const end = await runMember(trial, await freeRound(hosts), 1, 2);
   expect(end?.value.stdout ?? end?.value).toBe("2 1 127.0.0.1");

@@ -108,7 +108,7 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
 
   test.each([
     ["process.exit(3)", "exited with code 3"],
-    ["process.kill(process.pid, 'SIGKILL')", "was killed by SIGKILL (the kernel"],
+    ["process.kill(process.pid, 'SIGKILL')", "was killed by SIGKILL (possibly by the kernel"],
     ["process.kill(process.pid, 'SIGHUP')", "was killed by SIGHUP"],
   ])("%s is reported with its cause", async (body, text) => {
     await using trial = boxed(running(`${body}; await new Promise(() => {});`));

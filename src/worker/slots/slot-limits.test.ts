@@ -276,6 +276,6 @@ describe("output", () => {
     const end = await trial.one();
     expect(end.logBytes).toBe(64 << 20);
     expect((await trial.output(0)).length).toBe(64 << 20);
-    expect(await trial.output(0, "stderr")).toMatch(/the output was cut here/);
+    expect(await trial.output(0, "stderr")).toMatch(/output truncated/);
   });
 });

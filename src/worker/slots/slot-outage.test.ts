@@ -85,14 +85,14 @@ describe.each([
     const { leader, trial, said } = await started({ ...kind, timeouts });
     leader.outage = away;
     trial.give({ code: charge() });
-    await expect.poll(() => said.why).toBe("a step waits to be recorded. The database is away");
+    await expect.poll(() => said.why).toBe("a step is waiting to be recorded. The database is away");
     await sleep(timeouts.runMs + 500);
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
     expect([trial.ends[0]?.reason, said.why]).toEqual(["succeeded", undefined]);
     expect(await trial.output(0)).toBe("charged\n");
     expect(await trial.output(0, "stderr")).toBe(
-      "[skein] A step waits to be recorded. The database is away.\n",
+      "[skein] A step is waiting to be recorded. The database is away.\n",
     );
   });
 
@@ -110,7 +110,7 @@ describe.each([
     await expect.poll(() => said.why).toContain("The database is away");
     if (end.includes("reload")) trial.slot.stopAfterRecording();
     else trial.cancel(0, code, 1);
-    await expect.poll(() => said.warnings).toEqual([expect.stringContaining("is not stopped")]);
+    await expect.poll(() => said.warnings).toEqual([expect.stringContaining("not stopping a slot")]);
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
     expect([trial.ends[0]?.reason, values().length]).toEqual([endReason(code).name, 1]);
@@ -133,7 +133,7 @@ test("a step does not begin while the leader has no room", async () => {
   trial.give({ code: charge() });
   await expect
     .poll(() => said.why)
-    .toBe("its next step waits until it can be recorded. The database is full");
+    .toBe("its next step is waiting until it can be recorded. The database is full");
   expect(values()).toEqual([]);
   leader.blocked = undefined;
   await trial.until(() => trial.ends.length > 0);

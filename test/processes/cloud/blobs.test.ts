@@ -111,7 +111,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
       "Create the bucket",
     );
     expect(await refusal(bucketKeys, url.replace("//", `//id:${secret}@`))).toContain(
-      "must not hold keys",
+      "must not contain credentials",
     );
 
     writeFileSync(machines.file("secret"), `${secret}\n`);

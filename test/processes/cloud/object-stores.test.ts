@@ -155,7 +155,7 @@ describe.skipIf(!weed.path)(`a bucket${weed.whySkipped}`, () => {
     const { store, proxy } = await proxied();
     const page = "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>";
     proxy.fault = only(/list-type/, answers(200, page));
-    await expect(listed(store)).rejects.toThrow("S3 does not allow");
+    await expect(listed(store)).rejects.toThrow("invalid S3 response");
   });
 
   test("AWS's chain is asked for each request, and its failure or absence has a remedy", async () => {
@@ -170,7 +170,7 @@ describe.skipIf(!weed.path)(`a bucket${weed.whySkipped}`, () => {
       undefined,
       "renewed",
     ]);
-    await expect(store.get("a")).rejects.toMatchObject({ todo: expect.stringContaining("a role") });
+    await expect(store.get("a")).rejects.toMatchObject({ todo: expect.stringContaining("an IAM role") });
     const absent = () => {
       throw new Error("Cannot find module");
     };

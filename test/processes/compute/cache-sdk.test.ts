@@ -116,7 +116,7 @@ test("the runs of a schedule share their results", async () => {
 test.each([
   [{ cache: "1d" }, "must be an object"],
   [{ cache: { ttl: 1 } }, "cache.ttl"],
-  [{ gang: true }, "not for a gang"],
+  [{ gang: true }, "cannot be used with a gang"],
 ])("%j is refused", async (options: object, words) => {
   await expect(skein.map(draw, ["a", "b"], options)).rejects.toThrow(words);
 });

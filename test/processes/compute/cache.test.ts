@@ -56,10 +56,10 @@ test("the next leader has the same results", async () => {
 });
 
 test.each([
-  ["map --cache --cwd . --input 1..2 -- true", "cannot see the files in --cwd"],
-  ["run --cache --gang 2 --in missing -- true", "not for a gang"],
+  ["map --cache --cwd . --input 1..2 -- true", "cannot track the files in --cwd"],
+  ["run --cache --gang 2 --in missing -- true", "cannot be used with a gang"],
   ["run --cache-age soon -- true", "--cache-age"],
-  ["enqueue mail --cache", "not for a named task"],
+  ["enqueue mail --cache", "cannot be used with a named task"],
   ["serve --name web --cache -- true", "not for a service"],
 ])("`skein %s` is refused", async (line, words) => {
   const { code, stderr } = await terminal.type(`skein ${line}`);

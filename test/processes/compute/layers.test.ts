@@ -70,7 +70,7 @@ test("a build has no result, whatever it prints or leaves in $SKEIN_OUT", async 
 test("a build that exits with 0 when its whole service is stopped leaves no layer", async () => {
   await using site = new Site();
   const { end } = site.start(["trap 'exit 0' TERM; kill $PPID $$; touch rest"]);
-  expect((await end).value.message).toBe("layer0: a signal has interrupted it");
+  expect((await end).value.message).toBe("layer0: it was interrupted by a signal");
   expect(site.files).toEqual([]);
 });
 
@@ -190,8 +190,8 @@ test.each([
     text,
     "names to strings",
   ]),
-  ['{"CUDA_VISIBLE_DEVICES": "0"}', "belongs to the worker"],
-  ['{"NPM_TOKEN": "a"}', "belongs to the worker"],
+  ['{"CUDA_VISIBLE_DEVICES": "0"}', "is reserved by the worker"],
+  ['{"NPM_TOKEN": "a"}', "is reserved by the worker"],
 ])("the variables %s are refused", async (text = "", why = "") => {
   await using site = new Site();
   writeFileSync(join(site.dir, "variables.json"), text);

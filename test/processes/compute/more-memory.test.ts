@@ -56,14 +56,14 @@ test("the advice of `skein job get` works when it is pasted", async () => {
   const first = await run("--needs memory=1GiB");
   expect(first).toMatch(/ cores\) +1\d\d MiB/);
   const [advice = ""] = /--needs .*/.exec(first) ?? [];
-  expect(await run(advice)).toMatch(/memory +1\d\d MiB at most, of (192|256) MiB/);
+  expect(await run(advice)).toMatch(/memory +1\d\d MiB peak, of (192|256) MiB/);
 });
 
 test.each([
   ["run --memory-max 1GiB -- true", "--needs memory="],
   ["run --needs memory=2GiB --memory-max 1024 -- true", "below the 2048 MiB"],
   ["run --needs memory=1GiB --memory-max lots -- true", "retry.memoryMax"],
-  ["run --needs memory=1GiB --memory-max 2GiB --gang 2 -- true", "not for a gang"],
+  ["run --needs memory=1GiB --memory-max 2GiB --gang 2 -- true", "cannot be used with a gang"],
   ["serve --name web --memory-max 2GiB -- true", "--needs memory="],
 ])("`skein %s` is refused", async (line, words) => {
   const { code, stderr } = await terminal.type(`skein ${line}`);

@@ -57,7 +57,7 @@ test("--npm needs a package.json, and a .venv gets a hint", async () => {
   await mkdir(join(terminal.project, "ml", ".venv"), { recursive: true });
   const { stderr } = await terminal.type("skein serve --name ml --npm --dir ml -- true");
   expect(stderr).toMatch(/--python[^]*has a package\.json/);
-  expect((await terminal.type("skein serve web.mjs --npm")).stderr).toContain("--npm needs");
+  expect((await terminal.type("skein serve web.mjs --npm")).stderr).toContain("--npm requires");
 });
 
 test("each deploy of a program has the environment that it names, and the files as they are now", async () => {

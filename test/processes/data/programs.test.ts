@@ -58,7 +58,7 @@ test("a kept value comes back with its types and files, whatever its size", asyn
   }
   await skein.keep("model", null);
   expect(await skein.kept("model")).toBeNull();
-  await expect(skein.keep("cafe", 1)).rejects.toThrow("beginning of a job's id");
+  await expect(skein.keep("cafe", 1)).rejects.toThrow("job id prefix");
   await expect(skein.keep("model", 1, { for: 0 })).rejects.toThrow("longer than 0 s");
   await expect(skein.keep("model", { page: Promise.resolve() })).rejects.toThrow("at .page");
 });

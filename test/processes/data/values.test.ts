@@ -97,7 +97,7 @@ test("a stored input brings its 200 files, and an old worker asks to be updated"
   const files = await Promise.all(Array.from({ length: 200 }, (_, i) => skein.put(`file ${i}`)));
   expect(await skein.run(useFiles, files, on("new"))).toBe("file 199");
   for (const input of [files, []]) {
-    await expect(skein.run(useFiles, input, on("old"))).rejects.toThrow(/runs 0\.1\.0.*update it/);
+    await expect(skein.run(useFiles, input, on("old"))).rejects.toThrow(/runs 0\.1\.0.*upgrade it/);
   }
 });
 

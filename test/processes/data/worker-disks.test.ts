@@ -48,7 +48,7 @@ describe.concurrent("a worker's disk", () => {
       writeFileSync(join(blobs, "fill"), Buffer.alloc(10 * mib));
       const job = await skein.map(readFile, [{ file }], scratch("w2"));
       const task = async () => JSON.stringify(await skein.client.task(job.id, 0));
-      await expect.poll(task).toContain("the worker has no room for made.bin (12 MiB)");
+      await expect.poll(task).toContain("the worker has no space for made.bin (12 MiB)");
       await expect.poll(task).toContain("no_input");
       disk?.free();
       expect(await job.results()).toEqual([file.hash]);

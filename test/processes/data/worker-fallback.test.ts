@@ -63,6 +63,6 @@ test("a worker of the first version exchanges large values with a new one, and r
     const job = await skein.map(makeText, [200_000], on(from));
     expect(await skein.run(measure, job.outputs, on(to))).toEqual([200_000]);
   }
-  await expect(skein.run(makeFile, mib, on("old"))).rejects.toThrow(/update it/i);
+  await expect(skein.run(makeFile, mib, on("old"))).rejects.toThrow(/upgrade it/i);
   await cluster.killWorker("old");
 });

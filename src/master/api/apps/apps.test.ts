@@ -39,7 +39,7 @@ test("a worker is refused for a name of another app, and for a manifest that is 
     message: expect.stringContaining("Rename one of the two tasks."),
   });
   expect(await refusalOf("w3", manifestOf(["mail", "mail"], "v1", "post"))).toMatchObject({
-    message: expect.stringContaining("a name is there twice"),
+    message: expect.stringContaining("duplicate name"),
   });
 });
 

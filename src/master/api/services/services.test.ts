@@ -133,7 +133,7 @@ describe("a deploy", () => {
   });
 
   test.each([
-    ["cafe", server, "beginning of a job's id"],
+    ["cafe", server, "job id prefix"],
     ["My_App", server, "lower-case"],
     ["web", { ...server, routes: ["localhost:80"] }, "port"],
     ["web", { code: { ...server.code, stdin: "input" } }, "has no input"],

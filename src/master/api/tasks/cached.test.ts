@@ -104,5 +104,5 @@ test("a file that goes between a hit and its record makes the next attempt compu
 
 test("the API refuses a cached gang", async () => {
   const { text } = await world.post("/v1/jobs", { spec: { ...spec, gang: true }, inputs: [1, 2] });
-  expect(text).toContain("not for a gang");
+  expect(text).toContain("cannot be used with a gang");
 });

@@ -48,7 +48,7 @@ test("a job shows its use and advice that keeps its other amounts, also from the
     "0.9 of 4 cores used (median of 3 attempts)",
     "310 MiB median, 420 MiB at most (task 1), of 4.0 GiB",
     "--needs cpu=1 memory=576MiB seats=1.5",
-    "would fit 8 at once on the workers, instead of 2",
+    "would fit 8 concurrently on the workers, instead of 2",
   ];
   expect(await said(job)).toEqual(expected);
   world.retire(job);
@@ -94,7 +94,7 @@ test("a named task is compared with the other jobs of its name", async () => {
   }
   await run([used(4, 4_000)]);
   expect((await said(ids[0] ?? "")).slice(0, 3)).toEqual([
-    "0.2 of 1 core used (median of 3 attempts in the last 3 jobs of its name)",
+    "0.2 of 1 core used (median of 3 attempts in the last 3 jobs with this name)",
     `200 MiB median, 900 MiB at most (job ${ids[2]?.slice(0, 8)}), none reserved`,
     "--needs cpu=0.2 memory=1152MiB",
   ]);

@@ -47,7 +47,7 @@ const cases: Case[] = [
   {
     name: "WorkerAiling",
     about: "w1",
-    text: "Worker w1 can start nothing now: /bin/node is gone; start the worker again.",
+    text: "Worker w1 can start nothing now: /bin/node is gone; restart the worker.",
     facts: { reason: "/bin/node is gone" },
     concludes: "It reported: /bin/node is gone.",
   },

@@ -48,7 +48,7 @@ describe("what is unknown", () => {
 
 describe("a trouble that has stopped, but is still open,", () => {
   test("is told in the past with its reason, and needs no repair", async () => {
-    const text = "Worker w3 can start nothing now: /bin/node is gone; start the worker again.";
+    const text = "Worker w3 can start nothing now: /bin/node is gone; restart the worker.";
     const story = new Story().at(110).trouble("WorkerAiling", "w3", { since: 100, text });
     expect(advice(await reportOn(story, w3))).toMatch(/^Log in to the machine of w3/);
     story.stopped = { WorkerAiling: 128 };

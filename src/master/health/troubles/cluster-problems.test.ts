@@ -95,7 +95,7 @@ test("a task that ran and whose result cannot be stored says so", async () => {
   const job = await world.submit([1]);
   await expect.poll(() => world.assigned(worker, job).length).toBe(1);
   const number = world.master.loop.peek((state) => state.jobNumbers.get(job) ?? 0);
-  const reason = "the master's disk has no room for its 400 MB";
+  const reason = "the master's disk has no space for its 400 MB";
   says(worker, { unstored: [{ job: number, task: 0, attempt: 1, why: reason }] });
   const name = `${job.slice(0, 8)}/0`;
   expect(await verdict()).toBe(`Task ${name} (echo) ran, and its result waits: ${reason}.`);
@@ -112,7 +112,7 @@ test("a stalled attempt says what it waits for, and is not taken for a result", 
   const job = await world.submit([1]);
   await expect.poll(() => world.assigned(worker, job).length).toBe(1);
   const number = world.master.loop.peek((state) => state.jobNumbers.get(job) ?? 0);
-  const reason = "a step waits to be recorded";
+  const reason = "a step is waiting to be recorded";
   says(worker, { unstored: [{ job: number, task: 0, attempt: 1, why: reason, isRunning: true }] });
   expect((await why(job)).verdict).toBe(
     `It runs on worker w1, and its timeouts are paused: ${reason}.`,

@@ -413,7 +413,7 @@ describe("the log of a replica", () => {
   });
 
   test("is the only kind that may have such positions", () => {
-    expect(() => segments.add(piece(bytes, { from: 2 ** 40 }), 1)).toThrow("impossible position");
+    expect(() => segments.add(piece(bytes, { from: 2 ** 40 }), 1)).toThrow("invalid position");
   });
 });
 

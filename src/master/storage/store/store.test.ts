@@ -82,7 +82,7 @@ test("callers share one upload, which can be read whole and in part", async () =
 
 test("nothing is uploaded from a damaged copy, below the feature level, or by a standby", async () => {
   const { secure, keys, state, store, troubles } = leader("bucket");
-  for (const wrong of ["a wrong value", "a large", "a large value!"]) {
+  for (const wrong of ["an invalid value", "a large", "a large value!"]) {
     await expect(secure(Buffer.from(wrong))).rejects.toMatchObject({ code: "payload_differs" });
   }
   state.featureLevel = 6;

@@ -87,7 +87,7 @@ test("a stream that is returned again gives 500, and the log says why", async ()
   const call = await serving(() => (kept ??= new Response(web(Readable.from([Buffer.from("a")])))));
   expect(await text(await call())).toBe("a");
   expect((await call()).statusCode).toBe(500);
-  expect(logged()).toContain("Make a new one for each call");
+  expect(logged()).toContain("Create a new Response for each call");
 });
 
 test.each<[string, (got: Response) => unknown]>([

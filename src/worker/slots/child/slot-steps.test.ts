@@ -55,13 +55,13 @@ test("a wrapper's step works before next(), and fails the attempt after a suspen
     await next();
     await ctx.step("after", () => ran.push("after"));
   });
-  expect(end).toMatchObject({ code: endReasons.error.code, ...refusal("after next() had ended") });
+  expect(end).toMatchObject({ code: endReasons.error.code, ...refusal("after next() had settled") });
   expect(ran).toEqual(["before"]);
 });
 
 test.each([undefined, () => 7])("a wrapper's wait does not outlast next() (%#)", async (run) => {
   const end = await attempt((ctx, next) => Promise.all([ctx.sleep("own", "1d"), next()]), run);
-  expect(end).toMatchObject(refusal("after next() had ended"));
+  expect(end).toMatchObject(refusal("after next() had settled"));
 });
 
 test("a wrapper cannot run the task inside a step", async () => {

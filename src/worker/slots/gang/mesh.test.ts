@@ -78,7 +78,7 @@ describe.each([
     const [a, b] = await round.pair(impatient);
     await Promise.all([a.gang.barrier(), b.gang.barrier()]);
     b.close();
-    await expect(a.gang.receive(1)).rejects.toThrow("The connection to rank 1 broke");
+    await expect(a.gang.receive(1)).rejects.toThrow("The connection to rank 1 was lost");
   });
 
   it("do not talk if they are of different rounds", async () => {
@@ -113,7 +113,7 @@ describe("a rank", () => {
     const floods = (await round.pair(impatient)).map(async ({ gang }) => {
       for (;;) await gang.send(1 - gang.rank, block);
     });
-    await expect(Promise.race(floods)).rejects.toThrow("Receive between the sends");
+    await expect(Promise.race(floods)).rejects.toThrow("Call receive between sends");
   });
 
   it("returns although neither rank has received what the other sent", async () => {
@@ -242,7 +242,7 @@ describe("a gang of one", () => {
     await expect(send(0, "text" as never)).rejects.toThrow("a Buffer or a typed array");
     await expect(send(0, new Uint8Array(limits.gangMessageBytesMax + 1))).rejects.toThrow("parts");
     await send(0, new Uint8Array(limits.gangUnreadBytesMax));
-    await expect(send(0, Buffer.of(1))).rejects.toThrow("Receive them before you send more");
+    await expect(send(0, Buffer.of(1))).rejects.toThrow("Receive those messages before sending more");
   });
 });
 

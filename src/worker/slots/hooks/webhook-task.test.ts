@@ -107,7 +107,7 @@ test.each<[string, Answer, string, string]>([
 
 test("a receiver that never answers fails the attempt", async () => {
   const { url } = await receiver(() => {});
-  await expect(callWebhook(work(url), ctx, 20)).rejects.toThrow("did not answer within");
+  await expect(callWebhook(work(url), ctx, 20)).rejects.toThrow("did not respond within");
 });
 
 test("an address that fetch refuses is not repeated, and a removed hook ends the job", async () => {

@@ -6,7 +6,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { StoreResultOptions } from "../../payloads/results.ts";
 import { Trial } from "../slot-trial.fixture.ts";
 
-const why = "the master's disk has no room for its 400 MB";
+const why = "the master's disk has no space for its 400 MB";
 const leavesOutput = {
   argv: ["sh", "-c", "echo x > $SKEIN_OUT/x"],
   env: {},
