@@ -78,7 +78,7 @@ test.each([
   ["x", "", "not JSON"],
   ["x", " ".repeat(5 * 2 ** 20), "at most 4 MiB"],
   ["x?as=line", '@{"value":1,"refs":[]}', "stored is missing"],
-  ["x", JSON.stringify(tag("../up", "")), "is not a valid file name"],
+  ["x", JSON.stringify(tag("../up", "")), "cannot be the name of a file"],
   ["x", JSON.stringify(tag("genome.fa", "never")), "genome.fa is no longer stored."],
 ])("a bad request to keep %s is refused with its reason (%#)", async (path, body, why) => {
   expect((await put(path, body)).json["detail"]).toContain(why);

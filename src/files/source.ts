@@ -175,7 +175,8 @@ async function* checked(read: () => Chunks, name: string) {
   try {
     for await (const chunk of read()) {
       const bytes = bytesOf(chunk);
-      if (!bytes) throw new TypeError(`it yielded a value of type ${typeof chunk} instead of bytes`);
+      if (!bytes)
+        throw new TypeError(`it yielded a value of type ${typeof chunk} instead of bytes`);
       size += bytes.length;
       for (let at = 0; at < bytes.length; at += chunkBytes)
         yield bytes.subarray(at, at + chunkBytes);

@@ -34,7 +34,7 @@ test("only the bytes that are asked for are read", async () => {
 test("a file that cannot fit into memory is refused before it is read", async () => {
   const { file, reads } = fileOf(5 * 2 ** 30);
   await expect(file.bytes()).rejects.toMatchObject({ code: "too_large" });
-  await expect(file.slice(0, 2 ** 30).text()).rejects.toThrow("one string");
+  await expect(file.slice(0, 2 ** 30).text()).rejects.toThrow("a single string");
   expect(reads).toEqual([]);
 });
 

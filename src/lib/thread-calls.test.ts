@@ -51,7 +51,7 @@ test("a call rejects at its time limit, and its late response is dropped", async
   await using thread = start({ clock });
   const held = thread.callWithin(100, "hold");
   clock.pass(100);
-  await expect(held).rejects.toThrow('did not answer "hold" within 100 ms');
+  await expect(held).rejects.toThrow('did not respond to "hold" within 100 ms');
   thread.send("release", []);
   expect(await thread.call("add", 1, 1)).toBe(2);
 });

@@ -204,9 +204,13 @@ class DiskStore implements PayloadStore {
   #drained(hash: PayloadHash, received: number): number {
     const size = this.#sizes.get(hash);
     if (size === undefined) {
-      throw new SkeinError("internal", `Payload ${hash} was freed while it was being uploaded again`, {
-        hint: "Retry the upload.",
-      });
+      throw new SkeinError(
+        "internal",
+        `Payload ${hash} was freed while it was being uploaded again`,
+        {
+          hint: "Retry the upload.",
+        },
+      );
     }
     if (size !== received) throw differs(hash, `expected ${size} bytes, but received ${received}`);
     return size;
@@ -435,5 +439,8 @@ function tooLarge(hash: PayloadHash, maxBytes: number): SkeinError {
 }
 
 function differs(hash: PayloadHash, why: string): SkeinError {
-  return new SkeinError("payload_differs", `The uploaded bytes do not match payload ${hash}: ${why}`);
+  return new SkeinError(
+    "payload_differs",
+    `The uploaded bytes do not match payload ${hash}: ${why}`,
+  );
 }

@@ -43,13 +43,7 @@ export const errorKinds = {
     "The request came from another website",
     "Call the API from a program, not from another site.",
   ),
-  not_found: kind(
-    404,
-    3,
-    false,
-    "Not found",
-    "Check the id; `skein job list` lists the jobs.",
-  ),
+  not_found: kind(404, 3, false, "Not found", "Check the id; `skein job list` lists the jobs."),
   archive_gone: kind(
     410,
     3,
@@ -160,13 +154,7 @@ export const errorKinds = {
     "The cluster is overloaded",
     "Retry after the delay in the Retry-After header.",
   ),
-  queue_full: kind(
-    429,
-    9,
-    true,
-    "The queue is full",
-    "Retry later, or raise the queue's limit.",
-  ),
+  queue_full: kind(429, 9, true, "The queue is full", "Retry later, or raise the queue's limit."),
   internal: kind(500, 70, true, "Internal error in the master", "Report it with the request id."),
   data_unusable: kind(
     500,

@@ -57,12 +57,12 @@ describe("a filter", () => {
 
 describe("a filter is refused that", () => {
   it.each([
-    ["statte:failed", 'no field "statte" here', "Did you mean state?"],
-    ["owner:ana", 'no field "owner" here', "Valid fields: state, queue, task, label.NAME, by"],
-    ["state:faild", 'no state "faild"', "Did you mean failed?"],
-    ["state", '"state" has no value', "Write state:open."],
-    ["state=failed", 'takes ":", not "="', "Write state:open."],
-    ["label:team", 'no field "label" here', "Did you mean label.NAME=?"],
+    ["statte:failed", 'unknown field "statte"', "Did you mean state?"],
+    ["owner:ana", 'unknown field "owner"', "Valid fields: state, queue, task, label.NAME, by"],
+    ["state:faild", 'unknown state "faild"', "Did you mean failed?"],
+    ["state", '"state" has no value', "Use state:open."],
+    ["state=failed", 'expects ":", not "="', "Use state:open."],
+    ["label:team", 'unknown field "label"', "Did you mean label.NAME=?"],
     ["label.=x", "the label name is missing", "label.team=film"],
     ["label.team:x", "has no value", "label.team=film"],
     ["created>soon", '"soon" is neither a duration nor a time', "1h30m"],
@@ -77,8 +77,8 @@ describe("a filter is refused that", () => {
     ["!", '"!" does not start with a field name', ""],
     ["!!state:failed", "does not start with a field name", ""],
     ["<script>", "does not start with a field name", ""],
-    ["__proto__:x", 'no field "__proto__" here', ""],
-    ["constructor:x", 'no field "constructor" here', ""],
+    ["__proto__:x", 'unknown field "__proto__"', ""],
+    ["constructor:x", 'unknown field "constructor"', ""],
   ])("says %s", (filter, why, hint) => {
     const text = refusal(filter);
     expect(text).toContain("bad_request filter: ");

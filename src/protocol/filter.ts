@@ -81,10 +81,9 @@ function parseTerm(resource: FilterResource, reader: FilterReader, now: number):
   }
   const wanted = isLabel ? "=" : ":";
   const example = isLabel ? `${labelPrefix}team=film` : `${field}:${exampleOf(kind)}`;
-  if (isLabel && field === labelPrefix)
-    throw bad("the label name is missing", `Use ${example}.`);
+  if (isLabel && field === labelPrefix) throw bad("the label name is missing", `Use ${example}.`);
   if (sign !== wanted) {
-    const why = sign === "" ? "has no value" : `takes "${wanted}", not "${sign}"`;
+    const why = sign === "" ? "has no value" : `expects "${wanted}", not "${sign}"`;
     throw bad(`${JSON.stringify(field)} ${why}`, `Use ${example}.`);
   }
   const values = reader.values(field);
@@ -207,7 +206,10 @@ class FilterReader {
 
   #stray(): SkeinError {
     const rest = JSON.stringify(this.text.slice(this.at, this.at + 20));
-    return bad(`unexpected ${rest} after a value`, "Separate terms with spaces, and quote values that contain special characters.");
+    return bad(
+      `unexpected ${rest} after a value`,
+      "Separate terms with spaces, and quote values that contain special characters.",
+    );
   }
 
   /** Consumes and returns the match of a sticky pattern, or "" if there is none. */

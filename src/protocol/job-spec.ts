@@ -170,7 +170,8 @@ export const jobSpecSchema = z.strictObject({
   /** @deprecated Its only effect is that tasks are not sent ahead. Use a label. */
   group: name.nullable().default(null).meta({
     deprecated: true,
-    description: "Its only effect is that tasks are not sent to workers ahead of time. Use a label instead.",
+    description:
+      "Its only effect is that tasks are not sent to workers ahead of time. Use a label instead.",
   }),
   /** Stores one copy of large results instead of two. */
   scratch: z.boolean().optional(),

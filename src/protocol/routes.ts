@@ -194,7 +194,8 @@ export const routes = {
     path: "/v1/jobs:retry",
     may: may.submit,
     only: ownJobs,
-    summary: "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
+    summary:
+      "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
     // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
     body: z.strictObject({
       ...bulkBody,

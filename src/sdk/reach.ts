@@ -94,10 +94,7 @@ function explain(
       return ["the host name cannot be resolved", "Check its spelling, or use the IP address."];
     case "EHOSTUNREACH":
     case "ENETUNREACH":
-      return [
-        "no route to host",
-        `Is the host up and reachable from this machine? ${firewall}`,
-      ];
+      return ["no route to host", `Is the host up and reachable from this machine? ${firewall}`];
     default:
       return [
         message || code,

@@ -87,9 +87,13 @@ export async function setSchedule(
     gangSize !== undefined &&
     !(Number.isInteger(gangSize) && gangSize >= 2 && gangSize <= limits.gangMax)
   ) {
-    throw new SkeinError("invalid", `A gang must have 2 to ${limits.gangMax} tasks, not ${gangSize}.`, {
-      hint: "Change or remove gangSize.",
-    });
+    throw new SkeinError(
+      "invalid",
+      `A gang must have 2 to ${limits.gangMax} tasks, not ${gangSize}.`,
+      {
+        hint: "Change or remove gangSize.",
+      },
+    );
   }
   const { signal } = options;
   const { cron, timezone, every, missed } = timing;

@@ -87,7 +87,7 @@ describe("a concurrency key", () => {
   it("is refused without either, or with a rate that has no period", () => {
     expect(() => sent({ key: "ai" })).toThrow("neither a limit nor a rate");
     expect(() => sent({ key: "ai", rate: "500" })).toThrow(
-      'concurrency.rate: "500" is not a rate.',
+      'concurrency.rate: "500" is not a valid rate.',
     );
   });
 });
@@ -115,8 +115,8 @@ describe("an option of the wrong shape, from a program without types,", () => {
     [{ needs: 2 }, "needs must be an object, not a number."],
     [{ concurrency: 5 }, "concurrency must be an object, not a number."],
     [{ concurrency: [{ key: "a", limit: 1 }] }, "concurrency must be an object, not an array."],
-    [{ concurrency: { key: "a", rate: { max: 9 } } }, "concurrency.rate: an object is not a rate."],
-    [{ retry: { backoff: { delay: 9 } } }, "retry.backoff: an object is not a duration."],
+    [{ concurrency: { key: "a", rate: { max: 9 } } }, "concurrency.rate: an object is not a valid rate."],
+    [{ retry: { backoff: { delay: 9 } } }, "retry.backoff: an object is not a valid duration."],
   ])("is refused by name: %j", (options, message) => {
     expect(() => toSpec(task, { kind: "command", argv: ["true"] }, options)).toThrow(message);
   });

@@ -45,7 +45,7 @@ describe("a duration", () => {
     "Infinity",
   ])("%j is refused", (text) => {
     expect(() => parseDuration(text, "timeouts.run")).toThrow(
-      `timeouts.run: ${JSON.stringify(text)} is not a duration.`,
+      `timeouts.run: ${JSON.stringify(text)} is not a valid duration.`,
     );
   });
 
@@ -78,7 +78,7 @@ describe("a duration", () => {
   });
 
   it.each([-1, Number.NaN, Infinity, 1e13])("%d is refused", (ms) => {
-    expect(() => parseDuration(ms)).toThrow("is not a duration");
+    expect(() => parseDuration(ms)).toThrow("is not a valid duration");
   });
 });
 
@@ -96,7 +96,7 @@ describe("a size", () => {
   it.each(["", "512", "512X", "5iB", "MiB", "-1MiB", "1,5GiB", "9999999TiB"])(
     "%j is refused",
     (text) => {
-      expect(() => parseSize(text)).toThrow("is not a size");
+      expect(() => parseSize(text)).toThrow("is not a valid size");
     },
   );
 
@@ -118,7 +118,7 @@ describe("a size", () => {
 
   it("of memory may be a number of MiB", () => {
     expect([parseMemoryMiB(512), parseMemoryMiB("1GiB")]).toEqual([512, 1024]);
-    expect(() => parseMemoryMiB(-1)).toThrow("is not a size");
+    expect(() => parseMemoryMiB(-1)).toThrow("is not a valid size");
   });
 });
 
@@ -163,7 +163,7 @@ describe("a spec", () => {
     const deeper: object = { retry: { attempt: 3 } };
     expect(() => toSpec(task, code, deeper)).toThrow("Unknown option retry.attempt.");
     expect(() => toSpec(task, code, { needs: { cpu: 1, memory: "lots" } })).toThrow(
-      'needs.memory: "lots" is not a size.',
+      'needs.memory: "lots" is not a valid size.',
     );
   });
 });

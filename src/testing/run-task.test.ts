@@ -194,7 +194,7 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   ["waits inside the step", (ctx) => ctx.step("a", () => ctx.sleep("b", 1))],
   ["is not a valid step or event name", (ctx) => ctx.step("", () => 1)],
   ["has no duration or deadline", (ctx) => ctx.waitFor("a", undefined as never)],
-  ["is not a duration", (ctx) => ctx.sleep("a", "soon")],
+  ["is not a valid duration", (ctx) => ctx.sleep("a", "soon")],
   ["longer than 5 years", (ctx) => ctx.sleep("a", "2000d")],
   ["cannot be recorded", (ctx) => ctx.step("a", () => () => {})],
   [

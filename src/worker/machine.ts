@@ -24,7 +24,9 @@ export function detectAmounts(said: Amounts = {}, capacity?: Capacity): Amounts 
 export function warnWithoutInit(log: Log, first = firstProgram()): void {
   if (first !== "node") return;
   const whose = process.pid === 1 ? "this worker is PID 1" : "PID 1 is node";
-  log.warn(`${whose}: orphaned processes will accumulate as zombies; start the container with --init`);
+  log.warn(
+    `${whose}: orphaned processes will accumulate as zombies; start the container with --init`,
+  );
 }
 
 /** Polls the free disk space so that `free` is cheap. */

@@ -74,7 +74,9 @@ export function checkOptions(options: WorkerOptions): void {
   const wrong = masters.find((url) => originOf(url) === undefined);
   if (wrong !== undefined || masters.length === 0) {
     const message =
-      wrong === undefined ? "A worker requires a master address" : `${wrong} is not a valid address`;
+      wrong === undefined
+        ? "A worker requires a master address"
+        : `${wrong} is not a valid address`;
     throw new SkeinError("usage", message, { hint: "Specify masters as http://host:7420." });
   }
   // Only a drill may use names that begin with a colon.

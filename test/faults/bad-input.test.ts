@@ -36,11 +36,7 @@ test.each([
     'Could not resolve "./nowhere.ts"',
   ],
   ["throws when it is loaded", `throw new Error("too early"); ${task}`, "too early"],
-  [
-    "connects at its top level",
-    `${task} await connect();`,
-    "Define tasks in a separate module",
-  ],
+  ["connects at its top level", `${task} await connect();`, "Define tasks in a separate module"],
   ["exports no task", "export const n = 1;", "exports no task; it exports n"],
   [
     "exports two",
@@ -82,14 +78,14 @@ test("a module that throws on the worker only fails its tasks, with the reason",
   expect(child.exitCode).toBe(1);
 });
 
-test("inputs that cannot be serialised are named, and their job is cancelled", async () => {
+test("inputs that cannot be serialized are named, and their job is cancelled", async () => {
   const self: unknown[] = [];
   self.push(self);
   const lost = [/x/, new WeakMap(), { page: Promise.resolve() }];
   for (const bad of [self, () => 1, undefined, Symbol("s"), ...lost]) {
     const mapped = skein.map(echo, [1, bad]);
     await expect(mapped).rejects.toMatchObject({ code: "bad_input" });
-    await expect(mapped).rejects.toThrow(/Input 1 cannot be serialised/);
+    await expect(mapped).rejects.toThrow(/Input 1 cannot be serialized/);
   }
   // There are enough inputs for the job to be created before the bad one is read.
   const many = function* () {
@@ -118,7 +114,7 @@ test("an iterable that throws cancels the job it was feeding", async () => {
   expect(await lastJobEnded()).toMatchObject({ task: "square", state: "cancelled" });
 });
 
-test("a result that cannot be serialised fails its task, with the reason", async () => {
+test("a result that cannot be serialized fails its task, with the reason", async () => {
   const job = await skein.map(cyclic, [null]);
   await expect(job.results()).rejects.toThrow(/bad_result.*Return plain values/s);
 });

@@ -213,7 +213,7 @@ describe("a person", () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     await desk.says(await cluster.invite("ana"), 0);
     await cluster.stop();
-    await desk.says("leave", 7, /No master answers[^]*--force/);
+    await desk.says("leave", 7, /No master is reachable[^]*--force/);
     await desk.says("leave --force", 0, /is not revoked[^]*skein token revoke ana/);
     expect(desk.files()).toEqual([]);
   });

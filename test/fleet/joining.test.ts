@@ -93,7 +93,9 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     expect(blocked.stderr).toContain(
       `No master is reachable at ${atlas.address}:7420: no response within 5 s.`,
     );
-    expect(blocked.stderr).toMatch(/firewall blocking TCP port 7420.*does not support HTTP proxies/);
+    expect(blocked.stderr).toMatch(
+      /firewall blocking TCP port 7420.*does not support HTTP proxies/,
+    );
     expect(blocked.stderr).not.toContain("hunter2");
     expect(blocked.code).toBe(7);
     expect((await on(cassini, forAna)).stderr).toContain("ana may submit from here");
@@ -129,7 +131,9 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     expect((await on(borealis, "join --label zone=second")).code).not.toBe(0);
     worker.signal("SIGTERM");
     await worker.ended();
-    expect(worker.stderr.split("the worker is exiting")[1]).not.toContain("lost connection to a master");
+    expect(worker.stderr.split("the worker is exiting")[1]).not.toContain(
+      "lost connection to a master",
+    );
     expect((await on(borealis, "join --cpus many")).code).toBe(2);
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ zone: "b" });

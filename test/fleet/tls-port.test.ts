@@ -75,7 +75,9 @@ test("browsers get the operator's certificate, also a renewed one, and tokens th
   expect(await byPin()).toMatchObject({ status: 200 });
 
   copyFileSync(second.certFile, first.certFile);
-  await expect.poll(() => lines.join(), patient).toMatch(/keeping the previous certificate.*does not match/);
+  await expect
+    .poll(() => lines.join(), patient)
+    .toMatch(/keeping the previous certificate.*does not match/);
   await visit(first);
   copyFileSync(second.keyFile, first.keyFile);
   await vi.waitFor(() => visit(second), patient);
@@ -88,7 +90,9 @@ test("unusable certificate files are named, and an expired one is reported once"
   const open = (files: object) => OwnCertificate.open({ ...good, ...files }, log);
   await expect(open({ certFile: `${good.certFile}.x` })).rejects.toThrow(/x cannot be read/);
   await expect(open({ certFile: good.keyFile })).rejects.toThrow(/key contains no certificate/);
-  await expect(open({ keyFile: good.certFile })).rejects.toThrow(/cert contains no unencrypted private key/);
+  await expect(open({ keyFile: good.certFile })).rejects.toThrow(
+    /cert contains no unencrypted private key/,
+  );
   await expect(open({ keyFile: other.keyFile })).rejects.toThrow(/does not match/);
   await expect(open({ keyFile: newKey() })).rejects.toThrow(/^The --key file you specified/);
   const certificate = await open({});

@@ -20,7 +20,11 @@ test("with two joined clusters a command asks for --url, which takes a name or a
   await desk.says("leave", 2, "`skein leave film` or `skein leave lab`");
   await desk.says("status --json --url film", 0, film.id);
   await desk.says(`status --json --url ${lab.address}`, 0, lab.id);
-  await desk.says("status --url flim", 4, "not one of the clusters that this machine has joined: film, lab");
+  await desk.says(
+    "status --url flim",
+    4,
+    "not one of the clusters that this machine has joined: film, lab",
+  );
   await desk.says("__complete -- status --url f", 0, /^film\t.*\n$/);
   const mixed = { SKEIN_URL: "film", SKEIN_TOKEN: await lab.token("token create ci") };
   expect((await desk.skein("status", mixed)).stderr).toContain("It is a different cluster");
@@ -113,7 +117,7 @@ test("a joined file may have a byte order mark and CRLF, and a damaged one is na
     text.replace("https", ""),
   ]) {
     writeFileSync(file, damaged);
-    await desk.says("job list --debug", 2, /film.json is damaged[^]*skein invite/);
+    await desk.says("job list --debug", 2, /film.json is corrupt[^]*skein invite/);
   }
   await desk.says(`${await film.invite("ana")} --as film`, 0);
   await desk.says("job list", 0);

@@ -25,7 +25,7 @@ test("Node is upgraded under a worker: it says so, and a sound one runs its work
 
   const held = run(cluster, "run", "--", "echo", "done");
   await until(async () =>
-    /^Worker old can start nothing now: .*node is gone/.test(await verdictOf(skein)),
+    /^Worker old can start nothing now: .*node no longer exists/.test(await verdictOf(skein)),
   );
   const { items } = await skein.client.jobs();
   // The worker's complaint is shown at once. The task that it gives back needs a commit first.

@@ -6,7 +6,7 @@ test("sizes and rates have units, except for 0", () => {
   const limits = { dataBytesMax: 0, dataBytesPerSecond: 1e8 };
   expect(dataLimitsOf({ dataMax: "0", dataRate: "100MB/s" })).toEqual(limits);
   expect(limitWords({ dataMax: "2GiB" })).toEqual(["--data-max", "2GiB"]);
-  expect(() => limitWords({ dataMax: "200" })).toThrow('--data-max: "200" is not a size.');
+  expect(() => limitWords({ dataMax: "200" })).toThrow('--data-max: "200" is not a valid size.');
   expect(() => limitWords({ dataRate: "0" })).toThrow("too slow");
 });
 

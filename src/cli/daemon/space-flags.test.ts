@@ -12,9 +12,9 @@ test("the history's size reaches a master as it was typed", () => {
 });
 
 test.each([
-  ["20", "is not a size"],
-  ["7d", "is not a size"],
-  ["-1GiB", "is not a size"],
+  ["20", "is not a valid size"],
+  ["7d", "is not a valid size"],
+  ["-1GiB", "is not a valid size"],
   ["0", "is too little"],
   ["63MiB", "is too little"],
 ])("--history %s is refused while the line is parsed", (size, why) => {
@@ -25,7 +25,7 @@ test("the archive's size reaches a master too, unless it is no size or too littl
   const flags = parse("--archive", "50GiB", "--history", "1GiB");
   expect(spaceWords(flags)).toEqual(["--history", "1GiB", "--archive", "50GiB"]);
   expect(spaceBytes(flags).archiveBytes).toBe(50 * 2 ** 30);
-  expect(() => parse("--archive", "30d")).toThrow("is not a size");
+  expect(() => parse("--archive", "30d")).toThrow("is not a valid size");
   expect(() => parse("--archive", "15MiB")).toThrow("--archive: 15MiB is too little");
 });
 
@@ -35,5 +35,5 @@ test("the database's room comes from its option or its variable, and must be a s
   expect(spaceBytes({}, env).databaseBytes).toBe(2e9);
   expect(spaceBytes(parse("--database-max", "3GB"), env).databaseBytes).toBe(3e9);
   expect(spaceWords(parse("--database-max", "3GB"))).toEqual(["--database-max", "3GB"]);
-  expect(() => spaceBytes({}, { SKEIN_DATABASE_MAX: "much" })).toThrow("is not a size");
+  expect(() => spaceBytes({}, { SKEIN_DATABASE_MAX: "much" })).toThrow("is not a valid size");
 });

@@ -73,11 +73,11 @@ test("a variable of a command holds whatever stands behind its name", () => {
 
 test("what the master says of a filter is told, with exit 2", async () => {
   await using cluster = await fakeCluster({
-    "GET /v1/jobs": () => problem("bad_request", 'filter: there is no field "stat" here.'),
+    "GET /v1/jobs": () => problem("bad_request", 'filter: unknown field "stat".'),
   });
   const { code, stderr } = await cluster.run("job list --filter stat:failed");
   expect(code).toBe(2);
-  expect(stderr).toContain('there is no field "stat" here');
+  expect(stderr).toContain('unknown field "stat"');
 });
 
 const [a, b] = [fakeJob().id, "00000000000000bb"];

@@ -105,7 +105,7 @@ test.each([
   ["master --port 70000", "from 0 to 65535"],
   ["master --cert a.pem", "--key"],
   ["worker --cpus many", "not a valid amount"],
-  ["worker --id a/b", "cannot be the id"],
+  ["worker --id a/b", "is not a valid worker id"],
   ["join --label sandbox=on", "Use --sandbox"],
   ["up --hide /etc", "Add --sandbox"],
   ["worker list", "is not a service"],

@@ -54,8 +54,7 @@ export function parseBucketUrl(text: string): BucketUrl {
   const style = query.get("style") ?? (given !== null || bucket.includes(".") ? "path" : "host");
   const root = URL.canParse(endpoint) ? new URL(endpoint).href.replace(/\/+$/, "") : "";
   const base = style === "path" ? `${root}/${bucket}` : root.replace("//", `//${bucket}.`);
-  if (!URL.canParse(base))
-    throw bad("has an invalid endpoint", "Use endpoint=https://HOST:PORT.");
+  if (!URL.canParse(base)) throw bad("has an invalid endpoint", "Use endpoint=https://HOST:PORT.");
   return {
     address: `s3://${[bucket, ...folders].join("/")}${given === null ? "" : `?endpoint=${root}`}`,
     base,

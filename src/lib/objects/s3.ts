@@ -129,6 +129,10 @@ export function awsChain(
   return () =>
     provide().catch((error: unknown) => {
       const message = `The AWS credential provider chain found no credentials for the bucket (${asError(error).name}).`;
-      throw new StoreUnavailable("refused", message, "Attach an IAM role to this machine or container.");
+      throw new StoreUnavailable(
+        "refused",
+        message,
+        "Attach an IAM role to this machine or container.",
+      );
     });
 }

@@ -94,7 +94,8 @@ async function certificateOf({ certFile, keyFile }: ListenOptions, hasTls: boole
   if (certFile === undefined || keyFile === undefined) {
     throw usage("A certificate and its key are both required.", "Use --cert FILE --key FILE.");
   }
-  if (!hasTls) throw usage("--cert requires TLS, which is disabled without --listen.", "Add --listen.");
+  if (!hasTls)
+    throw usage("--cert requires TLS, which is disabled without --listen.", "Add --listen.");
   return OwnCertificate.open({ certFile, keyFile }, log);
 }
 

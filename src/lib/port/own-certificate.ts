@@ -87,7 +87,10 @@ async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPai
 
 /** Returns when the certificate expires. */
 function checkPair({ certificate, key }: KeyPair, { certFile, keyFile }: CertificateFiles): number {
-  const leaf = orSay(`${certFile} contains no certificate.`, () => new X509Certificate(certificate));
+  const leaf = orSay(
+    `${certFile} contains no certificate.`,
+    () => new X509Certificate(certificate),
+  );
   // The empty passphrase keeps OpenSSL from asking for one on the terminal.
   const secret = orSay(`${keyFile} contains no unencrypted private key.`, () =>
     createPrivateKey({ key, passphrase: "" }),

@@ -120,7 +120,10 @@ async function list(root: string, folder: string, { skip, skipFolder }: PackOpti
         entries.push({ type: entryType.link, path, mode: 0o755, time: Infinity, target });
       } else if (found.isSocket()) sockets.push(shown);
       else
-        throw new TarError(`${quoted(shown)} is a pipe or a device.`, "Move it out of the directory.");
+        throw new TarError(
+          `${quoted(shown)} is a pipe or a device.`,
+          "Move it out of the directory.",
+        );
     } catch (error) {
       throw explained(quoted(shown), error);
     }
@@ -205,7 +208,10 @@ function explained(shown: string, error: unknown): TarError {
   const { code, message } = error as NodeJS.ErrnoException;
   if (code !== "ENOENT") {
     const why = message.split(",", 1)[0] ?? "";
-    return new TarError(`${shown} cannot be read (${why}).`, "Make it readable, or move it elsewhere.");
+    return new TarError(
+      `${shown} cannot be read (${why}).`,
+      "Make it readable, or move it elsewhere.",
+    );
   }
   // Node replaces the bytes that it cannot decode, and then finds no file of that name.
   if (!shown.includes("\ufffd")) return changed(shown);

@@ -234,7 +234,9 @@ describe("an archive is refused", () => {
   const good = archiveOf({ path: "a", text: "1" }, { path: long, text: "2" });
 
   test.each([0, 100, 512, 513, 1_024, 1_600, 3_072])("if it ends after %d bytes", async (size) => {
-    await expect(unpack(good.subarray(0, size))).rejects.toThrow(`is truncated after ${size} bytes`);
+    await expect(unpack(good.subarray(0, size))).rejects.toThrow(
+      `is truncated after ${size} bytes`,
+    );
   });
 
   test("if a header is damaged or zeroed", async () => {

@@ -66,7 +66,8 @@ export async function unpackFolder(
 function checked(entry: TarEntry): TarEntry {
   const { type, path, target } = entry;
   const parts = partsOf(path);
-  if (path.startsWith("/") || parts.includes("..")) throw refusal(entry, "is outside the directory");
+  if (path.startsWith("/") || parts.includes(".."))
+    throw refusal(entry, "is outside the directory");
   if (`${path}${target}`.includes("\0") || (parts.length === 0 && type !== entryType.folder)) {
     throw refusal(entry, "has an invalid name");
   }

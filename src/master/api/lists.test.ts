@@ -269,9 +269,7 @@ describe("a list is refused", () => {
       '400 bad_request filter: unknown field "stat". Did you mean state? ' +
         "Valid fields: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
     );
-    expect(answer.json["errors"]).toEqual([
-      { pointer: "/filter", detail: 'unknown field "stat"' },
-    ]);
+    expect(answer.json["errors"]).toEqual([{ pointer: "/filter", detail: 'unknown field "stat"' }]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");
     expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("the limit is 2,000");
   });

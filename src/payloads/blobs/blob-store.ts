@@ -362,7 +362,10 @@ export class BlobStore {
 function checkRoom(size: number, { maxBytes = Infinity }: BlobPutOptions): void {
   if (size <= maxBytes) return;
   const room = Math.max(0, maxBytes).toLocaleString("en-US");
-  throw new SkeinError("no_room", `The data exceeds the worker's available space of ${room} bytes.`);
+  throw new SkeinError(
+    "no_room",
+    `The data exceeds the worker's available space of ${room} bytes.`,
+  );
 }
 
 function checked(found: Measured, { hash = found.hash, size = found.size }: Expected): Measured {

@@ -93,7 +93,8 @@ export class BlobSender {
       return range;
     }
     const chunk = leastSent(sent, decodeWant(String(headers[headerNames.want] ?? ""), sent.length));
-    if (chunk === undefined) throw new SkeinError("bad_request", "The request does not specify a chunk.");
+    if (chunk === undefined)
+      throw new SkeinError("bad_request", "The request does not specify a chunk.");
     return { start: chunk * bytes, end: Math.min(size, (chunk + 1) * bytes) };
   }
 

@@ -109,7 +109,9 @@ describe("a master", () => {
     await failOnce("write", "ENOSPC", 1);
     await expect(client.push(forUploads, pieces())).rejects.toHaveProperty("code", "no_room");
     await expect(client.push(forUploads, broken())).rejects.toThrow("the source broke");
-    await expect(client.push(forUploads, pieces(), { size: 6 * mib })).rejects.toThrow("but received");
+    await expect(client.push(forUploads, pieces(), { size: 6 * mib })).rejects.toThrow(
+      "but received",
+    );
     await until(() => filesIn("incoming").length === 0);
     expect(store.list()).toEqual([]);
   });

@@ -195,7 +195,10 @@ function responseTo(sent: ClientRequest): Promise<IncomingMessage> {
 /** Ends the request if the step takes too long. The step also fails when the request is closed. */
 function within<T>(sent: ClientRequest, step: Promise<T>, ms: number): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => sent.destroy(new Error(`no response within ${ms / 1_000} s`)), ms);
+    const timer = setTimeout(
+      () => sent.destroy(new Error(`no response within ${ms / 1_000} s`)),
+      ms,
+    );
     // An error event comes first and says more, so its rejection gets time to arrive.
     const closed = () => {
       clearTimeout(timer);

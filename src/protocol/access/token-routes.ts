@@ -75,7 +75,8 @@ export const tokenRoutes = {
     path: "/v1/tokens/:name",
     may: may.signIn,
     only: "Only an admin may revoke tokens issued to another name.",
-    summary: "Revoke all tokens issued to a name, and list its remaining jobs and the tokens that it created",
+    summary:
+      "Revoke all tokens issued to a name, and list its remaining jobs and the tokens that it created",
     params: z.object({ name }),
     answer: endedTokensSchema,
   },

@@ -19,10 +19,16 @@ export function checkCallerId(id: unknown): string {
     throw invalid(`has more than ${most} characters`, "Use a hash of it.");
   }
   if (id === "." || id === "..") {
-    throw invalid(`cannot be "${id}", because URL normalization removes it from a path`, "Add a prefix.");
+    throw invalid(
+      `cannot be "${id}", because URL normalization removes it from a path`,
+      "Add a prefix.",
+    );
   }
   if (!/[\p{Cc}\p{Cs}]/u.test(id)) return id;
-  throw invalid("contains a control character or an unpaired surrogate", "Encode it, for example as base64.");
+  throw invalid(
+    "contains a control character or an unpaired surrogate",
+    "Encode it, for example as base64.",
+  );
 }
 
 function invalid(why: string, hint: string): SkeinError {

@@ -38,10 +38,7 @@ export const manifestSchema = z.strictObject({
     .array(manifestTaskSchema)
     .min(1)
     .max(limits.manifestTasksMax)
-    .refine(
-      (all) => new Set(all.map((task) => task.name)).size === all.length,
-      "duplicate name",
-    )
+    .refine((all) => new Set(all.map((task) => task.name)).size === all.length, "duplicate name")
     .refine(
       (all) => JSON.stringify(all).length <= limits.manifestBytesMax,
       `at most ${limits.manifestBytesMax} bytes`,

@@ -17,7 +17,8 @@ export function checkCache({ cache, gang, code }: Cacheable): void {
     const why = "cannot be used with a named task, because its code changes with its app";
     throw refusal(why, "Give the job an id so that it is created only once.");
   }
-  if (gang) throw refusal("cannot be used with a gang, because all members must run", "Remove the option.");
+  if (gang)
+    throw refusal("cannot be used with a gang, because all members must run", "Remove the option.");
   if (code?.cwd !== undefined)
     throw refusal("cannot track the files in --cwd", "Send them with --in or --dir instead.");
 }

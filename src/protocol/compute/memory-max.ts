@@ -16,7 +16,8 @@ export function memoryMaxFault({ retry, needs, gang, perSlot = 1 }: Raisable) {
     hint,
   });
   if (gang) return fault("cannot be used with a gang, because its members fail together");
-  if (perSlot > 1) return fault("cannot be used with perSlot, because those tasks share their memory");
+  if (perSlot > 1)
+    return fault("cannot be used with perSlot, because those tasks share their memory");
   if (memory === 0)
     return fault("requires an initial memory size", "Set needs.memory, as in --needs memory=1GiB.");
   if (most >= memory) return undefined;

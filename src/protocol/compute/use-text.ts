@@ -30,7 +30,10 @@ export function useLines(use: JobUseView): [name: string, text: string][] {
   }
   return [
     ["cpu", cpu ? `${coresText(cpu.medianCores)} ${ofCores} used${basis}` : `unknown, ${ofCores}`],
-    ["memory", `${peaks}, ${ofMemory}${use.ranOutOfMemory ? "; an attempt ran out of memory" : ""}`],
+    [
+      "memory",
+      `${peaks}, ${ofMemory}${use.ranOutOfMemory ? "; an attempt ran out of memory" : ""}`,
+    ],
   ];
 }
 

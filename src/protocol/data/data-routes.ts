@@ -42,7 +42,8 @@ export const dataRoutes = {
     method: "POST",
     path: "/v1/payloads:check",
     may: [...may.submit, "worker"],
-    summary: "Check whether an upload is needed and fits; bytes already stored are retained for another hour",
+    summary:
+      "Check whether an upload is needed and fits; bytes already stored are retained for another hour",
     body: z.strictObject({ hash: hash.optional(), size: z.int().min(0).optional() }).default({}),
     answer: z.object({ stored: stored.nullable() }),
   },
@@ -106,7 +107,8 @@ export const dataRoutes = {
     method: "GET",
     path: "/v1/data/:name",
     may: [...may.view, "worker"],
-    summary: "Download a kept file, a directory as a tar archive, or a value as JSON; supports Range",
+    summary:
+      "Download a kept file, a directory as a tar archive, or a value as JSON; supports Range",
     params: namePath,
     query: z.object({ as }),
     gives: ["application/octet-stream", "application/json", "application/x-ndjson"],

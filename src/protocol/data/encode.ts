@@ -173,7 +173,9 @@ class Writer {
   #reference({ job, task }: { job: string; task?: number }): string {
     const { onReference } = this.#options;
     if (onReference) return `{"$skein":${onReference(job, task)}}`;
-    throw new BadValue("it refers to a job's output, which is allowed only in an input. Await the result");
+    throw new BadValue(
+      "it refers to a job's output, which is allowed only in an input. Await the result",
+    );
   }
 
   #list(items: readonly unknown[]): string {

@@ -31,7 +31,7 @@ it.each([
   "1000001/s",
   "1/366d",
 ])("%j is refused with the name of its field", (text) => {
-  expect(() => parseRate(text, "--rate")).toThrow(`--rate: "${text}" is not a rate.`);
+  expect(() => parseRate(text, "--rate")).toThrow(`--rate: "${text}" is not a valid rate.`);
 });
 
 it("a rate is read as it is written, and a fraction keeps its pace", () => {

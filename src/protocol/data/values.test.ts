@@ -159,7 +159,9 @@ describe("what would be lost", () => {
     expect(toPlain(json)).toBe(JSON.stringify(value));
     expect(() => arrived.signal.aborted).toThrow("This AbortSignal was serialized as empty");
     expect(() => arrived.wallet.n).toThrow("This Wallet was serialized as empty");
-    expect(() => "x".replace(arrived.rules[0] ?? "", "")).toThrow("This RegExp was serialized as empty");
+    expect(() => "x".replace(arrived.rules[0] ?? "", "")).toThrow(
+      "This RegExp was serialized as empty",
+    );
   });
 });
 

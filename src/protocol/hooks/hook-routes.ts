@@ -91,7 +91,8 @@ export const hookRoutes = {
   setHook: {
     method: "PUT",
     ...byOwner,
-    summary: "Create or replace a hook; the caller becomes its owner, and a paused hook stays paused",
+    summary:
+      "Create or replace a hook; the caller becomes its owner, and a paused hook stays paused",
     body: settingsSchema,
     answer: changedSchema,
   },

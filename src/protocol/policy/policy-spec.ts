@@ -107,7 +107,8 @@ export function checkFitsNamed({
 }): void {
   checkCache({ cache, code: { kind: "app" } });
   if (environment === undefined) return;
-  const message = "A named task cannot have an environment, because it runs in its app's own installation.";
+  const message =
+    "A named task cannot have an environment, because it runs in its app's own installation.";
   throw new SkeinError("invalid", message, {
     hint: "Install its dependencies with the app, or have it submit a command that uses the environment.",
   });

@@ -28,7 +28,9 @@ export const enqueuedJobSchema = z
         "A caller-assigned id. While the job is retained, enqueuing the same id returns that job. Without an id, a repeated request creates a second job.",
     }),
     at,
-    delay: duration.meta({ description: "A duration such as \"5m\", or milliseconds. Cannot be combined with at." }),
+    delay: duration.meta({
+      description: 'A duration such as "5m", or milliseconds. Cannot be combined with at.',
+    }),
     tenant: jobSpecSchema.shape.tenant,
     labels,
     unique: jobSpecSchema.shape.unique,
@@ -80,7 +82,8 @@ export const namedRetryFields = {
 const resultQuery = z.object({
   wait: waitQuery.optional(),
   plain: z.literal("true").optional().meta({
-    description: "Returns a Map or Set as an array, and a bigint or bytes as a string, without type tags.",
+    description:
+      "Returns a Map or Set as an array, and a bigint or bytes as a string, without type tags.",
   }),
 });
 const resultSchema = z.object({
@@ -108,7 +111,8 @@ export const enqueueRoutes = {
     method: "GET",
     path,
     may: mayRead,
-    summary: "The job with this caller-assigned id; ?wait=MS waits up to that long for it to finish",
+    summary:
+      "The job with this caller-assigned id; ?wait=MS waits up to that long for it to finish",
     params: callerPath,
     query: z.object({ wait: waitQuery.optional() }),
     answer: jobSchema,
@@ -161,7 +165,8 @@ export const enqueueRoutes = {
     method: "PATCH",
     path,
     may: may.produce,
-    summary: "Change the time or priority of the job with this caller-assigned id, unless it is running",
+    summary:
+      "Change the time or priority of the job with this caller-assigned id, unless it is running",
     params: callerPath,
     body: changeSchema,
     answer: jobSchema,

@@ -151,7 +151,8 @@ export const scheduleRoutes = {
     method: "PUT",
     path,
     ...byOwner,
-    summary: "Create or replace a schedule; the caller becomes its owner, and a paused schedule stays paused",
+    summary:
+      "Create or replace a schedule; the caller becomes its owner, and a paused schedule stays paused",
     body: scheduleSettingsSchema,
     answer: changedSchema,
   },

@@ -78,7 +78,7 @@ function pathProblem(path: string): string | undefined {
   if (path.includes("*")) return "A path needs no wildcard, because it matches all paths under it.";
   if (/[?#]/.test(path)) return "A path cannot have a query or a fragment.";
   if (segments.some((one) => /^(?:\.|%2e){0,2}$/i.test(one))) {
-    return "A path cannot contain \"//\", \"/./\" or \"/../\".";
+    return 'A path cannot contain "//", "/./" or "/../".';
   }
   if (segments.every((one) => segmentPattern.test(one))) return undefined;
   return "Percent-encode spaces and other special characters in the path, as in %20.";

@@ -224,7 +224,9 @@ describe("loadTasks", () => {
       return (error as { hint?: string }).hint;
     };
     expect(await hintOf("syntax.ts", "export const a = (1;")).toBe("Fix the syntax error.");
-    expect(await hintOf("gone.ts", 'import "no-such-package";')).toMatch(/Install the missing package/);
+    expect(await hintOf("gone.ts", 'import "no-such-package";')).toMatch(
+      /Install the missing package/,
+    );
     await source("there.ts", "export const a = 1;");
     expect(await hintOf("name.ts", 'import { b } from "./there.ts"; b();')).toBe(
       "Correct the named import.",

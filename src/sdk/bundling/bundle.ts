@@ -381,7 +381,8 @@ function hintFor(first: Message | undefined): string | undefined {
   const [, inside] = /.*node_modules\/(.*)/.exec(location?.file ?? "") ?? [];
   const [, missing] = /^Could not resolve "([^./].*)"/.exec(text) ?? [];
   if (inside !== undefined) {
-    const optional = missing && ` If it never uses ${missing}, it is enough to list that name there.`;
+    const optional =
+      missing && ` If it never uses ${missing}, it is enough to list that name there.`;
     return `The package ${packageOf(inside)} cannot be bundled. ${installHint(packageOf(inside))}${optional ?? ""}`;
   }
   if (text.startsWith("Could not resolve")) {

@@ -24,7 +24,10 @@ export function settingsOf(folder: string): Settings {
   const [external, install] = [list("external"), list("install", /^(?:@[\w.-]+\/)?\w[\w.-]*$/)];
   const both = install.find((name) => external.includes(name));
   if (both === undefined) return { external, install, files: list("files") };
-  throw invalid(`${file} lists ${both} in both skein.install and skein.external.`, "Remove one of them.");
+  throw invalid(
+    `${file} lists ${both} in both skein.install and skein.external.`,
+    "Remove one of them.",
+  );
 }
 
 export function filterFor(names: readonly string[]): RegExp {

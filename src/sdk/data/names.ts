@@ -71,13 +71,9 @@ function encoded(value: unknown, what: string): Uint8Array {
     if (!isTooLong(cause))
       throw new SkeinError("invalid", `${what} cannot be kept: ${why}.`, { cause, hint });
   }
-  throw new SkeinError(
-    "too_large",
-    `${what} exceeds ${limits.payloadBytesMax} bytes as JSON.`,
-    {
-      hint: "Store its large parts as files with put().",
-    },
-  );
+  throw new SkeinError("too_large", `${what} exceeds ${limits.payloadBytesMax} bytes as JSON.`, {
+    hint: "Store its large parts as files with put().",
+  });
 }
 
 export async function kept(client: Client, name: string, signal?: AbortSignal): Promise<unknown> {

@@ -50,7 +50,9 @@ test("where the disk ignores case, the second name is changed and named, and its
   files.addOutputs({ outputs, layout: [{ kind: "link", name: "d/l", target: "../a.txt" }] });
   const notes: string[] = [];
   await files.save(client, { onNote: (text) => notes.push(text) });
-  expect(notes).toEqual(['"a.txt" was saved as "a-2.txt", because another file has the same name.']);
+  expect(notes).toEqual([
+    '"a.txt" was saved as "a-2.txt", because another file has the same name.',
+  ]);
   expect(fs.readFileSync(at("d/l"), "utf8")).toBe("2");
 });
 

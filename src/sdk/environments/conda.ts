@@ -48,7 +48,10 @@ const run = ["sh", "-c", script, "conda"];
 export function condaLayer(given: readonly string[]): LayerPlan {
   const file = given.find((one) => /^\.{0,2}\/|\.(ya?ml|txt|lock)$/i.test(one));
   if (file !== undefined && given.length > 1)
-    throw invalid("conda accepts either one file or a list of packages.", `List all packages in ${file}.`);
+    throw invalid(
+      "conda accepts either one file or a list of packages.",
+      `List all packages in ${file}.`,
+    );
   if (file !== undefined) return fromFile(file);
   const specs = [...new Set(given.map((spec) => checkSpec(spec.trim())))].sort();
   return { name: "conda", files: [], prepare: [...run, ...specs], unpinned: unpinned(specs) };

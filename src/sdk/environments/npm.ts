@@ -87,7 +87,8 @@ function lockedPart({ project, manifest, names, folders }: Wanted, { file, lock 
   const top = dirname(file);
   const own = relative(top, project);
   const hint = "Run `npm install`. If the project uses another installer, delete this lockfile.";
-  const disagrees = (how: string) => invalid(`${file} is out of sync with the project: ${how}.`, hint);
+  const disagrees = (how: string) =>
+    invalid(`${file} is out of sync with the project: ${how}.`, hint);
   const roots = names.map((name) => {
     if (rangeOf(manifest, name) !== rangeOf(lock[own] ?? {}, name))
       throw disagrees(`package.json requires a different version of ${name}`);

@@ -101,9 +101,12 @@ test.each<[string, unknown]>([
   ["not a version", { python: "3.12" }],
   ["neither a requirements file", { python: "poetry.lock" }],
   ["not a text file", { python: root }],
-  ["names gone.whl", { python: file("wheel.txt", "gone.whl") }],
+  ["references gone.whl", { python: file("wheel.txt", "gone.whl") }],
   ["pyproject.toml, which does not exist", { python: file("alone/uv.lock") }],
-  ["an absolute path on this machine", { python: file("absolute/uv.lock", 'source = { path = "/a.whl" }') }],
+  [
+    "an absolute path on this machine",
+    { python: file("absolute/uv.lock", 'source = { path = "/a.whl" }') },
+  ],
   [
     "secret.txt contains a URL with a password in line 2.",
     { python: file("outer.txt", "-r secret.txt") },

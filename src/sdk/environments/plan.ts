@@ -74,11 +74,17 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
   const files = paths.map((path) => ({ name: basename(resolve(path)), source: { path }, without }));
   const twice = files.find(({ name }, i) => files.findIndex((one) => one.name === name) < i);
   if (twice)
-    throw invalid(`Two prepare inputs are named ${twice.name}.`, "Specify their directories instead.");
+    throw invalid(
+      `Two prepare inputs are named ${twice.name}.`,
+      "Specify their directories instead.",
+    );
   const [, script] = /^\s*(?:(?:ba)?sh +(?:\.\/)?|\.\/)(\w[\w.-]*)(?:[\s/;]|$)/.exec(command) ?? [];
   if (script !== undefined && existsSync(script) && !files.some(({ name }) => name === script)) {
     const hint = `Add --prepare-in ${script}, or prepareIn in a program.`;
-    throw invalid(`The prepare command runs on a worker, which would not have your ${script}.`, hint);
+    throw invalid(
+      `The prepare command runs on a worker, which would not have your ${script}.`,
+      hint,
+    );
   }
   return { name: "prepare", files, prepare: ["sh", "-ec", command] };
 }

@@ -50,7 +50,10 @@ function fromLock(path: string): LayerPlan {
   for (const local of locals) {
     if (isAbsolute(local)) {
       const hint = "Use a relative path in pyproject.toml, and run `uv lock`.";
-      throw invalid(`${path} references ${local}, which is an absolute path on this machine.`, hint);
+      throw invalid(
+        `${path} references ${local}, which is an absolute path on this machine.`,
+        hint,
+      );
     }
     const source = { path: join(dirname(path), local) };
     checkExists(source.path, path);

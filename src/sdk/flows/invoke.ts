@@ -56,7 +56,8 @@ export async function mergedResults(skein: Skein, child: string): Promise<unknow
     return await skein.job(child).results({ whole: true });
   } catch (cause) {
     if (!(cause instanceof SkeinError && cause.code === "not_found")) throw cause;
-    const hint = "Cancel the job. Retry it with --from-start if all of its steps are safe to repeat.";
+    const hint =
+      "Cancel the job. Retry it with --from-start if all of its steps are safe to repeat.";
     throw new SkeinError("archive_gone", cause.message, { cause, hint });
   }
 }

@@ -288,7 +288,9 @@ describe("fetch", () => {
       response.on("close", gone.resolve).writeHead(999).write("without end");
     });
     const { skein } = await connected([odd]);
-    await expect(skein.fetch("web")).rejects.toThrow(/web responded with the invalid HTTP status 999/);
+    await expect(skein.fetch("web")).rejects.toThrow(
+      /web responded with the invalid HTTP status 999/,
+    );
     await gone.promise;
     expect(odd.seen.calls).toBe(1);
   });

@@ -132,16 +132,14 @@ export class GatewayCalls {
   #noGateway({ failure }: Search): SkeinError {
     const [hidden] = this.#list.outOfReach;
     if (failure === undefined && hidden !== undefined) {
-      return new SkeinError(
-        "unreachable",
-        `The gateway ${hidden} listens only on loopback.`,
-        {
-          hint: "Start it with --listen, or run `skein gateway` on this machine too.",
-        },
-      );
+      return new SkeinError("unreachable", `The gateway ${hidden} listens only on loopback.`, {
+        hint: "Start it with --listen, or run `skein gateway` on this machine too.",
+      });
     }
     const what =
-      failure === undefined ? "No gateway is registered with the leader" : `No gateway is reachable (${failure})`;
+      failure === undefined
+        ? "No gateway is registered with the leader"
+        : `No gateway is reachable (${failure})`;
     return new SkeinError("unreachable", `${what}, so the call was not sent.`, {
       hint: "Start one with `skein gateway`.",
     });
@@ -191,7 +189,10 @@ function broken({ id }: Link, call: GatewayCall<unknown>, cause: unknown): Skein
   const what = `The connection to the gateway ${id} was lost during a call to ${call.to}`;
   if (call.isRepeatable && !call.isStreamed) {
     const hint = "Check the gateway's log.";
-    return new SkeinError("call_broken", `${what}, which had already been retried.`, { cause, hint });
+    return new SkeinError("call_broken", `${what}, which had already been retried.`, {
+      cause,
+      hint,
+    });
   }
   const message = `${what}. It may have been executed, so it was not retried.`;
   return new SkeinError("call_broken", message, { cause, hint: call.repeatHint });

@@ -15,7 +15,8 @@ const largeBytes = 50 * 2 ** 20;
 /** Installed development packages count too, because start scripts often use them. @throws SkeinError `invalid` */
 export function packagesOf(dir: string | undefined): LayerPlan {
   if (dir === undefined || !existsSync(join(dir, "package.json"))) {
-    const hint = 'Specify it with --dir. A module lists its packages in "skein": { "install": […] }.';
+    const hint =
+      'Specify it with --dir. A module lists its packages in "skein": { "install": […] }.';
     throw invalid("--npm requires a command whose directory has a package.json.", hint);
   }
   try {

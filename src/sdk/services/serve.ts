@@ -73,9 +73,13 @@ export async function serve(
 function nameOf(given: string | readonly string[], options: ServeOptions<Cores>): string {
   const isModule = typeof given === "string";
   if (isModule && (options.dir !== undefined || options.exclude !== undefined)) {
-    throw new SkeinError("invalid", "A module is bundled with its imports, so it has no directory.", {
-      hint: `Remove dir and exclude, or serve it as a command: ["node", "${given}"].`,
-    });
+    throw new SkeinError(
+      "invalid",
+      "A module is bundled with its imports, so it has no directory.",
+      {
+        hint: `Remove dir and exclude, or serve it as a command: ["node", "${given}"].`,
+      },
+    );
   }
   const name = options.name ?? (isModule ? nameOfModule(given) : undefined);
   if (name === undefined) {

@@ -51,9 +51,13 @@ export function toChange(settings: ServiceSettings<Cores>, prefix = ""): Service
   const { replicas, routes, concurrency, health, env, stopFirst, needs } = settings;
   routes?.forEach(parseRoute);
   if (health && !health.startsWith("/")) {
-    throw new SkeinError("invalid", `${prefix}health: ${JSON.stringify(health)} is not a valid path.`, {
-      hint: "Specify a path such as /healthz.",
-    });
+    throw new SkeinError(
+      "invalid",
+      `${prefix}health: ${JSON.stringify(health)} is not a valid path.`,
+      {
+        hint: "Specify a path such as /healthz.",
+      },
+    );
   }
   return defined({
     replicas: replicas === undefined ? undefined : rangeOf(String(replicas), `${prefix}replicas`),

@@ -53,7 +53,9 @@ it("an input with too many files is refused, with advice", async () => {
 it("a schema sees real values", async () => {
   const input = z.map(z.bigint().positive(), z.array(z.instanceof(StoredFile)));
   expect(await partsOf([new Map([[1n, files(1)]])], { input })).toHaveLength(1);
-  await expect(partsOf([new Map([[-1n, []]])], { input })).rejects.toThrow("does not match the task's");
+  await expect(partsOf([new Map([[-1n, []]])], { input })).rejects.toThrow(
+    "does not match the task's",
+  );
 });
 
 it("a user's own key differs from a reference, and the next input has no references", async () => {

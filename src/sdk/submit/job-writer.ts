@@ -351,9 +351,13 @@ export class JobWriter {
     for (const job of jobs) {
       // `after` may name the job by a prefix.
       if (named.has(job) || [...named].some((one) => job.startsWith(one))) continue;
-      throw new SkeinError("bad_input", `An input refers to outputs of job ${job}, but dependencies cannot be added after the job is created.`, {
-        hint: "For a large map, list every job that the inputs refer to in `after`.",
-      });
+      throw new SkeinError(
+        "bad_input",
+        `An input refers to outputs of job ${job}, but dependencies cannot be added after the job is created.`,
+        {
+          hint: "For a large map, list every job that the inputs refer to in `after`.",
+        },
+      );
     }
   }
 

@@ -56,7 +56,9 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
 
 /** Such a worker cannot read a file. Nor can it return one, since it would not tell the leader to keep it. */
 function tooOld(): never {
-  throw new Error("This worker runs 0.1.0 or 0.2.0: upgrade it to use stored files and kept values");
+  throw new Error(
+    "This worker runs 0.1.0 or 0.2.0: upgrade it to use stored files and kept values",
+  );
 }
 
 const rejectTooOld = async () => tooOld();

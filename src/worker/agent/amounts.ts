@@ -43,7 +43,8 @@ export class WorkerResources {
     for (const [name, amount] of needs) {
       const capacity = this.#capacity.get(name);
       if (capacity === undefined) return `this worker has no ${name}`;
-      if (amount > capacity) return `this worker has ${capacity} of ${name}, but the task needs ${amount}`;
+      if (amount > capacity)
+        return `this worker has ${capacity} of ${name}, but the task needs ${amount}`;
     }
     return undefined;
   }

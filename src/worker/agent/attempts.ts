@@ -146,7 +146,8 @@ export class WorkerAttempts {
       this.#return(job.number, { task, attempt: range.attempt });
       declined++;
     }
-    if (declined > 0) this.#o.log.info("returned attempts to the leader", { job: job.number, declined, why });
+    if (declined > 0)
+      this.#o.log.info("returned attempts to the leader", { job: job.number, declined, why });
   }
 
   // ── 2. run ─────────────────────────────────────────────────────────────────────────────

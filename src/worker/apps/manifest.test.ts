@@ -57,11 +57,11 @@ test.each<[Partial<AppExports>, RegExp]>([
   [{ tasks: [task("a", { retries: 3 })] }, /task a .* Unknown option retries/],
   [{ tasks: [task("a", { retry: { attempts: 0 } })] }, /task a .* retry\.attempts/],
   [{ tasks: [task("a", { perSlot: 5, needs: { gpu: 1 } })] }, /only cpu and memory/],
-  [{ apps: [{}, {}] }, /defineApp .* several/],
+  [{ apps: [{}, {}] }, /defineApp .* more than one/],
   [{ apps: [{ name: "my shop" }] }, /"my shop" is not a valid name/],
   [{ apps: [{ perSlot: 0 }] }, /perSlot: 0/],
   [{ apps: [{ wrap: true }] }, /wrap is not a function/],
-  [{ apps: [{ wrapper: functionText }] }, /no option wrapper/],
+  [{ apps: [{ wrapper: functionText }] }, /Unknown option wrapper/],
 ])("a module that no master would take is refused with the reason (%#)", (exports, reason) => {
   const message = expect.stringMatching(reason);
   expect(() => read(exports)).toThrow(expect.objectContaining({ code: "app_failed", message }));

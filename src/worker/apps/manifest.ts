@@ -27,7 +27,9 @@ import { nearestFiles } from "./own-files.ts";
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
   checkTasks(file, exports);
-  const { name, perSlot } = inPlace(`The defineApp call in ${file}`, () => settingsOf(exports.apps));
+  const { name, perSlot } = inPlace(`The defineApp call in ${file}`, () =>
+    settingsOf(exports.apps),
+  );
   const app = name ?? defaultName(file);
   const tasks = exports.tasks
     .toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -66,7 +68,8 @@ function checkTasks(file: string, { tasks, commands, names }: AppExports): void 
 }
 
 function settingsOf(apps: AppExports["apps"]) {
-  if (apps.length > 1) throw invalid("The module exports more than one.", "Export only one, as the default.");
+  if (apps.length > 1)
+    throw invalid("The module exports more than one.", "Export only one, as the default.");
   const [options = {}] = apps;
   checkNames("", options, ["name", "perSlot", "wrap"]);
   const { name, wrap } = options;
@@ -120,8 +123,7 @@ function canShare(task: Parameters<typeof sharedNeeds>[0]): boolean {
 
 function checkName(name: unknown): string {
   if (typeof name === "string" && namePattern.test(name)) return name;
-  const hint =
-    "Use up to 128 letters, digits and _ . : @ # -, starting with a letter or digit.";
+  const hint = "Use up to 128 letters, digits and _ . : @ # -, starting with a letter or digit.";
   throw invalid(`${JSON.stringify(name)} is not a valid name.`, hint);
 }
 

@@ -73,13 +73,10 @@ export class DataPort {
       await this.#thread.calls.call("workFor", journalId);
     } catch (error) {
       this.#isForeign = true;
-      this.#o.log.warn(
-        "cannot write to the worker's directory; routing data through the leader",
-        {
-          reason: asError(error).message,
-          hint: "Check the disk, and restart the worker.",
-        },
-      );
+      this.#o.log.warn("cannot write to the worker's directory; routing data through the leader", {
+        reason: asError(error).message,
+        hint: "Check the disk, and restart the worker.",
+      });
     }
   }
 

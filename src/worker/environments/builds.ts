@@ -113,10 +113,7 @@ export class Builds {
     log.info("preparing a layer", { layer: layer.name, folder });
     let failure = await this.#try(build);
     if (failure?.isFull && !ending.signal.aborted) {
-      print(
-        build,
-        note("The disk is full. Deleting unused layers and retrying once."),
-      );
+      print(build, note("The disk is full. Deleting unused layers and retrying once."));
       await Promise.all([this.#o.room.clear(), this.#o.tasks.removeIdleInputs()]);
       failure = await this.#try(build);
     }

@@ -64,7 +64,9 @@ export class Forwarder {
       throw new SkeinError("not_found", "No such replica is running on this worker.", { hint });
     }
     if (this.#sockets.size >= this.#connectionsMax) {
-      throw new SkeinError("service_full", "This worker is forwarding too many connections.", { hint });
+      throw new SkeinError("service_full", "This worker is forwarding too many connections.", {
+        hint,
+      });
     }
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));

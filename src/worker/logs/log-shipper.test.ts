@@ -179,7 +179,7 @@ describe("what tasks print", () => {
     await shipper.start();
     await until(() => has("m1", 2).ends && has("m1", 3).ends);
     expect([1, 2, 3].map((task) => has("m1", task).text)).toEqual(["", "late\n", long]);
-    // A file is cut anew, so the masters must look for what they have of it.
+    // A file is split into pieces again, so the masters must look for what they have of it.
     const ofFile = taken.get("m1")?.filter(({ task }) => task === 3);
     expect(ofFile?.every(({ flags }) => (flags & pieceFlags.again) !== 0)).toBe(true);
   });

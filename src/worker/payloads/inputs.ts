@@ -336,7 +336,8 @@ export async function fetchPieces(
         await handle.write(chunk, 0, chunk.length, at);
         at += chunk.length;
       }
-      if (sum.digest("hex") !== hash) throw new Error(`payload ${hash} was received with a different hash`);
+      if (sum.digest("hex") !== hash)
+        throw new Error(`payload ${hash} was received with a different hash`);
     });
     if (answer.kind !== "ok") {
       const message = `A part of the command's stdin is not stored: ${answer.message}`;

@@ -181,7 +181,7 @@ export class ReplicaTrial {
     while (!condition()) {
       if (performance.now() > deadline) {
         const seen = JSON.stringify({ states: this.states, end: this.end });
-        throw new Error(`waited in vain: ${seen}\n${this.output.slice(-2_000)}`);
+        throw new Error(`timed out: ${seen}\n${this.output.slice(-2_000)}`);
       }
       await new Promise((resolve) => setTimeout(resolve, 5));
     }

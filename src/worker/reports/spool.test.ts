@@ -104,7 +104,7 @@ test("a file that is no spool is set aside, never deleted", async () => {
   await writeFile(file, "what is this?");
   expect(await load()).toEqual(nothing);
   const [aside] = await readdir(folder);
-  expect(aside).toMatch(/corrupt/);
+  expect(aside).toMatch(/damaged/);
 });
 
 test("no file is no problem", async () => {

@@ -71,7 +71,8 @@ export async function loadSpool(file: string, log: Log): Promise<FoundSpool> {
     .map((report, i) => ({ ...report, n: i + 1 }));
   const cut = bytes.length - end;
   if (cut > 0) log.warn("discarded a partial or corrupt spool tail", { file, bytes: cut });
-  if (reports.length > 0) log.info("found outcomes from an earlier run", { reports: reports.length });
+  if (reports.length > 0)
+    log.info("found outcomes from an earlier run", { reports: reports.length });
   const { journalId, position = null } = header;
   const reached = rest.filter((record) => isReached(record)).map((record) => record.position);
   return reports.length === 0

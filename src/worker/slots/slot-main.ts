@@ -160,8 +160,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
 
 function replaceIfUnfit({ isSpoiled }: Runner): void {
   if (isSpoiled) leave("a task could not read a file, and its module may have cached the failure");
-  else if (room.isUsedUp())
-    leave("earlier tasks retained too much memory for the next one");
+  else if (room.isUsedUp()) leave("earlier tasks retained too much memory for the next one");
 }
 
 /** The signal may also end the attempt or its children. The worker decides whether that is a failure. */

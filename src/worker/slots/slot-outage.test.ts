@@ -85,7 +85,9 @@ describe.each([
     const { leader, trial, said } = await started({ ...kind, timeouts });
     leader.outage = away;
     trial.give({ code: charge() });
-    await expect.poll(() => said.why).toBe("a step is waiting to be recorded. The database is away");
+    await expect
+      .poll(() => said.why)
+      .toBe("a step is waiting to be recorded. The database is away");
     await sleep(timeouts.runMs + 500);
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
@@ -110,7 +112,9 @@ describe.each([
     await expect.poll(() => said.why).toContain("The database is away");
     if (end.includes("reload")) trial.slot.stopAfterRecording();
     else trial.cancel(0, code, 1);
-    await expect.poll(() => said.warnings).toEqual([expect.stringContaining("not stopping a slot")]);
+    await expect
+      .poll(() => said.warnings)
+      .toEqual([expect.stringContaining("not stopping a slot")]);
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
     expect([trial.ends[0]?.reason, values().length]).toEqual([endReason(code).name, 1]);

@@ -177,7 +177,7 @@ export class Trial {
     const deadline = performance.now() + waitMs;
     while (!condition()) {
       if (performance.now() > deadline) {
-        throw new Error(`waited in vain; ends ${JSON.stringify(this.ends)}, exit ${this.exit}`);
+        throw new Error(`timed out; ends ${JSON.stringify(this.ends)}, exit ${this.exit}`);
       }
       await new Promise((resolve) => setTimeout(resolve, 2));
     }

@@ -67,7 +67,7 @@ export const diskFaults: readonly Fault[] = [
       await hold({
         cause: [...signs("DiskFull", leader), ...signs("ResultsWait")],
         effects: signs("WorkerAiling", ...workers),
-        shows: () => probes.says("has no room for its 238 MiB"),
+        shows: () => probes.says("has no space for its 238 MiB"),
       });
       await probes.client.cancelJob(job);
     },

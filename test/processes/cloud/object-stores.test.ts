@@ -170,7 +170,9 @@ describe.skipIf(!weed.path)(`a bucket${weed.whySkipped}`, () => {
       undefined,
       "renewed",
     ]);
-    await expect(store.get("a")).rejects.toMatchObject({ todo: expect.stringContaining("an IAM role") });
+    await expect(store.get("a")).rejects.toMatchObject({
+      todo: expect.stringContaining("an IAM role"),
+    });
     const absent = () => {
       throw new Error("Cannot find module");
     };

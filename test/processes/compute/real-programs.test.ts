@@ -117,7 +117,9 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
   test("converts a video in segments without losing a frame, and then only the changed segment", async () => {
     await typed("ffmpeg -f lavfi -i testsrc=duration=40:rate=2:size=160x90 -g 10 film.mp4");
     const [commands = ""] = blocks("Convert videos");
-    expect((await typed(commands)).stderr).toContain("version changes in unpinned packages: ffmpeg");
+    expect((await typed(commands)).stderr).toContain(
+      "version changes in unpinned packages: ffmpeg",
+    );
     expect(await videoFacts("small.mp4")).toBe("640,360,80");
     await typed("ffmpeg -y -f lavfi -i testsrc=duration=5:rate=2:size=160x90 segs/0002.mp4");
     const again = await typed(commands.slice(commands.indexOf("skein map")));

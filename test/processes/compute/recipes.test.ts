@@ -96,7 +96,9 @@ test("with the cache, a program and the command line each warn once of an unpinn
     submit("c", true),
     submit("c", true),
   ]);
-  expect(warn.mock.calls).toEqual([[expect.stringContaining("unpinned packages: c."), "SkeinWarning"]]);
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("unpinned packages: c."), "SkeinWarning"],
+  ]);
   const { stderr } = await typed("run --detach --cache --conda c -- true");
   expect(stderr.match(/cannot detect/g)).toHaveLength(1);
 });

@@ -133,7 +133,7 @@ test("--out brings modes, links, empty folders and names home, and names what it
     const { code, stderr } = await attempt(`run ${gang} --out ${at(folder)} -- sh -ec '${build}'`);
     expect([code, lookIn(at(gang ? "gang/1" : folder))]).toEqual([0, built]);
     expect(stderr).toMatch(/away" was skipped, because it is a link to "\/etc\/passwd"/);
-    expect(stderr).toMatch(/pipe" was left out/);
+    expect(stderr).toMatch(/pipe" was skipped/);
   }
 });
 

@@ -152,11 +152,7 @@ export class CallContext {
 }
 
 async function cannotWait(): Promise<never> {
-  throw new SkeinError(
-    "cannot_wait",
-    "A service call cannot be suspended, so it cannot wait.",
-    {
-      hint: "Run the task as a job, or enqueue a job from the call.",
-    },
-  );
+  throw new SkeinError("cannot_wait", "A service call cannot be suspended, so it cannot wait.", {
+    hint: "Run the task as a job, or enqueue a job from the call.",
+  });
 }

@@ -15,7 +15,9 @@ export async function sendResponse(res: ServerResponse, returned: unknown): Prom
   const { status, statusText, headers, body } = (await copyOf(returned))._toNodeResponse();
   const stream = streamOf(body);
   if (stream?.locked) {
-    throw new TypeError("the body of this Response has already been read. Create a new Response for each call");
+    throw new TypeError(
+      "the body of this Response has already been read. Create a new Response for each call",
+    );
   }
   res.writeHead(status, statusText, headers);
   if (!stream) return void res.end(body);

@@ -19,8 +19,7 @@ import type { ReplicaAccess } from "./call-context.ts";
 import type { Fetch } from "./fetch-handler.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
-const idle =
-  "its module exited. It must export `fetch` or a task, or else keep listening on $PORT";
+const idle = "its module exited. It must export `fetch` or a task, or else keep listening on $PORT";
 
 export async function serveModule(
   host: ReplicaHost,

@@ -80,8 +80,7 @@ export function startFailure(
     return { message, exitCode: 126 };
   }
   if (error.code !== "ENOENT" && error.code !== "ENOTDIR") {
-    const why =
-      error.code === "EACCES" ? "it is not an executable file" : error.message;
+    const why = error.code === "EACCES" ? "it is not an executable file" : error.message;
     return { message: `${failed}: ${why}. Check its permissions (chmod +x)`, exitCode: 126 };
   }
   return { message: `${failed}: ${whyMissing(program, folder, path)}`, exitCode: 127 };

@@ -30,7 +30,8 @@ export async function* readStored(
   for (let at = from; at < to;) {
     const chunk = Buffer.allocUnsafeSlow(Math.min(chunkBytes, to - at));
     const { bytesRead } = await handle.read(chunk, 0, chunk.length, at - offset);
-    if (bytesRead === 0) throw new Error(`${file.name} is truncated at ${at} of ${file.size} bytes`);
+    if (bytesRead === 0)
+      throw new Error(`${file.name} is truncated at ${at} of ${file.size} bytes`);
     at += bytesRead;
     yield chunk.subarray(0, bytesRead);
   }

@@ -104,9 +104,13 @@ export function offerConnect(skein: () => unknown): void {
   mark.connect = async ({ url, token }) => {
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;
     if ((url ?? SKEIN_URL) === SKEIN_URL && (token ?? SKEIN_TOKEN) === SKEIN_TOKEN) return skein();
-    throw new SkeinError("inside_task", "Inside a task, connect() does not accept an address or token.", {
-      hint: 'Omit them to connect to the task\'s own cluster. For another one, use "skein/client".',
-    });
+    throw new SkeinError(
+      "inside_task",
+      "Inside a task, connect() does not accept an address or token.",
+      {
+        hint: 'Omit them to connect to the task\'s own cluster. For another one, use "skein/client".',
+      },
+    );
   };
 }
 

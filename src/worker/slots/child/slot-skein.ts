@@ -191,7 +191,8 @@ export class SlotSkein {
   abort(why: string): void {
     if (this.#over.signal.aborted) return;
     const message = `This attempt of ${this.#o.name} can no longer use ctx.skein: ${why}.`;
-    const hint = "Use ctx.skein only while its attempt is running, and do not reuse it in the next one.";
+    const hint =
+      "Use ctx.skein only while its attempt is running, and do not reuse it in the next one.";
     this.#over.abort(new SkeinError("attempt_over", message, { hint }));
   }
 

@@ -55,7 +55,10 @@ test("a wrapper's step works before next(), and fails the attempt after a suspen
     await next();
     await ctx.step("after", () => ran.push("after"));
   });
-  expect(end).toMatchObject({ code: endReasons.error.code, ...refusal("after next() had settled") });
+  expect(end).toMatchObject({
+    code: endReasons.error.code,
+    ...refusal("after next() had settled"),
+  });
   expect(ran).toEqual(["before"]);
 });
 

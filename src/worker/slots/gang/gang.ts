@@ -110,7 +110,9 @@ export class SlotGang {
 
 function checkedBytes(data: unknown): Uint8Array {
   if (!ArrayBuffer.isView(data)) {
-    throw new GangError("A message must be a Buffer or a typed array. For a string, use Buffer.from.");
+    throw new GangError(
+      "A message must be a Buffer or a typed array. For a string, use Buffer.from.",
+    );
   }
   if (data.byteLength > limits.gangMessageBytesMax) {
     throw new GangError(

@@ -211,7 +211,8 @@ export class Link {
   #onHead(kind: FrameKind, number: number): void {
     switch (kind) {
       case frameKind.message:
-        if (this.#receivedBytes >= windowBytes) throw new RangeError("received a message without flow-control credit");
+        if (this.#receivedBytes >= windowBytes)
+          throw new RangeError("received a message without flow-control credit");
         return;
       case frameKind.credit:
         if (number > this.#sentBytes) throw new RangeError("received credit for unsent bytes");

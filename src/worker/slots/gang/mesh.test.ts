@@ -242,7 +242,9 @@ describe("a gang of one", () => {
     await expect(send(0, "text" as never)).rejects.toThrow("a Buffer or a typed array");
     await expect(send(0, new Uint8Array(limits.gangMessageBytesMax + 1))).rejects.toThrow("parts");
     await send(0, new Uint8Array(limits.gangUnreadBytesMax));
-    await expect(send(0, Buffer.of(1))).rejects.toThrow("Receive those messages before sending more");
+    await expect(send(0, Buffer.of(1))).rejects.toThrow(
+      "Receive those messages before sending more",
+    );
   });
 });
 

@@ -197,13 +197,9 @@ export class FileAnswers {
     const bundle = job.code.kind === "function" ? job.code.bundle : undefined;
     if (url !== undefined && token !== undefined)
       return { url, token, bundle, environment: job.environment };
-    throw new SkeinError(
-      "not_yet",
-      "This cluster's masters do not support calls from tasks.",
-      {
-        hint: "Upgrade all masters to Skein 0.5.0 or later.",
-      },
-    );
+    throw new SkeinError("not_yet", "This cluster's masters do not support calls from tasks.", {
+      hint: "Upgrade all masters to Skein 0.5.0 or later.",
+    });
   }
 
   async #path(held: Held, asked: Questions["path"]): Promise<string> {

@@ -277,7 +277,10 @@ export class SharedSlot implements Slot {
       return this.#process.print(entry, stream, bytes);
     }
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
-    this.#support.log.info("output from a shared slot outside any attempt", { slot: this.id, text });
+    this.#support.log.info("output from a shared slot outside any attempt", {
+      slot: this.id,
+      text,
+    });
   }
 
   #end(seq: number): Entry | undefined {

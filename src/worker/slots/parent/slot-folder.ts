@@ -29,8 +29,7 @@ interface GroupRecord {
 const recordName = "group.json";
 const folderPattern = /^\d+-[0-9a-f]{16}$/;
 const sharedPattern = /^(?:inputs|taken-.*)$/;
-const notRemoved =
-  "failed to remove a task's leftover files; retrying at the next worker start";
+const notRemoved = "failed to remove a task's leftover files; retrying at the next worker start";
 
 export function makeSlotFolder(dataDir: string, id: number, cookie: string): string {
   const folder = join(dataDir, "slots", `${id}-${cookie}`);

@@ -33,7 +33,9 @@ export function nextInsideStep(step: string): SkeinError {
 
 export function tooManySteps(): SkeinError {
   const message = `A task can have at most ${limits.stepsMax} steps.`;
-  return new SkeinError("too_large", message, { hint: "Enqueue a follow-up job to continue the work." });
+  return new SkeinError("too_large", message, {
+    hint: "Enqueue a follow-up job to continue the work.",
+  });
 }
 
 export function tooManyBytes(): SkeinError {
