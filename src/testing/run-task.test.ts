@@ -198,7 +198,7 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   ["longer than 5 years", (ctx) => ctx.sleep("a", "2000d")],
   ["cannot be recorded", (ctx) => ctx.step("a", () => () => {})],
   [
-    "may have 1000 steps",
+    "can have at most 1000 steps",
     async (ctx) => {
       for (let i = 0; i <= limits.stepsMax; i++) await ctx.step(`${i}`, () => i);
     },

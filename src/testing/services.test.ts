@@ -62,5 +62,5 @@ test("a command that does not start rejects with its last words, and mistakes ar
   await expect(skein.serve(["true"])).rejects.toThrow(/name is required/);
   await expect(skein.serve(file, { dir })).rejects.toThrow(/has no directory/);
   // @ts-expect-error the option is "routes"
-  await expect(skein.serve(file, { route: "/" })).rejects.toThrow(/no option route/);
+  await expect(skein.serve(file, { route: "/" })).rejects.toThrow(/Unknown option route/);
 });

@@ -42,7 +42,7 @@ describe("a command as a replica", () => {
     const argv = node(server(answer, "let code = 204;"));
     await using trial = await ReplicaTrial.ready({ argv, serves: { health: "/healthz" } });
     await trial.get("/500");
-    await trial.prints("this replica is sick: /healthz answers 500");
+    await trial.prints("this replica is unhealthy: /healthz returns 500");
     await trial.get("/200");
     await trial.until(() => trial.states.length === 3);
     expect(trial.states.map(({ state }) => state)).toEqual(["ready", "sick", "ready"]);

@@ -214,7 +214,7 @@ describe("a module that exports tasks", () => {
     const cases = [
       ["half", "7", "bad_input", "odd"],
       ["half", "{", "bad_input", "cannot be read"],
-      ["half", " ".repeat(limits.callInputBytesMax + 1), "bad_input", "at most 32 MiB"],
+      ["half", " ".repeat(limits.callInputBytesMax + 1), "bad_input", "limited to 32 MiB"],
       ["fails", "", "task_failed", "RangeError: too far"],
       ["slow", "", "call_timeout", "20 ms"],
       ["other", "1", "unknown_service", '"other"'],
@@ -223,7 +223,7 @@ describe("a module that exports tasks", () => {
       const problem = problemOf(await trial.call(name, body));
       expect(problem).toMatchObject({ code, detail: expect.stringContaining(detail) });
     }
-    await trial.prints("aborted: slow ran longer");
+    await trial.prints("aborted: slow exceeded");
     await trial.prints("a call to fails failed: RangeError: too far");
     expect((await trial.call("half", "2")).status).toBe(200);
   });

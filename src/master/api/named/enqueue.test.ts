@@ -109,7 +109,7 @@ test("a bad member fails by itself, and says why", async () => {
     [{ priority: 5_000 }, "invalid", /priority must be at most/],
     [{ retry: 3 }, "invalid", /must be an object/],
     [{ retry: { finalErrors: 3 } }, "invalid", /wrong type/],
-    [{ attempts: 3 }, "invalid", /no option attempts/],
+    [{ attempts: 3 }, "invalid", /Unknown option attempts/],
     [{ after: ["ffff"] }, "unknown_dependency", /ffff/],
     [{ input: "x".repeat(limits.enqueueInputBytesMax - 1) }, "too_large", /256 KiB/],
     [{ input: { $skein: "File" } }, "invalid", /\$skein/],

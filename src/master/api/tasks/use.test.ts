@@ -46,7 +46,7 @@ test("a job shows its use and advice that keeps its other amounts, also from the
   const job = await run([used(0.9, 310), used(1.2, 420), used(0.8, 300), {}], { seats: 1_500 });
   const expected = [
     "0.9 of 4 cores used (median of 3 attempts)",
-    "310 MiB median, 420 MiB at most (task 1), of 4.0 GiB",
+    "310 MiB median, 420 MiB peak (task 1), of 4.0 GiB",
     "--needs cpu=1 memory=576MiB seats=1.5",
     "would fit 8 concurrently on the workers, instead of 2",
   ];
@@ -95,7 +95,7 @@ test("a named task is compared with the other jobs of its name", async () => {
   await run([used(4, 4_000)]);
   expect((await said(ids[0] ?? "")).slice(0, 3)).toEqual([
     "0.2 of 1 core used (median of 3 attempts in the last 3 jobs with this name)",
-    `200 MiB median, 900 MiB at most (job ${ids[2]?.slice(0, 8)}), none reserved`,
+    `200 MiB median, 900 MiB peak (job ${ids[2]?.slice(0, 8)}), none reserved`,
     "--needs cpu=0.2 memory=1152MiB",
   ]);
 });
