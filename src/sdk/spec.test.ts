@@ -115,7 +115,10 @@ describe("an option of the wrong shape, from a program without types,", () => {
     [{ needs: 2 }, "needs must be an object, not a number."],
     [{ concurrency: 5 }, "concurrency must be an object, not a number."],
     [{ concurrency: [{ key: "a", limit: 1 }] }, "concurrency must be an object, not an array."],
-    [{ concurrency: { key: "a", rate: { max: 9 } } }, "concurrency.rate: an object is not a valid rate."],
+    [
+      { concurrency: { key: "a", rate: { max: 9 } } },
+      "concurrency.rate: an object is not a valid rate.",
+    ],
     [{ retry: { backoff: { delay: 9 } } }, "retry.backoff: an object is not a valid duration."],
   ])("is refused by name: %j", (options, message) => {
     expect(() => toSpec(task, { kind: "command", argv: ["true"] }, options)).toThrow(message);

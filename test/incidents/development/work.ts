@@ -64,7 +64,10 @@ export const workFaults: readonly Fault[] = [
       rmSync(node);
       // A slot that is already running would hide the fault.
       for (const pid of descendantsOf(worker.pid ?? 0).slice(1)) tryKill(pid);
-      await hold({ cause: signs("WorkerAiling", "w4"), shows: () => probes.says("node no longer exists") });
+      await hold({
+        cause: signs("WorkerAiling", "w4"),
+        shows: () => probes.says("node no longer exists"),
+      });
       await endProcess(worker, "SIGTERM");
     },
   },
