@@ -68,7 +68,7 @@ test("only a call with a time limit sets a timer, and its response cancels it", 
 test.each<[string, string, (thread: ReturnType<typeof start>) => unknown]>([
   ["exits", "code 3", (thread) => thread.send("exit", [3])],
   ["throws in a one-way message", "thrown", (thread) => thread.send("fail", [])],
-  ["is terminated", "ended", (thread) => thread[Symbol.asyncDispose]()],
+  ["is terminated", "exited", (thread) => thread[Symbol.asyncDispose]()],
 ])("a thread that %s rejects pending and later calls with one error", async (_, why, end) => {
   const death = new Error("gone");
   const onDeath = vi.fn<(cause: Error) => Error>(() => death);

@@ -108,22 +108,22 @@ test.each<[string, unknown]>([
     { python: file("absolute/uv.lock", 'source = { path = "/a.whl" }') },
   ],
   [
-    "secret.txt contains a URL with a password in line 2.",
+    "secret.txt contains a URL with a password on line 2.",
     { python: file("outer.txt", "-r secret.txt") },
   ],
   ["conda contains a URL with a password.", { conda: `${secret}::a` }],
   ["prepare contains a URL with a password.", { prepare: `curl ${secret}` }],
   ["must be a non-empty string", { prepare: "" }],
   ["but no prepare command", { prepareIn: root }],
-  ["without your scripts", { prepare: "./scripts/prepare.mjs --fast" }],
-  ["without your test", { prepare: "bash test/setup.sh", prepareIn: file("test/setup.sh") }],
+  ["would not have your scripts", { prepare: "./scripts/prepare.mjs --fast" }],
+  ["would not have your test", { prepare: "bash test/setup.sh", prepareIn: file("test/setup.sh") }],
   ["are named x", { prepare: "make", prepareIn: [file("a/x"), file("b/x")] }],
   [
     "has 257 files",
     { prepare: "make", prepareIn: Array.from({ length: 257 }, (_, i) => file(`many/${i}`)) },
   ],
   ["environment.timeout", { conda: "a", timeout: "soon" }],
-  ["no environment.DEBUG", { DEBUG: "1" }],
+  ["Unknown option environment.DEBUG", { DEBUG: "1" }],
   ["must be an object", "ffmpeg"],
 ])("a bad environment is refused: %s", (words, options) => {
   const plan = () => planLayers(options as EnvironmentOptions);

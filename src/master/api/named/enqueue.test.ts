@@ -97,7 +97,7 @@ test("a bad member fails by itself, and says why", async () => {
     [{ task: undefined }, "invalid", /task of a job is missing/],
     [{ id: "" }, "invalid", /is empty/],
     [{ id: "x".repeat(256) }, "invalid", /more than 255/],
-    [{ id: ".." }, "invalid", /URLs/],
+    [{ id: ".." }, "invalid", /URL normalization/],
     [{ id: "a\ud83c" }, "invalid", /unpaired surrogate/],
     [{ id: 1.5 }, "invalid", /an integer/],
     [{ at: "2027-03-01T09:00:00" }, "invalid", /zone/],
