@@ -26,7 +26,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     await worker.ended();
     outputs.push(worker);
     worker = borealis.start(args, env);
-    await worker.says(/works for/);
+    await worker.says(/worker \S+ joined/);
   }
 
   beforeAll(async () => {
@@ -98,7 +98,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     );
     expect(blocked.stderr).not.toContain("hunter2");
     expect(blocked.code).toBe(7);
-    expect((await on(cassini, forAna)).stderr).toContain("ana may submit from here");
+    expect((await on(cassini, forAna)).stderr).toContain("ana can now submit from this machine");
   });
 
   test("a program finds the cluster by name, and SKEIN_JOIN does not reach its tasks", async () => {
@@ -138,7 +138,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ zone: "b" });
     await restartWorker(["join", "--label", "rack=7"]);
-    expect(worker.stderr).toContain("earlier ones: --label zone=b");
+    expect(worker.stderr).toContain("replace all of the worker's saved options: --label zone=b");
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ rack: "7" });
     expect(await labels()).not.toHaveProperty("zone");

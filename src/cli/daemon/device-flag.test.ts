@@ -14,8 +14,8 @@ test("--device may be repeated, and names may be paths and ids", () => {
 });
 
 test.each([
-  ["lacks a kind or names", ["gpu"]],
-  ["lacks a kind or names", ["gpu="]],
+  ["is missing a kind or device names", ["gpu"]],
+  ["is missing a kind or device names", ["gpu="]],
   ['"" is not a valid device kind', ["=0"]],
   ['"cpu" is not a valid device kind', ["cpu=0,1"]],
   ['"" is not a valid device name', ["gpu=0,"]],
