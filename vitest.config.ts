@@ -63,7 +63,7 @@ const files = {
     "src/testing/*.test.ts",
     "src/worker/{worker,replicas/*-replica}.test.ts",
     "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,shared/real-pipes}.test.ts",
-    "test/{deploy,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
+    "test/{deploy,package,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],
   /** Everything else. These tests may start no process. */
   unit: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],

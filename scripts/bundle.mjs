@@ -4,11 +4,12 @@
 // A bundle has its own copy of every class. So a command that loads a user's module must not be listed here:
 // `instanceof` would not recognize its errors.
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { build, transform } from "esbuild";
 
-const commands = ["run", "status", "job", "task", "logs", "results", "why", "queue", "events", "data"];
-const daemons = ["master", "worker", "gateway", "up", "join"];
+/** The commands of one list share a bundle, because they consist of nearly the same modules. */
+const commands = [["run"], ["status"], ["job"], ["data"], ["task", "logs", "results", "why", "queue", "events"]];
+const daemons = [["master"], ["worker", "join"], ["gateway"], ["up"]];
 /** The entry points of threads and child processes, which share no objects with their parents. */
 const children = [
   "journal/sqlite/journal-thread",
@@ -29,7 +30,6 @@ const installed = [
   "fastify",
   "light-my-request",
   "pg",
-  "prom-client",
   "undici",
   "ws",
 ];
@@ -37,29 +37,37 @@ const installed = [
 const root = join(import.meta.dirname, "..");
 const cli = join(root, "dist/cli");
 const folder = join(cli, "bundles");
+/** The text of each module, by path. Most modules are in several bundles. */
+const texts = new Map();
 
 await rm(folder, { recursive: true, force: true });
 await mkdir(folder);
 await Promise.all([
-  bundleCommand(),
-  ...[...commands, ...daemons].map(bundleCommand),
+  bundleCommands([]),
+  ...[...commands, ...daemons].map(bundleCommands),
   ...children.map(bundleChild),
 ]);
 
-async function bundleCommand(command) {
+/** The bundle is named after the first command. The files of the others only load it. */
+async function bundleCommands(names) {
+  const [command, ...others] = names;
   const contents = 'export * from "./program.js"; export * from "./process/io.js";';
-  const isDaemon = daemons.includes(command);
+  const isDaemon = daemons.includes(names);
   const file = join(folder, command ? `skein-${command}.cjs` : "skein.cjs");
+  for (const other of others) {
+    await writeFile(join(folder, `skein-${other}.cjs`), `module.exports = require("./${basename(file)}");\n`);
+  }
   const inputs = await bundle(file, {
     stdin: { contents, resolveDir: cli },
     // Short commands run these rarely or never, and parsing them would slow every start.
     external: isDaemon ? installed : ["esbuild", "@photostructure/sqlite", "*/services/calling.js", "*/services/serve.js"],
-    // A daemon logs the stacks of its bugs, so its lines stay readable.
+    // A daemon logs the stacks of its bugs, so its lines stay readable. A short command prints a stack only
+    // with --debug, and then runs from the modules.
     minifyWhitespace: !isDaemon,
-    plugins: [onlyCommand(command)],
+    plugins: [onlyCommands(names)],
   });
   const heavy = inputs.find((path) => /^dist\/(master|worker)\//.test(path));
-  if (heavy && !isDaemon) throw new Error(`${command} is no short command, because it loads ${heavy}.`);
+  if (heavy && !isDaemon) throw new Error(`A short command (${names.join(", ")}) must not load ${heavy}.`);
 }
 
 /** The file is an ES module, like the one it stands for, so that a task's code finds no `require.main`. */
@@ -87,35 +95,68 @@ async function bundle(file, { plugins = [], ...options }) {
     metafile: true,
     write: false,
     ...options,
-    plugins: [...plugins, originalUrls(dirname(file))],
+    plugins: [...plugins, onlyMetricClasses(), modules(dirname(file))],
   });
   const inputs = Object.keys(metafile.inputs);
-  await writeFile(file, outputFiles[0].text + (await licensesOf(inputs)));
+  await writeFile(file, asAscii(outputFiles[0].text + (await licensesOf(inputs))));
   return inputs;
 }
 
 /** Leaves out the other commands of the command tree. The overview has no command, and needs no client. */
-function onlyCommand(command) {
+function onlyCommands(names) {
   const resolve = ({ path }) =>
-    path.endsWith(`/${command}.js`) ? undefined : { path: `.${path}`, external: true };
+    names.includes(basename(path, ".js")) ? undefined : { path: `.${path}`, external: true };
   const setup = (build) => {
     build.onResolve({ filter: /^\.\/commands\// }, resolve);
-    if (!command) build.onResolve({ filter: /\/connection\.js$/ }, () => ({ external: true }));
+    if (names.length === 0) build.onResolve({ filter: /\/connection\.js$/ }, () => ({ external: true }));
   };
-  return { name: "only-command", setup };
+  return { name: "only-commands", setup };
 }
 
-/** Keeps each module's `import.meta.url`, by which it finds other files. */
-function originalUrls(outFolder) {
+/** The index of prom-client loads 80 files, mostly for default metrics, which masters do not use. */
+function onlyMetricClasses() {
+  const contents = ["Counter", "Gauge", "Registry"]
+    .map((name) => `export { default as ${name} } from "prom-client/lib/${name.toLowerCase()}.js";`)
+    .join("\n");
+  const name = "metric-classes";
+  const setup = (build) => {
+    build.onResolve({ filter: /^prom-client$/ }, ({ path }) => ({ path, namespace: name }));
+    build.onLoad({ filter: /./, namespace: name }, () => ({ contents, resolveDir: root }));
+  };
+  return { name, setup };
+}
+
+/** Loads the modules. Each keeps its `import.meta.url`, by which it finds other files. */
+function modules(outFolder) {
   const load = async ({ path }) => {
-    const text = await readFile(path, "utf8");
-    if (!text.includes("import.meta.url")) return undefined;
+    if (!texts.has(path)) texts.set(path, trimmed(path));
+    const text = await texts.get(path);
+    if (!text.includes("import.meta.url")) return { contents: text };
     const { code } = await transform(text, { define: { "import.meta.url": "originalUrl" } });
     const own = JSON.stringify(relative(outFolder, path));
     const url = `new URL(${own}, process.getBuiltinModule("node:url").pathToFileURL(__filename)).href`;
     return { contents: `const originalUrl = ${url};\n${code}` };
   };
-  return { name: "original-urls", setup: (build) => build.onLoad({ filter: /\.js$/ }, load) };
+  return { name: "modules", setup: (build) => build.onLoad({ filter: /\.js$/ }, load) };
+}
+
+async function trimmed(path) {
+  const original = await readFile(path, "utf8");
+  // Only in this form can esbuild drop the unused parts of zod, such as its translations.
+  const text = original.replace(/^import \{ z \} from "zod";$/m, 'import * as z from "zod";');
+  // esbuild keeps the comments inside classes and objects. Minifying removes them, and the bundler formats the
+  // code again. It would also remove annotations such as @__PURE__.
+  const hasOnlyComments = /^\s+\/\*\*/m.test(text) && !/[@#]__[A-Z_]+__/.test(text);
+  return hasOnlyComments ? (await transform(text, { minifyWhitespace: true })).code : text;
+}
+
+/**
+ * After one character outside ASCII, V8 decodes a file slowly and stores it with two bytes per character.
+ * esbuild escapes them in strings, but not in regular expressions, comments and tagged templates. Only the raw
+ * text of a template would show the difference.
+ */
+function asAscii(code) {
+  return code.replace(/[^\0-\x7f]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 async function licensesOf(inputs) {

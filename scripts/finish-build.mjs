@@ -1,5 +1,4 @@
-// The last build step. It makes the CLI executable and removes the output of deleted sources, so that it is
-// not packaged.
+// Makes the CLI executable, and removes the output of deleted sources so that it is not packaged.
 import { chmod, readdir, rm } from "node:fs/promises";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -8,7 +7,7 @@ const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
 
 for (const path of await readdir(dist, { recursive: true }).catch(() => [])) {
-  const [, module] = /^(?!dashboard\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js|\.js\.map)$/.exec(path) ?? [];
+  const [, module] = /^(?!dashboard\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js)$/.exec(path) ?? [];
   if (module === undefined || existsSync(join(root, "src", `${module}.ts`))) continue;
   await rm(join(dist, path), { force: true });
 }

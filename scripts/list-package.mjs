@@ -1,30 +1,38 @@
-// Writes dist/package-contents.json, from which a master packs the package that it serves at /skein.tgz. It has
-// the hash of every file that belongs to the package, and the two files that tell npm what to install.
+// Decides which files belong to the package, and writes that down twice:
 //
-// Anybody who reaches a master can download these files. So they are chosen by kind and not by folder: a
-// checkout may also hold keys, as after a run of deploy/etcd/make-certificates.sh.
+// - dist/package-contents.json is for a master, which packs the package that it serves at /skein.tgz. It has the
+//   hash of every file, and the two files that tell npm what to install.
+// - dist/.npmignore makes `npm pack` and an install from git take the same files from `dist`.
+//
+// Anybody who reaches a master can download these files. So they are chosen by kind and not by folder, here and
+// in `files` of package.json: a checkout may also hold keys, as after a run of deploy/etcd/make-certificates.sh.
 import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join, posix } from "node:path";
+import { globSync } from "tinyglobby";
 
 const root = join(import.meta.dirname, "..");
 const read = (path) => readFileSync(join(root, path));
+const find = (patterns) => globSync(patterns, { cwd: root, expandDirectories: false, followSymbolicLinks: false });
 
 const { scripts, workspaces, devDependencies, ...manifest } = JSON.parse(read("package.json"));
 const { packages, ...lock } = JSON.parse(read("package-lock.json"));
 const needed = neededOf(packages);
 const dependencies = exactVersionsOf(needed);
 const { name, version, bin, engines } = manifest;
+const code = find(["dist/**/*.{js,cjs,mjs}", "dist/dashboard/**"]);
+const types = publicTypes();
 const contents = {
   manifest: { ...manifest, dependencies },
   shrinkwrap: {
     ...lock,
     packages: { "": { name, version, dependencies, bin, engines }, ...Object.fromEntries(needed) },
   },
-  files: Object.fromEntries([...builtFiles(), ...otherFiles()].toSorted().map(withHash)),
+  files: Object.fromEntries([...code, ...types, ...otherFiles()].toSorted().map(withHash)),
 };
 writeFileSync(join(root, "dist/package-contents.json"), JSON.stringify(contents));
+writeFileSync(join(root, "dist/.npmignore"), ignoreRules().join("\n"));
 
 /** Keeps what users install. Without `resolved`, each machine uses its own registry. */
 function neededOf(locked) {
@@ -43,40 +51,31 @@ function exactVersionsOf(entries) {
   return Object.fromEntries(named.map(([name, { version }]) => [name, version]));
 }
 
-/** The output of the build, and the sources that its source maps name. */
-function builtFiles() {
-  const built = filesIn("dist");
-  const modules = built.flatMap((path) => /^dist\/(.+)\.js\.map$/.exec(path)?.[1] ?? []);
-  const ofModule = (name) => [
-    `src/${name}.ts`,
-    ...[".js", ".js.map", ".d.ts"].map((extension) => `dist/${name}${extension}`),
-  ];
-  const packed = /^dist\/(dashboard\/|cli\/bundles\/|.*\.mjs$)/;
-  const all = [...modules.flatMap(ofModule), ...built.filter((path) => packed.test(path))];
-  return all.filter((path) => existsSync(join(root, path)));
+/** The declarations that the entry points reach. The others are only for the next incremental build. */
+function publicTypes() {
+  const paths = new Set(Object.values(manifest.exports).flatMap(({ types }) => (types ? posix.join(types) : [])));
+  for (const path of paths) {
+    for (const [, name] of String(read(path)).matchAll(/"(\.[^"]+)\.[jt]s"/g)) {
+      const other = posix.join(path, "..", `${name}.d.ts`);
+      // An example in a comment may name a file that does not exist.
+      if (existsSync(join(root, other))) paths.add(other);
+    }
+  }
+  return [...paths];
 }
 
 function otherFiles() {
-  const kinds = /^docs\/(reference\/|internals\/)?[^/]+\.md$|^deploy\/(etcd|prometheus|systemd)\/[^/]+\.(sh|service|timer|yml)$/;
-  const containers = /^deploy\/(docker\/(Dockerfile(\.dockerignore)?|compose\.yaml)|helm\/skein\/((Chart|values)\.yaml|templates\/[^/]+))$/;
+  const found = find(manifest.files.filter((pattern) => pattern !== "dist"));
   // Without git or a repository, this lists nothing.
-  const git = spawnSync("git", ["ls-files", "-z", "--others", "docs", "deploy"], { cwd: root });
+  const git = spawnSync("git", ["ls-files", "-z", "--others", "--", ...found], { cwd: root });
   const untracked = String(git.stdout).split("\0");
-  const found = [...filesIn("docs"), ...filesIn("deploy")];
-  const named = manifest.files.filter((path) => /^[A-Z]+(\.md)?$/.test(path));
-  return [
-    ...[...named, "src/protocol/README.md"].filter((path) => existsSync(join(root, path))),
-    ...found.filter((path) => (kinds.test(path) || containers.test(path)) && !untracked.includes(path)),
-  ];
+  return found.filter((path) => !untracked.includes(path));
 }
 
-function filesIn(folder) {
-  if (!existsSync(join(root, folder))) return [];
-  return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
-    const path = `${folder}/${entry.name}`;
-    if (entry.isDirectory()) return filesIn(path);
-    return entry.isFile() ? [path] : [];
-  });
+/** npm tests every file against every rule, so the code is named by its kind. */
+function ignoreRules() {
+  const kept = ["*/", "*.js", "*.cjs", "*.mjs", "/dashboard/**", "/package-contents.json"];
+  return ["*", ...[...kept, ...types.map((path) => path.slice("dist".length))].map((rule) => `!${rule}`)];
 }
 
 function withHash(path) {

@@ -18,6 +18,8 @@ await endProcess(await runCli(argv, processIo()));
 function loadBundle(): Program | undefined {
   const [first = "--help"] = argv;
   const isOverview = argv.length <= 1 && (first === "--help" || first === "-h");
+  // --debug prints stack traces, which should name the modules.
+  if (argv.find((word) => word === "--debug" || word === "--") === "--debug") return undefined;
   if (!isOverview && !/^[a-z]{1,20}$/.test(first)) return undefined;
   const file = `./bundles/${isOverview ? "skein" : `skein-${first}`}.cjs`;
   const bundledAt = writtenAt(file);

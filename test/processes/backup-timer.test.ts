@@ -126,10 +126,3 @@ test.skipIf(!hasSystemd)("systemd accepts both units (needs systemd-analyze)", (
   expect(stderr.split("\n").filter((line) => line.includes("skein"))).toEqual([]);
   expect(status).toBe(0);
 });
-
-test("the npm package lists the folder", () => {
-  const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    files: unknown;
-  };
-  expect(files).toContain("deploy/systemd");
-});

@@ -35,7 +35,7 @@ for (const file of more) {
 }
 writeFileSync(fileOf(release, "answers.json"), linesOf(await record(release)));
 
-/** Keeps the code and the public types. Sources, maps, bundles and the dashboard would make it five times as large. */
+/** Keeps the code and the public types. The bundles, the dashboard and the documents would more than double its size. */
 function trimmedPackage(from: string): Buffer {
   const folder = mkdtempSync(join(tmpdir(), "skein-package-"));
   execFileSync("tar", ["xf", from, "--strip-components=1", "-C", folder]);

@@ -26,7 +26,7 @@ interface Contents {
 }
 
 const contentsPath = "dist/package-contents.json";
-const neededToRun = /^dist\/.*(?<!\.map|\.d\.ts)$/;
+const neededToRun = /^dist\/.*(?<!\.d\.ts)$/;
 const executable = /^dist\/cli\/main\.js$|\.sh$/;
 
 /** Equal installations give equal bytes. @throws Error if the installation is not the build of this version */

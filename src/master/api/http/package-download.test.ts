@@ -1,6 +1,14 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -10,7 +18,10 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
 import { PackageDownload } from "./package-download.ts";
 
-const manifest = { name: "skein", version: "1.0.0", files: ["dist", "README.md"] };
+const repository = new URL("../../../../", import.meta.url);
+const { files } = JSON.parse(readFileSync(new URL("package.json", repository), "utf8"));
+const exports = { ".": { types: "./dist/sdk/index.d.ts" } };
+const manifest = { name: "skein", version: "1.0.0", files, exports };
 const ws = { version: "8.0.0", integrity: "sha512-ws" };
 const packages = {
   "": { ...manifest, workspaces: ["dashboard"], devDependencies: { tsx: "4" } },
@@ -22,13 +33,13 @@ const packages = {
 const shipped = [
   "README.md",
   "deploy/prometheus/scrape.yml",
-  "dist/cli/main.d.ts",
   "dist/cli/main.js",
-  "dist/cli/main.js.map",
   "dist/dashboard/index.html",
+  "dist/sdk/index.d.ts",
+  "dist/sdk/task.d.ts",
   "docs/guide.md",
   "docs/reference/limits.md",
-  "src/cli/main.ts",
+  "scripts/prepare.mjs",
 ];
 const ofNpm = ["dist/package-contents.json", "npm-shrinkwrap.json", "package.json"];
 
@@ -41,12 +52,14 @@ function checkout(strays: readonly string[] = []) {
     writeFileSync(join(root, path), text);
   };
   for (const path of shipped) write(path, path);
+  write("dist/sdk/index.d.ts", 'export * from "./task.ts";');
   write("package.json", JSON.stringify({ ...manifest, scripts: { prepare: "false" } }));
   write("package-lock.json", JSON.stringify({ lockfileVersion: 3, packages }));
   spawnSync("sh", ["-c", "git init -q && git add ."], { cwd: root });
   for (const path of strays) write(path);
   const script = "scripts/list-package.mjs";
-  cpSync(new URL(`../../../../${script}`, import.meta.url), join(root, script));
+  cpSync(new URL(script, repository), join(root, script));
+  symlinkSync(new URL("node_modules", repository), join(root, "node_modules"));
   execFileSync(process.execPath, [script], { cwd: root });
   return { root, write };
 }
@@ -78,7 +91,7 @@ const namesIn = (input: Buffer) =>
 
 test("the package has the files of the build, and none that came there before or after it", async () => {
   const strays = [".env", ".npmrc", "docs/notes.md", "deploy/etcd/a/client.key", "dist/dump.json"];
-  const { root, write } = checkout([...strays, "src/keys.ts"]);
+  const { root, write } = checkout([...strays, "src/keys.ts", "dist/cli/main.d.ts"]);
   write("dist/dashboard/token");
   const bytes = await (await serving(root)).bytes();
   expect(namesIn(bytes)).toEqual([...shipped, ...ofNpm].toSorted());

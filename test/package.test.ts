@@ -1,0 +1,167 @@
+/** The files that `npm pack` takes, in a project that has only them and their dependencies. Needs `npm run build`. */
+import { execFileSync, spawnSync } from "node:child_process";
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { build } from "esbuild";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { entryPointsOf } from "./released/releases.ts";
+import { checkLinks } from "./tidy/documents.ts";
+import { sourceOf } from "./tidy/source.ts";
+
+const root = join(import.meta.dirname, "..");
+const project = realpathSync(mkdtempSync(join(tmpdir(), "skein-packed-")));
+const installed = join(project, "node_modules", "skein");
+const read = (path: string) => readFileSync(join(installed, path), "utf8");
+let packed: readonly { readonly path: string; readonly size: number }[] = [];
+let paths: readonly string[] = [];
+let dependencies: readonly string[] = [];
+
+beforeAll(() => {
+  const words = ["pack", "--dry-run", "--json", "--ignore-scripts", "--offline"];
+  packed = JSON.parse(execFileSync("npm", words, { cwd: root, encoding: "utf8" }))[0].files;
+  paths = packed.map(({ path }) => path);
+  for (const path of paths) cpSync(join(root, path), join(installed, path));
+  dependencies = Object.keys(JSON.parse(read("package.json")).dependencies);
+  for (const name of [...dependencies, "@types/node"]) {
+    const link = join(project, "node_modules", name);
+    mkdirSync(dirname(link), { recursive: true });
+    symlinkSync(join(root, "node_modules", name), link);
+  }
+});
+afterAll(() => rmSync(project, { recursive: true }));
+
+function node(...args: readonly string[]) {
+  return spawnSync(process.execPath, args, {
+    cwd: project,
+    env: { HOME: project },
+    encoding: "utf8",
+  });
+}
+
+test("the package has at most 25 MB in 2,500 files", () => {
+  expect(packed.reduce((sum, { size }) => sum + size, 0)).toBeLessThanOrEqual(25_000_000);
+  expect(packed.length).toBeLessThanOrEqual(2_500);
+});
+
+test("a master serves the files that npm packs, except those that git does not track", () => {
+  const listing = "dist/package-contents.json";
+  const served = new Set([
+    ...Object.keys(JSON.parse(read(listing)).files),
+    listing,
+    "package.json",
+  ]);
+  expect([...served].filter((path) => !paths.includes(path))).toEqual([]);
+  const others = ["ls-files", "--others", "docs", "deploy", "examples"];
+  const untracked = String(spawnSync("git", others, { cwd: root }).stdout).split("\n");
+  expect(paths.filter((path) => !served.has(path) && !untracked.includes(path))).toEqual([]);
+});
+
+test("it has every file of deploy that git tracks", () => {
+  const tracked =
+    spawnSync("git", ["ls-files", "deploy"], { cwd: root, encoding: "utf8" }).stdout ?? "";
+  expect(tracked.split("\n").filter((path) => path !== "" && !paths.includes(path))).toEqual([]);
+});
+
+test("it has the files from which a running worker of an older version starts its slots", () => {
+  const mains = ["slots/slot-main", "slots/slot-thread", "replicas/replica-main"];
+  const files = mains.flatMap((main) => [`dist/worker/${main}.js`, `dist/worker/${main}.mjs`]);
+  expect(paths).toEqual(expect.arrayContaining(files));
+});
+
+test("no link leads to a missing file, and no file names a source map", () => {
+  const sources = paths.map((path) => sourceOf(path, read(path)));
+  expect(checkLinks(sources)).toEqual([]);
+  const mapped = sources.filter(({ text }) => /^\/[/*]# sourceMappingURL=/m.test(text));
+  expect(mapped.map(({ path }) => path)).toEqual([]);
+});
+
+test("every module imports only the package's files, its dependencies and Node", async () => {
+  const modules = paths.filter((path) => /^dist\/(?!dashboard\/|cli\/main\.js).*\.js$/.test(path));
+  const contents = modules.map((path) => `import "./${path}";`).join("\n");
+  const peers = Object.keys(JSON.parse(read("package.json")).peerDependencies);
+  const { errors } = await build({
+    stdin: { contents, resolveDir: installed },
+    external: [...dependencies, ...peers],
+    bundle: true,
+    platform: "node",
+    format: "esm",
+    write: false,
+    logLevel: "silent",
+  });
+  expect(errors).toEqual([]);
+});
+
+test("every entry point compiles without skipLibCheck, and loads", () => {
+  const names = [...entryPointsOf(installed).keys()].map((name) => join("skein", name));
+  const program = names.map((name, i) => `export * as entry${i} from "${name}";`).join("\n");
+  writeFileSync(join(project, "all.mts"), program);
+  const flags = ["--strict", "--module", "nodenext", "--target", "esnext", "--types", "node"];
+  const tsc = join(root, "node_modules", ".bin", "tsc");
+  expect(node(tsc, ...flags, "all.mts")).toMatchObject({ status: 0, stdout: "" });
+  expect(node("all.mjs")).toMatchObject({ status: 0, stderr: "" });
+});
+
+/** The first frame in the package: its function, its file, and the line of code that it points to. */
+function firstFrame(stack: string) {
+  const [, name, path = "", line] =
+    /at (?:async )?(\S+) \(\S*\/node_modules\/skein\/(\S+):(\d+):\d+\)/.exec(stack) ?? [];
+  expect(existsSync(join(installed, path)) && name, stack).toBeTruthy();
+  return { name, path, code: read(path).split("\n")[Number(line) - 1] };
+}
+
+const cli = join(installed, "dist", "cli", "main.js");
+const readable = {
+  name: expect.stringMatching(/^[\w.#]{5,}$/),
+  code: expect.stringMatching(/^ +\S/),
+};
+
+test("a stack trace of the SDK names the function and its module", () => {
+  const { stderr } = node("-e", 'import("skein").then(({ defineTask }) => defineTask({}))');
+  expect(firstFrame(stderr)).toEqual({
+    ...readable,
+    path: expect.stringMatching(/^dist\/(sdk|protocol)\//),
+  });
+});
+
+test("a stack trace of a short command names the function and its module", () => {
+  const { stderr } = node(
+    cli,
+    "status",
+    "--debug",
+    "--token-file",
+    "missing",
+    "--url",
+    "http://127.0.0.1:1",
+  );
+  expect(firstFrame(stderr)).toEqual({
+    ...readable,
+    path: expect.stringMatching(/^dist\/.*\.js$/),
+  });
+});
+
+test.for(["master", "worker"])(
+  "a stack trace of a %s names the function and a readable line",
+  (daemon) => {
+    // The trace is that of the daemon's first message.
+    writeFileSync(
+      join(project, "trace.cjs"),
+      "process.stderr.write = () => process.exit(void console.log(new Error().stack));",
+    );
+    const { stdout } = node("--require", "./trace.cjs", cli, daemon, "--unknown");
+    expect(firstFrame(stdout)).toEqual({
+      ...readable,
+      path: `dist/cli/bundles/skein-${daemon}.cjs`,
+    });
+  },
+);
