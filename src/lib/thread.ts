@@ -7,7 +7,6 @@
 // In a bundle `import.meta.url` is that of the entry: what a thread imports may use it only from
 // the entry's own folder.
 
-import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join } from "node:path";
@@ -83,28 +82,36 @@ function writtenAt(path: string): number {
 function bundle(source: string, href: string): string {
   const require = createRequire(import.meta.url);
   const { buildSync } = require("esbuild") as typeof import("esbuild");
+  const outdir = join(cacheFolder(dirname(source)), "skein");
   const { outputFiles } = buildSync({
     entryPoints: [source],
     bundle: true,
+    // In a single file, the packages behind every `import()` would be loaded at each start.
+    splitting: true,
+    outdir,
+    entryNames: "entry-[name]-[hash]",
+    chunkNames: "chunk-[hash]",
+    outExtension: { ".js": ".mjs" },
     write: false,
     platform: "node",
     format: "esm",
     target: "node20",
     packages: "external",
     sourcemap: "inline",
+    sourcesContent: false,
     define: { "import.meta.url": JSON.stringify(href) },
   });
-  const contents = outputFiles[0]?.contents ?? new Uint8Array();
-  const name = createHash("sha256").update(contents).digest("hex").slice(0, 16);
-  const folder = join(cacheFolder(dirname(source)), "skein");
-  const file = join(folder, `${basename(source, ".ts")}-${name}.mjs`);
-  if (existsSync(file)) return file;
-  mkdirSync(folder, { recursive: true });
-  // Several processes may bundle at once: a reader must never see half a file.
-  const draft = `${file}.${process.pid}.${Math.trunc(performance.now() * 1000)}`;
-  writeFileSync(draft, contents);
-  renameSync(draft, file);
-  return file;
+  mkdirSync(outdir, { recursive: true });
+  for (const { path, contents } of outputFiles) {
+    if (existsSync(path)) continue;
+    // Several processes may bundle at once: a reader must never see half a file.
+    const draft = `${path}.${process.pid}.${Math.trunc(performance.now() * 1000)}`;
+    writeFileSync(draft, contents);
+    renameSync(draft, path);
+  }
+  const entry = outputFiles.find(({ path }) => basename(path).startsWith("entry-"));
+  if (!entry) throw new Error(`esbuild wrote no entry for ${source}`);
+  return entry.path;
 }
 
 function cacheFolder(from: string): string {
