@@ -3,6 +3,7 @@
 import { availableParallelism } from "node:os";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
+import { isRelease } from "./test/tools/run-mode.ts";
 
 /** A file belongs to the first project that names it. */
 const files = {
@@ -11,12 +12,12 @@ const files = {
   /** The longest tests, which only `.ci/run release` runs. */
   longest: [
     "test/fleet/long-{film,machine-lost,upgrade,zones}.test.ts",
-    "test/operations/long-next.test.ts",
+    "test/fleet/{autoscale,drill,data/spread}.test.ts",
+    "bench/failover/world.test.ts",
   ],
   /** Repeated kills, lost machines, upgrades under load, and a chaos round for every nemesis. */
   long: [
     "test/chaos/rounds.test.ts",
-    "bench/failover/world.test.ts",
     "test/processes/{master,worker,both}-killed.test.ts",
     "test/processes/{snapshot-restart,stopped-in-commit,commands-document}.test.ts",
     "test/processes/compute/real-programs.test.ts",
@@ -28,6 +29,7 @@ const files = {
   clusters: [
     "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
     "test/incidents/round.test.ts",
+    "src/cli/up.test.ts",
   ],
   /** The simulator's mutants and longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
   "simulator-long": [
@@ -47,7 +49,7 @@ const files = {
   releases: ["test/released/*.test.ts"],
   /** Parts that start a process: slots, commands, a compiler, or a small cluster. */
   processes: [
-    "src/cli/{up,compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
+    "src/cli/{compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
     "src/journal/{sqlite,sqlite/files}.test.ts",
     "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",
@@ -71,7 +73,7 @@ const files = {
 
 /** Files that take a minute or more. Vitest starts with the largest files, so these would run alone at the end. */
 const slow =
-  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants|vanishing|released|golden|rebuilt-states|unattended|master-joins|up-services|networks/;
+  /rounds|machine-lost|master-killed|long-film|zones|clients-follow|more-seeds|long-work|mutants|vanishing|released|golden|rebuilt-states|unattended|master-joins|up-services|networks|fuzz|fleet\/package|long-next|every-action/;
 
 class SlowFirst extends BaseSequencer {
   override async sort(specs: TestSpecification[]): Promise<TestSpecification[]> {
@@ -109,6 +111,8 @@ export default defineConfig({
     // Node imports `dist` directly, which is faster than through Vite.
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     setupFiles: ["test/each-file.ts"],
+    // Such a test runs before a release, or when `-t` names it. A cheaper test must check the same promise.
+    ...(!isRelease && { testNamePattern: /^(?!.*\(release only\))/ }),
     sequence: { sequencer: SlowFirst },
     // These timeouts only catch hangs. A busy machine makes a healthy test many times slower.
     testTimeout: 300_000,

@@ -60,8 +60,7 @@ describe("a cluster on this machine", () => {
     await using killed = await startUp("b", []);
     killed.child.kill("SIGKILL");
     await killed.exit();
-    for (let i = 0; i < 100 && killed.pids().some(isAlive); i++) await delay(50);
-    expect(killed.pids().filter(isAlive)).toEqual([]);
+    await expect.poll(() => killed.pids().filter(isAlive)).toEqual([]);
   });
 
   test("lets running tasks end on Ctrl-C, and goes on where it was", async () => {
@@ -190,10 +189,7 @@ async function startUp(name: string, more: readonly string[]) {
     ready,
     exit: () => exited,
     pids: () => [...ready.masters, ...ready.pids.workers].map(({ pid }) => pid),
-    says: async (pattern: RegExp) => {
-      for (let i = 0; i < 100 && !pattern.test(stderr); i++) await delay(50);
-      expect(stderr).toMatch(pattern);
-    },
+    says: (pattern: RegExp) => expect.poll(() => stderr).toMatch(pattern),
     [Symbol.asyncDispose]: async () => {
       child.kill("SIGKILL");
       await exited;

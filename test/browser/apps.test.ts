@@ -4,7 +4,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { openShop } from "./apps.fixture.ts";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let jobs: Awaited<ReturnType<typeof openShop>>;
@@ -27,7 +34,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each([{ dark: false }, { dark: true, width: 390 }])(
+  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
     "the screens show versions, steps, waits and an error's fields, and axe finds no fault: %o",
     async (look) => {
       const page = await dashboard.page(look);

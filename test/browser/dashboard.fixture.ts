@@ -166,6 +166,8 @@ export async function violations(page: Page): Promise<string[]> {
     const tags = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
     const run = (globalThis as unknown as { axe: Axe }).axe.run(document, {
       runOnly: { type: "tag", values: tags },
+      // Otherwise axe also computes a selector for every element that passes.
+      resultTypes: ["violations"],
     });
     return (await run).violations.map(
       ({ id, nodes }) => `${id}: ${nodes.map(({ target }) => target.join(" ")).join(", ")}`,

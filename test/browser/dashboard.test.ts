@@ -7,7 +7,14 @@ import { gzipSync } from "node:zlib";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { encodeLogMissing, encodeLogRecord } from "../../src/protocol/log-record.ts";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 const assets = fileURLToPath(new URL("../../dist/dashboard/assets", import.meta.url));
 
@@ -108,7 +115,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["events", "/events", "Events"],
   ];
 
-  test.each([{ dark: false }, { dark: true }, { width: 390 }])(
+  test.each(variants<Look>({ always: [{ dark: true }, { width: 390 }], release: [{}] }))(
     "has no screen that axe finds fault with, or that scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);
@@ -363,7 +370,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.waitForFunction(() => document.querySelector("[role=table]")?.scrollTop === 0);
   });
 
-  test("keeps what is read and chosen while hundreds of jobs come, and reaches every event of them", async () => {
+  test("keeps what is read and chosen while hundreds of jobs come, and reaches every event of them (release only)", async () => {
     const submit = (crowd: string, count: number) =>
       Promise.all(
         Array.from({ length: count }, () =>

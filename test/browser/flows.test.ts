@@ -2,8 +2,15 @@
 
 import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
 import { openStuckFlow, type StuckFlow } from "./flows.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let flow: StuckFlow;
@@ -24,11 +31,8 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     expect(await dashboard.complained()).toEqual([]);
   });
 
-  test.each([
-    ["light", {}],
-    ["dark", { dark: true }],
-    ["narrow", { width: 390 }],
-  ])("their screens pass axe: %s", async (_name, look) => {
+  const looks = variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] });
+  test.each(looks)("their screens pass axe: %o", async (look) => {
     const page = await dashboard.page(look);
     for (const [path, shown] of [
       ["/jobs", "and 2 children"],

@@ -2,7 +2,14 @@
 
 import { defineCommand } from "skein";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let job: string;
@@ -48,7 +55,7 @@ describe.skipIf(chromiumFound === undefined)("a gang (skipped without Chromium)"
     await expect(failed.resultsInOrder().next()).rejects.toThrow(ofRankOne);
   });
 
-  test.each([{}, { dark: true }, { width: 390 }])(
+  test.each(variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] }))(
     "shows its rounds by worker, in %j",
     async (look) => {
       const page = await dashboard.page(look);

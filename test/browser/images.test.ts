@@ -10,7 +10,14 @@ import { packPixels } from "../../examples/film/pixels.ts";
 import { tilesOf } from "../../examples/film/tasks-core.ts";
 import { assembleFilm, renderTileTask } from "../../examples/film/tasks.ts";
 import { make } from "../processes/data/file-tasks.ts";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let folder: string;
@@ -69,12 +76,9 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", 200]);
   });
 
-  test.each([
-    ["dark", 1440],
-    ["light", 390],
-    ["light", 1440],
-  ] as const)("the sheet and the files pass axe in %s at %i pixels", async (colorScheme, width) => {
-    await page.emulateMedia({ colorScheme });
+  const looks = variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] });
+  test.each(looks)("the sheet and the files pass axe: %o", async ({ dark, width = 1440 }) => {
+    await page.emulateMedia({ colorScheme: dark ? "dark" : "light" });
     await page.setViewportSize({ width, height: 900 });
     await open(job);
     await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", 200]);
@@ -145,7 +149,7 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await page.waitForURL(`**/jobs/${first.id}/0`);
   });
 
-  test("the demo's tiles and its film show", async () => {
+  test("the demo's tiles and its film show (release only)", async () => {
     await using skein = await dashboard.cluster.connect();
     const map = await skein.map(
       renderTileTask,

@@ -5,8 +5,15 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { SkeinError, toProblem } from "../../src/protocol/errors.ts";
 import type { ReportView } from "../../src/protocol/past/incident-routes.ts";
 import { age } from "../../src/protocol/text.ts";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let night: Night;
@@ -118,7 +125,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     expect([...buttons]).toEqual(["What did it wait for?", "dailies", ""]);
   });
 
-  test.each([{ dark: false }, { dark: true, width: 390 }])(
+  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
     "axe finds no fault with the new screens, and none scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);

@@ -1,7 +1,14 @@
 // The Schedules screen.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 const markup = `<img src=x onerror="document.title='owned'">`;
@@ -22,7 +29,7 @@ describe.skipIf(chromiumFound === undefined)("schedules (skipped without Chromiu
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each([{ dark: false }, { dark: true, width: 390 }])(
+  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
     "axe finds no fault with the list and the details, and neither scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);

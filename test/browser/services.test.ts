@@ -4,8 +4,15 @@ import type { Page } from "playwright-core";
 import type { Skein } from "skein";
 import { createClient } from "skein/client";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
 import { serveSite, startGateway, type Gateway } from "./services.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let skein: Skein;
@@ -58,7 +65,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await dashboard[Symbol.asyncDispose]();
   });
 
-  test.each([{ dark: false }, { dark: true }, { width: 390 }])(
+  test.each(variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] }))(
     "axe finds no fault with their screens, and none scrolls sideways: %o",
     async (look) => {
       const [version] = (await dashboard.client.service("web")).versions;

@@ -8,14 +8,24 @@ import type { NemesisName } from "./nemeses.ts";
 import { postgresNemeses } from "./postgres-nemeses.ts";
 import { runRound, type RoundOptions } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
+import { variants } from "../tools/run-mode.ts";
 
 const names = <Name extends NemesisName>(of: Readonly<Record<Name, unknown>>) =>
   Object.keys(of) as Name[];
 
 test("masters killed, stopped, told to end and to step down: nothing is lost, doubled or restarted (P1, P2, P3, P5)", async () => {
-  const killed = ["kill-leader", "kill-standby", "pause-leader", "pause-standby", "kill-masters"];
-  const asked = ["end-leader", "end-standby", "step-down", "step-down-to"];
-  await keeps({ seed: 1, nemeses: [...killed, ...asked] as NemesisName[] });
+  const nemeses = variants<NemesisName>({
+    always: [
+      "kill-leader",
+      "kill-standby",
+      "pause-leader",
+      "kill-masters",
+      "end-leader",
+      "step-down",
+    ],
+    release: ["pause-standby", "end-standby", "step-down-to"],
+  });
+  await keeps({ seed: 1, nemeses });
 });
 
 test("workers killed, stopped and told to end, with the leader and with all: every task ends once, elsewhere (P1, P2, P4)", async () => {

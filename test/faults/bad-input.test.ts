@@ -10,6 +10,7 @@ import { limits } from "../../src/protocol/limits.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { cyclic, echo, endless, long, square } from "./fault-tasks.ts";
 import { skein as run } from "./tools.ts";
+import { repeats } from "../tools/run-mode.ts";
 
 let cluster: ProcessCluster;
 let skein: Skein;
@@ -158,14 +159,14 @@ test("a job of no tasks has ended well", async () => {
   expect((await job.view()).state).toBe("succeeded");
 });
 
-test("a job of 1,000,000 tasks: every result in its place, and lists say that they show a part", async () => {
-  const count = 1_000_000;
+test("a job of very many tasks: every result in its place, and lists say that they show a part", async () => {
+  const count = repeats({ always: 200_000, release: 1_000_000 });
   const job = await skein.map(square, range(count));
   const results = await job.results();
   expect(results).toHaveLength(count);
   expect(results.findIndex((value, i) => value !== i * i)).toBe(-1);
   const { stderr } = await run(cluster, "task", "list", job.id);
-  expect(stderr).toContain("50 of 1,000,000 tasks are shown");
+  expect(stderr).toContain(`50 of ${count.toLocaleString("en-US")} tasks are shown`);
 });
 
 /** Waits for the newest job to end. Its attempts may still be stopping. */

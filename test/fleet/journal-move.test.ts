@@ -25,6 +25,7 @@ import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { tsx } from "../tools/machine.ts";
 import { eventually } from "./fleet.ts";
+import { variants } from "../tools/run-mode.ts";
 
 const { answers, lastBatch } = recordedFor("0.1.0");
 const killedMove = ["--import", tsx, join(import.meta.dirname, "move-killed.ts")];
@@ -79,13 +80,19 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     rmSync(scratch, { recursive: true });
   });
 
-  test.each([
-    { step: "checked", isClosed: false, hasBegun: false },
-    { step: "prepared", isClosed: false, hasBegun: false },
-    { step: "closed", isClosed: true, hasBegun: false },
-    { step: "begun", isClosed: true, hasBegun: true },
-    { step: "noted", isClosed: true, hasBegun: true },
-  ])("a move killed after $step leaves one journal, and ends well when run again", async (row) => {
+  test.each(
+    variants({
+      always: [
+        { step: "prepared", isClosed: false, hasBegun: false },
+        { step: "begun", isClosed: true, hasBegun: true },
+      ],
+      release: [
+        { step: "checked", isClosed: false, hasBegun: false },
+        { step: "closed", isClosed: true, hasBegun: false },
+        { step: "noted", isClosed: true, hasBegun: true },
+      ],
+    }),
+  )("a move killed after $step leaves one journal, and ends well when run again", async (row) => {
     const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     expect(await run([dataDir, url, row.step], {}, killedMove)).toMatchObject({
       signal: "SIGKILL",
@@ -193,7 +200,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await expect(move(`${url}-other`)).rejects.toThrow("already in etcd");
   });
 
-  test("version 0.1.0 runs until SQLite is closed, and then starts on neither side", async () => {
+  test("version 0.1.0 runs until SQLite is closed, and then starts on neither side (release only)", async () => {
     using old = installRelease("0.1.0");
     const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     const master = ["master", "--data", dataDir, "--port", "0", "--id", "m1"];

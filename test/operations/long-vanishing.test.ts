@@ -26,7 +26,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       expect(said).not.toContain(postgresPassword);
     });
 
-    test("a film that is half rendered ends as the same file as an undisturbed one", async () => {
+    test("a film that is half rendered ends as the same file as an undisturbed one (release only)", async () => {
       await using postgres = await Postgres.start();
       await using machine = await VanishingMachine.with({ SKEIN_JOURNAL: postgres.journalUrl() });
       const token = await machine.start();

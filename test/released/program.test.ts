@@ -16,7 +16,7 @@ describe.for(releases)("the programs of %s", (release) => {
   );
   const programs = [...files].filter(([, text]) => text.includes(lastLine)).map(([name]) => name);
 
-  test("compile against that release", async () => {
+  test("compile against that release (release only)", async () => {
     using installed = installRelease(release);
     await using project = await projectOf(files, installed.folder);
     expect(await project.compile(...asLibrary)).toBe("");

@@ -8,6 +8,7 @@ import { version as today } from "../../src/lib/version.ts";
 import { cli, endProcess, ProcessCluster } from "../processes/process-cluster.ts";
 import { linkSkein } from "../tools/frameworks.ts";
 import { installRelease } from "./releases.ts";
+import { variants } from "../tools/run-mode.ts";
 
 const old = "0.7.0";
 const installed = installRelease(old);
@@ -63,13 +64,17 @@ export const order = defineTask({
 });`;
 
 /** `first` is the worker that runs the flow until it waits for its payment, and `second` runs the rest. */
-const mixes = [
-  { master: today, first: old, second: old },
-  { master: today, first: old, second: today },
-  { master: today, first: today, second: old },
-  { master: old, first: today, second: today },
-  { master: old, first: old, second: today },
-];
+const mixes = variants({
+  always: [
+    { master: today, first: today, second: old },
+    { master: old, first: old, second: today },
+  ],
+  release: [
+    { master: today, first: old, second: old },
+    { master: today, first: old, second: today },
+    { master: old, first: today, second: today },
+  ],
+});
 
 test.for(mixes)(
   "under a master of $master, a flow that a worker of $first suspends is finished by one of $second",

@@ -3,15 +3,18 @@ import { randomBytes } from "node:crypto";
 import { request, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { buffer, text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import type { Transport } from "../../src/client/index.ts";
+import { runnableFile } from "../../src/lib/thread.ts";
+import { Said } from "../faults/tools.ts";
 import type { Machine } from "./machine.ts";
-
-const relay = fileURLToPath(new URL("./host-relay.ts", import.meta.url));
 
 export async function startRelay(on: Machine, home: string, dataDir: string): Promise<Transport> {
   const socketPath = join(home, "..", `${randomBytes(4).toString("hex")}.sock`);
-  await on.startProgram(relay, socketPath, join(dataDir, "tls.pem")).says(/ready/);
+  // A bundle starts several times faster than tsx.
+  const relay = runnableFile(new URL("./host-relay.ts", import.meta.url));
+  await new Said([socketPath, join(dataDir, "tls.pem")], {}, "ignore", on.enter, [relay]).says(
+    /ready/,
+  );
   return async ({ method, url, headers, body, signal, silenceMs }) => {
     const named = { ...headers, host: new URL(url).host };
     const call = request({ socketPath, method, path: url, headers: named, signal, agent: false });

@@ -16,3 +16,11 @@ export function skipBecause(problem: string): false {
 export function repeats(counts: { readonly always: number; readonly release: number }): number {
   return isRelease ? counts.release : counts.always;
 }
+
+/** The rows of a table of tests. A release runs both lists. */
+export function variants<Row>(rows: {
+  readonly always: readonly Row[];
+  readonly release: readonly Row[];
+}): Row[] {
+  return [...rows.always, ...(isRelease ? rows.release : [])];
+}

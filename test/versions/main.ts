@@ -24,6 +24,15 @@ const layers = [
   "worker/logs",
 ];
 const layerFolders = layers.map((layer) => `src/${layer}/`);
+/** Between releases, these stand for the tests with processes: each kind of slot, bundles, and SQLite's addon. */
+const processSample = [
+  "src/worker/slots/function-slot.test.ts",
+  "src/worker/slots/command-slot.test.ts",
+  "src/worker/slots/shared-slot.test.ts",
+  "src/sdk/bundling/bundle.test.ts",
+  "src/testing/steps.test.ts",
+  "src/journal/sqlite/files.test.ts",
+];
 
 interface Step {
   readonly name: string;
@@ -46,26 +55,25 @@ const out = mkdtempSync(join(tmpdir(), "skein-versions-"));
 const steps: readonly Step[] = [
   {
     name: "simulator",
-    args: [...tsx, "test/simulator/main.ts", "--seeds", "1..12", "--list"],
+    args: [...tsx, "test/simulator/main.ts", "--seeds", isRelease ? "1..12" : "1..4", "--list"],
     on: "all",
     same: (output) => output.match(/^seed .*$/gm)?.join("\n") ?? "",
     quiet: true,
   },
   {
     name: "unit",
-    // On newer versions, the tests of the slot's runner time out in a process that other files have used.
-    args: [...vitest, "--project=unit", "--isolate", ...layerFolders],
+    args: [...vitest, "--project=unit", ...layerFolders],
     on: "others",
   },
   {
     name: "processes",
-    args: [...vitest, "--project=processes", ...layerFolders],
+    args: [...vitest, "--project=processes", ...(isRelease ? layerFolders : processSample)],
     on: isRelease ? "others" : "newest",
   },
   {
     name: "film",
     args: [...tsx, "examples/film/film.ts", "--frames", "3", "--output", join(out, "film.gif")],
-    on: "others",
+    on: isRelease ? "others" : "newest",
     quiet: true,
   },
   { name: "mixed", args: [...vitest, "--project", "versions"], on: "once" },

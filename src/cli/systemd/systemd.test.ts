@@ -9,11 +9,12 @@ import { workerFile } from "../../sdk/locate.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
 import { lasting, logoutWarning } from "./installation.ts";
+import { skipBecause } from "../../../test/tools/run-mode.ts";
 
 const secret = `skn_${"s".repeat(43)}`;
 const hasSystemd =
-  process.env["SKEIN_TEST_NO_SKIPS"] === "1" ||
-  spawnSync("systemd-analyze", ["--version"]).status === 0;
+  spawnSync("systemd-analyze", ["--version"]).status === 0 ||
+  skipBecause("there is no systemd-analyze on PATH");
 
 async function systemd(words: string | string[], env: Record<string, string> = {}) {
   const io = fakeIo({ env: { SKEIN_DATA: "/srv/skein", ...env } });

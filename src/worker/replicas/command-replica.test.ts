@@ -5,6 +5,7 @@ import { endReasons } from "../../protocol/model.ts";
 import { isReplicaAddress } from "../../protocol/services/replica-address.ts";
 import { isAlive } from "../slots/slot-trial.fixture.ts";
 import { ReplicaTrial } from "./replica-trial.fixture.ts";
+import { maySandbox } from "../../../test/tools/sandbox.ts";
 
 const node = (source: string) => [process.execPath, "-e", source];
 
@@ -166,8 +167,7 @@ describe("a command as a replica", () => {
     expect((await free.get("/")).status).toBe(200);
   });
 
-  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["SKEIN_TEST_NO_SKIPS"] === "1";
-  it.runIf(hasSandbox)("in a sandbox cannot see the worker's folder (needs bwrap)", async () => {
+  it.runIf(maySandbox)("in a sandbox cannot see the worker's folder (needs bwrap)", async () => {
     const argv = node(server('require("fs").existsSync(req.url)'));
     await using trial = await ReplicaTrial.ready({ argv, executor: { sandbox: { hidden: [] } } });
     const ports = join(trial.root, "w", "ports");

@@ -6,6 +6,7 @@ import { endReasons } from "../../protocol/model.ts";
 import { isReplicaAddress } from "../../protocol/services/replica-address.ts";
 import { isAlive } from "../slots/slot-trial.fixture.ts";
 import { ReplicaTrial } from "./replica-trial.fixture.ts";
+import { maySandbox } from "../../../test/tools/sandbox.ts";
 
 /** `/hold` waits until the process gets SIGUSR2, or its client leaves. */
 const web = `
@@ -139,8 +140,7 @@ describe("a module that exports fetch", () => {
     expect(await spinning).toBe("broken");
   });
 
-  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["SKEIN_TEST_NO_SKIPS"] === "1";
-  it.runIf(hasSandbox)("is reached in a sandbox, too (needs bwrap)", async () => {
+  it.runIf(maySandbox)("is reached in a sandbox, too (needs bwrap)", async () => {
     await using trial = await ReplicaTrial.ready({
       module: web,
       executor: { sandbox: { hidden: [] } },

@@ -5,7 +5,7 @@ import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 import { checkSandbox } from "./parent/sandbox.ts";
-import { maySandbox } from "./sandbox.fixture.ts";
+import { maySandbox } from "../../../test/tools/sandbox.ts";
 import { Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-sandbox-"));

@@ -7,7 +7,7 @@ import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
 import { readVariables } from "../../../src/worker/environments/layer-files.ts";
 import { Site } from "../../../src/worker/environments/site.fixture.ts";
-import { maySandbox } from "../../../src/worker/slots/sandbox.fixture.ts";
+import { maySandbox } from "../../tools/sandbox.ts";
 import { mayMount, smallDisk } from "../../faults/tools.ts";
 import { isAlive } from "../tools.ts";
 

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { maySandbox } from "../../../src/worker/slots/sandbox.fixture.ts";
+import { maySandbox } from "../../tools/sandbox.ts";
 import { linkSkein, registryEnv } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
 import { skipBecause } from "../../tools/run-mode.ts";

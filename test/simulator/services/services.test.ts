@@ -1,4 +1,4 @@
-// Seeds with services. `npm run test:long` runs more of them.
+// Seeds with services. `.ci/run release` runs more of them.
 
 import { describe, expect, it } from "vitest";
 import { failureText, runSeed } from "../run.ts";

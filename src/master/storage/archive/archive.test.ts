@@ -14,6 +14,7 @@ import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.fixture.ts";
 import { openArchive } from "./sqlite/sqlite-archive.ts";
 import { stepCases } from "./conformance-steps.fixture.ts";
 import { factCases } from "./conformance-facts.fixture.ts";
+import { repeats } from "../../../../test/tools/run-mode.ts";
 
 const folders: string[] = [];
 afterEach(() => {
@@ -362,7 +363,10 @@ test("any history gives the same answers as the naive model", async () => {
         await Promise.all(both.map((each) => each[Symbol.asyncDispose]()));
       }
     }),
-    { numRuns: Number(process.env["RUNS"] ?? 30), endOnFailure: true },
+    {
+      numRuns: Number(process.env["RUNS"] ?? repeats({ always: 10, release: 30 })),
+      endOnFailure: true,
+    },
   );
 });
 

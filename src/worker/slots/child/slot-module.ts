@@ -110,9 +110,9 @@ export function offerConnect(skein: () => unknown): void {
   };
 }
 
-export function adoptApp(loaded: SlotApp): void {
+export function adoptApp(loaded: SlotApp | undefined): void {
   app = loaded;
-  exportedTasks = loaded.tasks;
+  exportedTasks = loaded?.tasks ?? [];
 }
 
 /** Undefined in the slot of a bundle. */

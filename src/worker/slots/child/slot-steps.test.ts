@@ -26,6 +26,8 @@ function attempt(
   const spy = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
   onTestFinished(() => spy.mockRestore());
   adoptApp({ name: "shop", code: "", tasks: [], wrap: (ctx, next) => wrap(ctx as Ctx, next) });
+  // A slot that has an app loads no bundle, and later test files share this module.
+  onTestFinished(() => adoptApp(undefined));
   const files = { kept: async () => "kept", ask: () => Promise.reject(new Error("no pass")) };
   return new Promise((resolve) => {
     let isRunning = true;
