@@ -2,7 +2,7 @@
 
 import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { installApp, linkSkein, registryEnv } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
 
@@ -10,9 +10,10 @@ const terminal = await Terminal.open();
 afterAll(() => terminal[Symbol.asyncDispose]());
 const installed = await installApp(terminal, "next");
 
-test.skipIf(!installed)(
-  "a Next.js app serves pages, scripts and routes, and enqueues jobs (needs the npm registry)",
-  async () => {
+describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
+  const serve = "skein serve --name shop --route / --env NEXT_TELEMETRY_DISABLED=1";
+  let up: { readonly url: string };
+  beforeAll(async () => {
     const root = join(import.meta.dirname, "..", "..");
     // Next.js follows no link that leaves its project.
     for (const part of ["package.json", "dist/producer", "dist/client", "dist/protocol"]) {
@@ -23,19 +24,12 @@ test.skipIf(!installed)(
     const app = join(terminal.home, "app");
     await cp(join(root, "test", "frameworks", "producers"), app, { recursive: true });
     await linkSkein(app);
-    const up = await terminal.up(`--app ${join(app, "jobs.js")}`, registryEnv);
-    const line =
-      "skein serve --name shop --route / --env NEXT_TELEMETRY_DISABLED=1 --dir . --npm -- npm start";
-    const url = await terminal.serve(line);
+    up = await terminal.up(`--app ${join(app, "jobs.js")}`, registryEnv);
+  });
 
-    const page = await (await fetch(`${url}?name=Ana`)).text();
-    expect(page).toContain("<h1>Hello, Ana</h1>");
-    const [script = "none"] = /\/_next\/static\/[^"]+\.js/.exec(page) ?? [];
-    const asset = await fetch(new URL(script, url));
-    expect([asset.status, asset.headers.get("content-encoding")]).toEqual([200, "gzip"]);
-    expect(await asset.text()).toContain("function");
-    const answer = await fetch(`${url}api/hello`, { method: "POST", body: "[1]" });
-    expect(await answer.json()).toEqual({ got: [1], host: new URL(url).host });
+  test("serves pages, scripts and routes, and enqueues jobs", async () => {
+    // It runs where it was built, because a copy would have to install Next.js again.
+    await expectShop(await terminal.serve(`${serve} -- npm --prefix ${terminal.project} start`));
 
     // The replica has a pass. A server elsewhere has a producer's token.
     const made = await terminal.ok("skein token create web --role producer --json");
@@ -43,11 +37,13 @@ test.skipIf(!installed)(
     const env = { SKEIN_URL, SKEIN_TOKEN, NEXT_TELEMETRY_DISABLED: "1" };
     const next = terminal.start("node_modules/.bin/next start -H 127.0.0.1 -p 0", env);
     const [own] = await next.prints(/http:\/\/127\.0\.0\.1:\d+(?=[^]*Ready)/);
-    for (const base of [url, own]) {
-      const order = await fetch(new URL("/api/order", base), { method: "POST", body: "12" });
-      expect(await order.text()).toBe("144");
-    }
+    await expectOrder(own);
+  });
 
+  test("runs from a copy, and a deploy uploads little (release only)", async () => {
+    const line = `${serve} --dir . --npm -- npm start`;
+    const url = await terminal.serve(line);
+    await expectShop(url);
     expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
 
     const stored = async () => {
@@ -62,11 +58,28 @@ test.skipIf(!installed)(
     };
     const before = { stored: await stored(), sent: await sent() };
     await terminal.write("news.txt", "one small change");
-    expect((await terminal.ok(line)).stderr).toContain("v2 is ready");
+    expect((await terminal.ok(line)).stderr).toContain("v3 is ready");
     for (const bytes of [(await stored()) - before.stored, (await sent()) - before.sent]) {
       expect(bytes).toBeGreaterThan(1e6);
       expect(bytes).toBeLessThan(72e6);
     }
     expect(await (await fetch(`${url}?name=Bo`)).text()).toContain("<h1>Hello, Bo</h1>");
-  },
-);
+  });
+});
+
+async function expectShop(url: string): Promise<void> {
+  const page = await (await fetch(`${url}?name=Ana`)).text();
+  expect(page).toContain("<h1>Hello, Ana</h1>");
+  const [script = "none"] = /\/_next\/static\/[^"]+\.js/.exec(page) ?? [];
+  const asset = await fetch(new URL(script, url));
+  expect([asset.status, asset.headers.get("content-encoding")]).toEqual([200, "gzip"]);
+  expect(await asset.text()).toContain("function");
+  const answer = await fetch(`${url}api/hello`, { method: "POST", body: "[1]" });
+  expect(await answer.json()).toEqual({ got: [1], host: new URL(url).host });
+  await expectOrder(url);
+}
+
+async function expectOrder(url: string): Promise<void> {
+  const order = await fetch(new URL("/api/order", url), { method: "POST", body: "12" });
+  expect(await order.text()).toBe("144");
+}

@@ -1,7 +1,7 @@
 /**
  * `npm run versions [-- STEP …]` tests Skein on each supported version of Node. The simulator must produce
  * the same digests on all of them. `npm test` covers the current version, so only the others run the
- * Node-dependent unit tests and the film example here. The last step runs a cluster with mixed versions.
+ * Node-dependent tests and the film example here. The last step runs a cluster with mixed versions.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
