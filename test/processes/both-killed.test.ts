@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
+import { repeats } from "../tools/run-mode.ts";
 import { work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { between, Load } from "./load.ts";
@@ -11,7 +12,7 @@ test("everything killed at once and started again: all acknowledged work is done
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 5_000 });
-  const times = 4;
+  const times = repeats({ always: 2, release: 4 });
   for (let time = 0; time < times; time++) {
     await sleep(between(500, 1_500));
     await cluster.killAll();

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFailed, test } from "vitest";
 import { connect, defineCommand, type Skein } from "skein";
 import { createClient } from "skein/client";
+import { variants } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";
@@ -38,7 +39,7 @@ test("leaders are killed and step down under clients: no error, no loss, no repe
   });
   const printed = follow(skein, id);
   printed.catch(() => {});
-  const faults = ["kill", "step down", "kill", "kill a standby", "kill"];
+  const faults = variants({ always: ["kill", "step down", "kill a standby"], release: ["kill", "kill"] });
   for (const fault of faults) {
     await sleep(between(1_000, 2_500));
     const leader = await cluster.leader();

@@ -2,6 +2,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
+import { repeats } from "../tools/run-mode.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
 const job = (script: string, inputs: readonly unknown[]) => ({
@@ -56,10 +57,10 @@ test("a worker that starts again pushes what its predecessor had not pushed", as
   expect((await read(skein, id)).text).toBe("late\n");
 });
 
-test("two thousand tasks that print a line each make a few pushes, and every line is kept", async () => {
+test("many tasks that print a line each make a few pushes, and every line is kept", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   await using skein = await cluster.connect();
-  const count = 2_000;
+  const count = repeats({ always: 400, release: 2_000 });
   const inputs = Array.from({ length: count }, (_, n) => n);
   const { id } = await skein.client.submit(job("echo here", inputs));
   await until(async () => (await skein.client.job(id)).ended !== null, 120_000);
@@ -68,7 +69,7 @@ test("two thousand tasks that print a line each make a few pushes, and every lin
     let cursor: string | null = null;
     do {
       const page = await skein.client.jobLogs(id, {
-        limit: 1_000,
+        limit: count / 2,
         ...(cursor === null ? {} : { cursor }),
       });
       for (const { task } of page.items) found.add(task);

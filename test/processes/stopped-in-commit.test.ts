@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFailed, test } from "vitest";
+import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import type { MasterProcess } from "./master-process.ts";
@@ -43,11 +44,12 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
   expect([master?.leads, master?.term]).toEqual([true, term]);
 
   const took: number[] = [];
-  for (let times = 0; times < 4; times++) {
+  const stops = repeats({ always: 2, release: 4 });
+  for (let stop = 1; stop <= stops; stop++) {
     const leader = await settled(cluster);
     const before = lines.length;
     await stopInCommit(leader, probe.db);
-    const isTorn = times === 3;
+    const isTorn = stop === stops;
     if (isTorn) tearHeader(join(cluster.dir, "journal.db-shm"));
     await until(() => hasEnded(leader.child));
     expect(leader.child.signalCode).toBe("SIGKILL");

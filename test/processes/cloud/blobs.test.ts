@@ -343,7 +343,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     expect(await readAt(empty, kept.hash)).toBe(kept.hash);
   });
 
-  test("a copy of the database and its original delete nothing, until the copy's marker has lapsed", async (context) => {
+  test("a copy of the database and its original delete nothing, until the copy's marker has lapsed (release only)", async (context) => {
     using proxy = await bucketProxy(seaweed.port);
     const { cluster, begin, keys } = await inProcess("copied", proxy.port);
     const first = await begin();

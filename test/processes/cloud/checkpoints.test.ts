@@ -23,6 +23,7 @@ import { defer } from "../../../src/sdk/deferred.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { isRelease, variants } from "../../tools/run-mode.ts";
 import { leaveLayerJobs } from "../compute/layer-job.ts";
 import { CheckpointCluster, dayMs, hourMs, outcomesOf, spec } from "./checkpoint-cluster.ts";
 import type { Started } from "./checkpoint-cluster.ts";
@@ -174,12 +175,12 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     expect(await trim()).toBe(2);
   });
 
-  test("a master that is killed after each step of a checkpoint or a download loses nothing, and its leftovers go", async () => {
+  test("a master that is killed after a step of a checkpoint or a download loses nothing, and its leftovers go", async () => {
     const cluster = new CheckpointCluster(postgres);
     await (await cluster.startAndTrim()).stop();
     cluster.skippedMs += dayMs;
     const dataDir = cluster.newFolder();
-    for (const step of [
+    const steps = [
       "select encode.substr",
       "^rm .*m1/archive.db$",
       "^rename .*incoming/archive.db",
@@ -189,7 +190,8 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       "insert into \\S+parts",
       "insert into \\S+checkpoints",
       "set trimmed",
-    ]) {
+    ];
+    for (const step of steps.filter((one) => isRelease || /incoming.archive|insert/.test(one))) {
       const end = await once(cluster.spawn({ dataDir }, step), "exit");
       expect(end, step).toEqual([null, "SIGKILL"]);
     }
@@ -372,7 +374,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await expect(old.client.job(lost)).rejects.toMatchObject({ code: "older_copy" });
   });
 
-  test.each(["stays", "is replaced by an empty one each day"])(
+  test.each(variants({ always: ["stays"], release: ["is replaced by an empty one each day"] }))(
     "a deleted job leaves journal and archives in 3 quiet days, and the history in 12, if the master %s",
     async (fate) => {
       const cluster = new CheckpointCluster(postgres);

@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, test } from "vitest";
 import { journalCases, openJournal, type JournalBench } from "../../../src/journal/index.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { isRelease } from "../../tools/run-mode.ts";
 import { until } from "../tools.ts";
 
 describe.skipIf(!hasPostgres() || !hasPgBouncer())(
@@ -49,7 +50,9 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
     }
 
     describe.each(["directly", "through PgBouncer"])("%s", (way) => {
-      test.for(journalCases)("$name", async ({ run }) => {
+      // A pooler can only make durability harder to keep, so the direct connection adds little to those slow cases.
+      const hasAll = isRelease || way !== "directly";
+      test.for(journalCases.filter(({ durableOnly }) => hasAll || !durableOnly))("$name", async ({ run }) => {
         await run(await benchAt(way === "directly" ? postgres.port : pooler.port));
       });
     });

@@ -9,6 +9,7 @@ import { Said } from "../../faults/tools.ts";
 import { EtcdCluster } from "../../tools/etcd.ts";
 import { findEtcd } from "../../tools/find-etcd.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
+import { isRelease } from "../../tools/run-mode.ts";
 import { bucketKeys, Seaweed, weed } from "../../tools/seaweed.ts";
 import { large } from "../ledger-tasks.ts";
 import { ProcessCluster, until, type ProcessClusterOptions } from "../process-cluster.ts";
@@ -75,9 +76,10 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await postgres[Symbol.asyncDispose]();
   });
 
-  test("a cluster outlives its folder after a move that is killed at each step, and again after a restore", async () => {
+  test("a cluster outlives its folder after a move that is killed repeatedly, and again after a restore", async () => {
     const [dir, journal] = [copyOfOriginal(), postgres.journalUrl({ schema: "moved" })];
-    for (const step of ["checked", "prepared", "closed", "begun", "noted"]) {
+    const steps = ["checked", "prepared", "closed", "begun", "noted"];
+    for (const step of isRelease ? steps : ["closed", "begun"]) {
       const move = new Said([dir, journal, step], {}, "ignore", [], killedMove);
       expect(await move.ended(), move.stderr).toBeNull();
       // At no time are both open.
@@ -105,7 +107,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   });
 
   test.skipIf(!weed.path)(
-    "a backup has the blobs of a bucket, and is restored without it (needs SeaweedFS)",
+    "a backup has the blobs of a bucket, and is restored without it (needs SeaweedFS) (release only)",
     async () => {
       await using seaweed = await Seaweed.start();
       const [dir, journal] = [copyOfOriginal(), postgres.journalUrl()];
@@ -119,7 +121,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     },
   );
 
-  test.skipIf(!findEtcd())("a cluster on etcd moves by a backup (needs etcd)", async () => {
+  test.skipIf(!findEtcd())("a cluster on etcd moves by a backup (needs etcd) (release only)", async () => {
     await using etcd = await EtcdCluster.start({ members: 1 });
     const [dataDir, dir, journal] = [copyOfOriginal(), newFolder(), postgres.journalUrl()];
     await moveJournal({ dataDir, url: etcd.url("/skein"), log });

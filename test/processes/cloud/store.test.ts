@@ -19,6 +19,7 @@ import { connect } from "../../../src/sdk/index.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { applyLimits } from "../../simulator/knobs.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { variants } from "../../tools/run-mode.ts";
 import { remember, shout } from "./store-tasks.ts";
 
 /** Too large to be inline, and too small for a blob. */
@@ -233,7 +234,7 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     await expect.poll(() => master.status()).not.toContain("so large values wait");
   });
 
-  test.each(["before a put", "after a put", "before a delete", "after a delete"])(
+  test.each(variants({ always: ["after a put", "before a delete"], release: ["before a put", "after a delete"] }))(
     "a leader that ends %s loses nothing that was acknowledged, and its leftovers go",
     async (step) => {
       const { objects, reach } = await heldAt(step);

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { maySandbox } from "../../tools/sandbox.ts";
 import { linkSkein, registryEnv } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
-import { skipBecause } from "../../tools/run-mode.ts";
+import { skipBecause, variants } from "../../tools/run-mode.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { endProcess } from "../tools.ts";
 
@@ -32,6 +32,14 @@ export const thumb = defineTask({
 const photos = `import sharp from "sharp";
 for (const background of ["red", "blue"])
   await sharp({ create: { width: 64, height: 32, channels: 3, background } }).toFile("photos/" + background + ".jpg");`;
+const installers = variants<[name: string, install: string]>({
+  always: [["pnpm", "npx --yes pnpm@10.34.10 install"]],
+  release: [["npm", "npm install --no-audit"]],
+});
+const workers = variants<[id: string, flags: string, layers: number]>({
+  always: [["sandboxed", "--sandbox", 1]],
+  release: [["near", "", 0]],
+});
 
 let terminal: Terminal;
 let url: string;
@@ -83,10 +91,7 @@ describe.skipIf(!mayHide)("native packages (skipped without mount namespaces)", 
   });
   afterAll(() => terminal[Symbol.asyncDispose]());
 
-  test.each([
-    ["npm", "npm install --no-audit"],
-    ["pnpm", "npx --yes pnpm@10.34.10 install"],
-  ])("sharp makes thumbnails from a project of %s without any setting", async (name, install) => {
+  test.each(installers)("sharp makes thumbnails from a project of %s without any setting", async (name, install) => {
     write(name, {
       "package.json": { type: "module", dependencies: { sharp: "0.34.5" } },
       "thumb.ts": thumb,
@@ -129,10 +134,7 @@ describe.skipIf(!mayHide)("native packages (skipped without mount namespaces)", 
     expect(["skein-files", "node_modules"].map(worker.layersWith)).toEqual([1, 0]);
   });
 
-  test.skipIf(!maySandbox).each([
-    ["sandboxed", "--sandbox", 1],
-    ["near", "", 0],
-  ])(
+  test.skipIf(!maySandbox).each(workers)(
     "children and served modules get sharp on a %s worker (needs bubblewrap)",
     async (id, more, layers) => {
       write("flow", {

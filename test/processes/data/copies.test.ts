@@ -4,6 +4,7 @@ import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import type { StoredFile } from "skein";
 import { expect, test } from "vitest";
+import { repeats } from "../../tools/run-mode.ts";
 import { hasEnded, until } from "../process-cluster.ts";
 import { make, measure, textOf } from "./copy-tasks.ts";
 import { hashOf, linesOf, Machines, on } from "./machines.ts";
@@ -108,7 +109,7 @@ test.concurrent("bytes that are freed and made again at once stay, and so does a
   const { skein } = machines;
   const hash = hashOf("again");
   let task = await machines.made("w1", { word: "again" });
-  for (let round = 0; round < 20; round++) {
+  for (let round = 0; round < repeats({ always: 6, release: 20 }); round++) {
     const next = machines.made(`w${1 + (round % 2)}`, { word: "again" });
     [task] = await Promise.all([next, skein.client.freeResults(task.id)]);
     await until(async () => (await machines.holders(hash)).length >= 2);

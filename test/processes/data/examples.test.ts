@@ -60,7 +60,7 @@ describe.each(seeds)("while a worker is killed (seed %i)", { timeout: 240_000 },
     expect(lines).toEqual(numbers.map((n) => `${n}.pgm is most like ${n + 100}.pgm`));
   });
 
-  test("the shuffle returns each of ten million rows once, in order", async () => {
+  test("the shuffle returns each of ten million rows once, in order (release only)", async () => {
     const folder = `${samples}/sorted`;
     rmSync(folder, { recursive: true, force: true });
     await withKill(seed, 19, (cluster) => example(cluster, "shuffle.ts", folder));

@@ -18,6 +18,8 @@ import { FlowLoad } from "./flow-load.ts";
 
 export interface SoakOptions {
   readonly faults: number;
+  /** The faults that take turns. The default is all of them. */
+  readonly kinds?: string[];
   /** The longest outage. With 0, there is none, and the journal is in SQLite. */
   readonly outageMs: number;
   /** Also kills workers and shared slots. */
@@ -89,7 +91,7 @@ async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions):
   const { cluster, random, cloud } = target;
   const orderly = orderlyFaults(cloud);
   const killing = options.crashes ? Object.keys(kills) : ["leader killed"];
-  const next = faultsInTurns(random, [...Object.keys(orderly), ...killing]);
+  const next = faultsInTurns(random, options.kinds ?? [...Object.keys(orderly), ...killing]);
   await until(() => load.told.size > 0 || load.wrong.length > 0);
   for (let n = 1; n <= options.faults && load.wrong.length === 0; n++) {
     await sleep(random.between(200, 2_000));

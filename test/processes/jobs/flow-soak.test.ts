@@ -1,13 +1,15 @@
-// A short round of `npm run soak:apps`, with each kind of fault once.
+// A short round of `npm run soak:apps`, with all faults at once. A release also runs each of them alone.
 import { expect, test } from "vitest";
 import { hasPostgres } from "../../tools/postgres.ts";
+import { isRelease } from "../../tools/run-mode.ts";
 import { weed } from "../../tools/seaweed.ts";
 import { soakFlows } from "./flow-rounds.ts";
 
 test.skipIf(!hasPostgres() || !weed.path)(
   `no effect is missing or doubled after deploys, leader kills, retries and outages (needs PostgreSQL)${weed.whySkipped}`,
   async () => {
-    const options = { faults: 6, outageMs: 4_000, crashes: false, rate: 5, seed: "1" };
+    const faults = isRelease ? { faults: 6 } : { faults: 1, kinds: ["all at once"] };
+    const options = { ...faults, outageMs: 4_000, crashes: false, rate: 5, seed: "1" };
     expect(await soakFlows({ ...options, print: () => {} })).toEqual([]);
   },
 );

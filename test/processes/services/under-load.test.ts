@@ -120,7 +120,7 @@ describe("under constant load", () => {
     expect(await served.failures()).toEqual([]);
   });
 
-  it("a deploy ends although all masters are killed in the middle", async () => {
+  it("a deploy ends although all masters are killed in the middle (release only)", async () => {
     const version = await served.deploy("good");
     await until(() => [...served.load.replicas.values()].includes(version));
     await Promise.all(served.cluster.masters.map((master) => master.kill()));
