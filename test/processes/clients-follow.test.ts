@@ -39,7 +39,10 @@ test("leaders are killed and step down under clients: no error, no loss, no repe
   });
   const printed = follow(skein, id);
   printed.catch(() => {});
-  const faults = variants({ always: ["kill", "step down", "kill a standby"], release: ["kill", "kill"] });
+  const faults = variants({
+    always: ["kill", "step down", "kill a standby"],
+    release: ["kill", "kill"],
+  });
   for (const fault of faults) {
     await sleep(between(1_000, 2_500));
     const leader = await cluster.leader();

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { Skein, SkeinError } from "skein";
 import { expect, test } from "vitest";
 import { OwnHistory } from "../../src/master/deciding/recovery/own-history.ts";
+import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { resultOf, work, type Work } from "./ledger-tasks.ts";
 import { wrongInAny } from "./outcomes.ts";
@@ -18,9 +19,11 @@ test("masters that are killed go on from snapshots, and no result is lost with t
   await using skein = await cluster.connect();
   const jobs: Jobs = new Map();
   const restarts: string[] = [];
-  for (let kill = 0; kill < 5; kill++) {
-    const running = runJobs(cluster, skein, jobs, 250);
-    await until(() => jobs.size > kill * 250 + 125);
+  const kills = repeats({ always: 2, release: 5 });
+  const share = 1_250 / kills;
+  for (let kill = 0; kill < kills; kill++) {
+    const running = runJobs(cluster, skein, jobs, share);
+    await until(() => jobs.size > (kill + 0.5) * share);
     await cluster.killMaster();
     await cluster.startMaster();
     restarts.push(grounded(cluster));

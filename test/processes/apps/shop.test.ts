@@ -12,6 +12,7 @@ import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { installFrom, linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { repeats } from "../../tools/run-mode.ts";
 import { Terminal, type Typed } from "../../tools/terminal.ts";
 import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
 
@@ -234,13 +235,16 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
 
   day("a seller who floods the queue does not hold up another", async () => {
     const before = accepted.size;
-    const to = Array.from({ length: 300 }, (_, i) => `reader-${i}`);
+    const to = Array.from(
+      { length: repeats({ always: 60, release: 300 }) },
+      (_, i) => `reader-${i}`,
+    );
     await terminal.ok("skein queue pause mail", asAdmin());
     await call("POST", "/sellers/flood/newsletters", { to, text: "Sale" });
     await call("POST", "/sellers/calm/newsletters", { to: ["gus"], text: "Hello" });
     await terminal.ok("skein queue resume mail", asAdmin());
 
-    await expect.poll(() => accepted.size - before).toBe(301);
+    await expect.poll(() => accepted.size - before).toBe(to.length + 1);
     const turn = [...accepted.values()].slice(before).findIndex((mail) => mail.to === "gus");
     // Two mails are under way at once, and may overtake each other.
     expect(turn).toBeLessThan(10);

@@ -52,9 +52,12 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
     describe.each(["directly", "through PgBouncer"])("%s", (way) => {
       // A pooler can only make durability harder to keep, so the direct connection adds little to those slow cases.
       const hasAll = isRelease || way !== "directly";
-      test.for(journalCases.filter(({ durableOnly }) => hasAll || !durableOnly))("$name", async ({ run }) => {
-        await run(await benchAt(way === "directly" ? postgres.port : pooler.port));
-      });
+      test.for(journalCases.filter(({ durableOnly }) => hasAll || !durableOnly))(
+        "$name",
+        async ({ run }) => {
+          await run(await benchAt(way === "directly" ? postgres.port : pooler.port));
+        },
+      );
     });
   },
 );

@@ -121,20 +121,23 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     },
   );
 
-  test.skipIf(!findEtcd())("a cluster on etcd moves by a backup (needs etcd) (release only)", async () => {
-    await using etcd = await EtcdCluster.start({ members: 1 });
-    const [dataDir, dir, journal] = [copyOfOriginal(), newFolder(), postgres.journalUrl()];
-    await moveJournal({ dataDir, url: etcd.url("/skein"), log });
-    await using old = await start({ dir: dataDir, workers: 1 });
-    expect(await old.masters[0]?.status()).toMatchObject({ journal: { engine: "etcd" } });
-    await expectResult(old);
-    const file = await backUp(old);
-    await old.killAll();
-    await skein(["restore", file, "--data", dir], { SKEIN_JOURNAL: journal });
-    await storeAndDelete({ dir });
-    await using restored = await start({ journal });
-    await expectResult(restored);
-  });
+  test.skipIf(!findEtcd())(
+    "a cluster on etcd moves by a backup (needs etcd) (release only)",
+    async () => {
+      await using etcd = await EtcdCluster.start({ members: 1 });
+      const [dataDir, dir, journal] = [copyOfOriginal(), newFolder(), postgres.journalUrl()];
+      await moveJournal({ dataDir, url: etcd.url("/skein"), log });
+      await using old = await start({ dir: dataDir, workers: 1 });
+      expect(await old.masters[0]?.status()).toMatchObject({ journal: { engine: "etcd" } });
+      await expectResult(old);
+      const file = await backUp(old);
+      await old.killAll();
+      await skein(["restore", file, "--data", dir], { SKEIN_JOURNAL: journal });
+      await storeAndDelete({ dir });
+      await using restored = await start({ journal });
+      await expectResult(restored);
+    },
+  );
 
   test("an interrupted move continues in one place only, and a copy of its folder cannot follow", async () => {
     const [dataDir, url] = [copyOfOriginal(), postgres.journalUrl({ schema: "once" })];

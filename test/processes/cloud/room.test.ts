@@ -99,10 +99,12 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
     expect(await partialOf((await second.skein.map(noise, [{ length: 1 }])).id)).toBeUndefined();
   });
 
-  test.each(variants({
-    always: [{ what: "stored values", length: mib, tasks: 7 }],
-    release: [{ what: "small results", length: 10_000, tasks: 750 }],
-  }))(
+  test.each(
+    variants({
+      always: [{ what: "stored values", length: mib, tasks: 7 }],
+      release: [{ what: "small results", length: 10_000, tasks: 750 }],
+    }),
+  )(
     "at its limit keeps all $what, and takes submits again after a deletion",
     async ({ length, tasks }) => {
       await using own = await machine({

@@ -234,7 +234,12 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     await expect.poll(() => master.status()).not.toContain("so large values wait");
   });
 
-  test.each(variants({ always: ["after a put", "before a delete"], release: ["before a put", "after a delete"] }))(
+  test.each(
+    variants({
+      always: ["after a put", "before a delete"],
+      release: ["before a put", "after a delete"],
+    }),
+  )(
     "a leader that ends %s loses nothing that was acknowledged, and its leftovers go",
     async (step) => {
       const { objects, reach } = await heldAt(step);

@@ -2,6 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { shellWord } from "../../../src/protocol/command-line.ts";
+import { repeats } from "../../tools/run-mode.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
 const terminal = await Terminal.open();
@@ -11,31 +12,34 @@ beforeAll(() => terminal.up());
 const typed = (script: string) => terminal.ok(`sh -ec ${shellWord(script)}`);
 const printed = async (line: string) => (await typed(line)).stdout;
 
-test("one changed input of 100 runs alone, and then the join", async () => {
+test("one changed input of many runs alone, and then the join", async () => {
+  const count = repeats({ always: 10, release: 100 });
   const ran = `${terminal.home}/ran`;
   const convert = `sh -c 'echo {/} | tee -a ${ran}; tr a-z A-Z < {} > {out}/{/}'`;
   const join = `sh -c 'echo join >> ${ran}; cat small/* > $SKEIN_OUT/all; echo joined'`;
   const joining = `skein run -n --in small --out . --cache -- ${join}`;
   const both = `: > ${ran} && skein map --input 'segs/*' --out small --cache -- ${convert} && ${joining}`;
-  await typed("mkdir segs; for n in $(seq 100 199); do echo part $n > segs/$n; done");
+  await typed(`mkdir segs; for n in $(seq 100 ${99 + count}); do echo part $n > segs/$n; done`);
   const first = await typed(both);
-  expect(first.stderr).toContain("0 reused, 100 computed");
+  expect(first.stderr).toContain(`0 reused, ${count} computed`);
 
-  const same = await typed(`touch segs/150; rm all; ${both}`);
-  expect(same.stderr).toMatch(/100 reused, 0 computed.*It reused the result/s);
+  const same = await typed(`touch segs/105; rm all; ${both}`);
+  expect(same.stderr).toMatch(RegExp(`${count} reused, 0 computed.*It reused the result`, "s"));
   expect(same.stdout).toBe(first.stdout);
-  expect(await printed(`cat ${ran} all`)).toMatch(/^(PART 1\d\d\n){100}$/);
+  expect(await printed(`cat ${ran} all`)).toMatch(RegExp(`^(PART 1\\d\\d\n){${count}}$`));
 
-  const changed = await typed(`echo other > segs/142; ${both}`);
-  expect(changed.stderr).toContain("99 reused, 1 computed");
-  expect(await printed(`cat ${ran}`)).toBe("142\njoin\n");
-  expect(await printed("cat all")).toContain("PART 141\nOTHER\nPART 143\n");
+  const changed = await typed(`echo other > segs/102; ${both}`);
+  expect(changed.stderr).toContain(`${count - 1} reused, 1 computed`);
+  expect(await printed(`cat ${ran}`)).toBe("102\njoin\n");
+  expect(await printed("cat all")).toContain("PART 101\nOTHER\nPART 103\n");
 
   const { items } = JSON.parse(await printed("skein job list --json"));
   const [id, origin] = [items[1].id, items[5].id.slice(0, 4)];
-  expect(await printed(`skein job get ${id}`)).toMatch(/cache +99 reused, 1 computed/);
+  expect(await printed(`skein job get ${id}`)).toMatch(
+    RegExp(`cache +${count - 1} reused, 1 computed`),
+  );
   expect(await printed(`skein task get ${id}/7`)).toMatch(RegExp(`reused +from ${origin}\\w*/7`));
-  expect(await printed(`skein why ${id}/42`)).toContain("no result for this input");
+  expect(await printed(`skein why ${id}/2`)).toContain("no result for this input");
 });
 
 test("the cache sees stdin, {#}, and the content of an input without --out", async () => {

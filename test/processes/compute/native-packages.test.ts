@@ -91,23 +91,26 @@ describe.skipIf(!mayHide)("native packages (skipped without mount namespaces)", 
   });
   afterAll(() => terminal[Symbol.asyncDispose]());
 
-  test.each(installers)("sharp makes thumbnails from a project of %s without any setting", async (name, install) => {
-    write(name, {
-      "package.json": { type: "module", dependencies: { sharp: "0.34.5" } },
-      "thumb.ts": thumb,
-      "photos/make.js": photos,
-    });
-    await using worker = startWorker(name, shared);
-    await ok(name, install);
-    await ok(name, "node photos/make.js");
-    const { stderr } = await ok(name, "skein map ./thumb.ts --input 'photos/*.jpg' --out thumbs");
-    expect(stderr).toMatch(/"install":\s+\["sharp"\]/);
-    for (const file of ["red.png", "blue.png"]) {
-      const png = readFileSync(at(name, "thumbs", file));
-      expect([png.readUInt32BE(16), png.readUInt32BE(20)]).toEqual([16, 8]);
-    }
-    expect(worker.layersWith("node_modules/sharp")).toBe(1);
-  });
+  test.each(installers)(
+    "sharp makes thumbnails from a project of %s without any setting",
+    async (name, install) => {
+      write(name, {
+        "package.json": { type: "module", dependencies: { sharp: "0.34.5" } },
+        "thumb.ts": thumb,
+        "photos/make.js": photos,
+      });
+      await using worker = startWorker(name, shared);
+      await ok(name, install);
+      await ok(name, "node photos/make.js");
+      const { stderr } = await ok(name, "skein map ./thumb.ts --input 'photos/*.jpg' --out thumbs");
+      expect(stderr).toMatch(/"install":\s+\["sharp"\]/);
+      for (const file of ["red.png", "blue.png"]) {
+        const png = readFileSync(at(name, "thumbs", file));
+        expect([png.readUInt32BE(16), png.readUInt32BE(20)]).toEqual([16, 8]);
+      }
+      expect(worker.layersWith("node_modules/sharp")).toBe(1);
+    },
+  );
 
   test("a program's load_error names the setting, with which a worker beside it installs nothing", async () => {
     const manifest = { type: "module", dependencies: { sharp: "0.34.5" } };
