@@ -79,7 +79,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   test("a cluster outlives its folder after a move that is killed repeatedly, and again after a restore", async () => {
     const [dir, journal] = [copyOfOriginal(), postgres.journalUrl({ schema: "moved" })];
     const steps = ["checked", "prepared", "closed", "begun", "noted"];
-    for (const step of isRelease ? steps : ["closed", "begun"]) {
+    for (const step of isRelease ? steps : ["closed", "begun", "noted"]) {
       const move = new Said([dir, journal, step], {}, "ignore", [], killedMove);
       expect(await move.ended(), move.stderr).toBeNull();
       // At no time are both open.
