@@ -44,7 +44,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     await crowd.says(/all were closed/);
   });
 
-  test("leads after a reboot and a move, and a copy or old backup beside it refuses to start", async () => {
+  test("leads after a reboot and a move, and a copy or old backup beside it refuses to start (release only)", async () => {
     await using network = await Network.make();
     const [a, b] = [await network.add("atlas"), await network.add("borealis")];
     await masterOn(a, "--listen");
@@ -97,7 +97,9 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
       return [leader, ...items].every((one) => one?.address.startsWith("https://10.77.0.9:"));
     });
     expect(await invite(a)).toContain("10.77.0.9");
-    expect(up.stderr).not.toMatch(/lost a master|does not answer|is not responding/);
+    expect(up.stderr).not.toMatch(
+      /lost connection to a master|master unreachable|does not answer|is not responding/,
+    );
   });
 
   test("invites on a terminal, by IPv6, and is missed by its workers the next day", async () => {

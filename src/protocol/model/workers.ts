@@ -45,7 +45,7 @@ export interface WorkerInfo {
   readonly devices?: Devices;
   /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
   readonly slotsMax?: number;
-  /** Absent if it takes the jobs of every queue and priority. */
+  /** Absent if it accepts jobs of every queue and priority. */
   readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once, apart from its workers. */
   readonly app?: { readonly name: string; readonly version: string };

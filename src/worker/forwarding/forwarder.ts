@@ -3,7 +3,7 @@
 // - A caller names a replica, never an address. Only what the main thread has listed can be reached (D13).
 // - The 101 follows the connection to the replica. After any other answer, no byte has reached a replica, so the
 //   gateway may send its call elsewhere (G5).
-// - Nothing here asks a master or looks at a clock, so calls go on while all masters are dead (P10).
+// - Nothing here asks a master or looks at a clock, so calls continue while all masters are dead (P10).
 
 import { STATUS_CODES, type IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
@@ -61,15 +61,17 @@ export class Forwarder {
     const id = url.startsWith(forwardPath) ? url.slice(forwardPath.length) : "";
     const local = this.#places.get(id);
     if (local === undefined) {
-      throw new SkeinError("not_found", "No such replica runs on this worker.", { hint });
+      throw new SkeinError("not_found", "No such replica is running on this worker.", { hint });
     }
     if (this.#sockets.size >= this.#connectionsMax) {
-      throw new SkeinError("service_full", "This worker passes on too many connections.", { hint });
+      throw new SkeinError("service_full", "This worker is forwarding too many connections.", {
+        hint,
+      });
     }
     this.#sockets.add(socket);
     socket.once("close", () => this.#sockets.delete(socket));
     return dialLocal(local).catch((cause: unknown) => {
-      const message = `The replica takes no connection: ${asError(cause).message}.`;
+      const message = `The replica is not accepting connections: ${asError(cause).message}.`;
       throw new SkeinError("service_down", message, { hint, cause });
     });
   }

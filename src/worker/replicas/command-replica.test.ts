@@ -5,6 +5,7 @@ import { endReasons } from "../../protocol/model.ts";
 import { isReplicaAddress } from "../../protocol/services/replica-address.ts";
 import { isAlive } from "../slots/slot-trial.fixture.ts";
 import { ReplicaTrial } from "./replica-trial.fixture.ts";
+import { maySandbox } from "../../../test/tools/sandbox.ts";
 
 const node = (source: string) => [process.execPath, "-e", source];
 
@@ -42,7 +43,7 @@ describe("a command as a replica", () => {
     const argv = node(server(answer, "let code = 204;"));
     await using trial = await ReplicaTrial.ready({ argv, serves: { health: "/healthz" } });
     await trial.get("/500");
-    await trial.prints("this replica is sick: /healthz answers 500");
+    await trial.prints("this replica is unhealthy: /healthz returns 500");
     await trial.get("/200");
     await trial.until(() => trial.states.length === 3);
     expect(trial.states.map(({ state }) => state)).toEqual(["ready", "sick", "ready"]);
@@ -113,7 +114,7 @@ describe("a command as a replica", () => {
     await trial.prints("check 4");
     trial.cancel(endReasons.notReady);
     expect((await trial.ended())?.message).toContain(
-      "not ready after 60 s: /up answers 404 for the host localhost. --health needs a path",
+      "not ready after 60 s: /up returns 404 for the host localhost. Set --health to a path",
     );
     expect(trial.states).toEqual([]);
   });
@@ -123,7 +124,7 @@ describe("a command as a replica", () => {
     ["is killed", ["sh", "-c", "echo up; kill -9 $$"], "exit", /killed by SIGKILL/, undefined],
     ["fails", ["sh", "-c", "echo a; echo no URL >&2; exit 3"], "exit", /code 3/, "no URL"],
     ["throws", node('throw new Error("no URL")'), "exit", /code 1/, "Error: no URL"],
-    ["does not exist", ["no-such-server"], "load_error", /no such program/, undefined],
+    ["does not exist", ["no-such-server"], "load_error", /program not found/, undefined],
   ])("that %s ends with the reason as its last words", async (_, argv, reason, message, last) => {
     await using trial = new ReplicaTrial({ argv });
     const end = await trial.ended();
@@ -166,8 +167,7 @@ describe("a command as a replica", () => {
     expect((await free.get("/")).status).toBe(200);
   });
 
-  const hasSandbox = existsSync("/usr/bin/bwrap") || process.env["SKEIN_TEST_NO_SKIPS"] === "1";
-  it.runIf(hasSandbox)("in a sandbox cannot see the worker's folder (needs bwrap)", async () => {
+  it.runIf(maySandbox)("in a sandbox cannot see the worker's folder (needs bwrap)", async () => {
     const argv = node(server('require("fs").existsSync(req.url)'));
     await using trial = await ReplicaTrial.ready({ argv, executor: { sandbox: { hidden: [] } } });
     const ports = join(trial.root, "w", "ports");

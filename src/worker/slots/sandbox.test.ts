@@ -5,7 +5,7 @@ import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 import { checkSandbox } from "./parent/sandbox.ts";
-import { maySandbox } from "./sandbox.fixture.ts";
+import { maySandbox } from "../../../test/tools/sandbox.ts";
 import { Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-sandbox-"));
@@ -108,7 +108,7 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
 
   test.each([
     ["process.exit(3)", "exited with code 3"],
-    ["process.kill(process.pid, 'SIGKILL')", "was killed by SIGKILL (the kernel"],
+    ["process.kill(process.pid, 'SIGKILL')", "was killed by SIGKILL (possibly by the kernel"],
     ["process.kill(process.pid, 'SIGHUP')", "was killed by SIGHUP"],
   ])("%s is reported with its cause", async (body, text) => {
     await using trial = boxed(running(`${body}; await new Promise(() => {});`));

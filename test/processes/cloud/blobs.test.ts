@@ -111,7 +111,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
       "Create the bucket",
     );
     expect(await refusal(bucketKeys, url.replace("//", `//id:${secret}@`))).toContain(
-      "must not hold keys",
+      "must not contain credentials",
     );
 
     writeFileSync(machines.file("secret"), `${secret}\n`);
@@ -343,7 +343,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     expect(await readAt(empty, kept.hash)).toBe(kept.hash);
   });
 
-  test("a copy of the database and its original delete nothing, until the copy's marker has lapsed", async (context) => {
+  test("a copy of the database and its original delete nothing, until the copy's marker has lapsed (release only)", async (context) => {
     using proxy = await bucketProxy(seaweed.port);
     const { cluster, begin, keys } = await inProcess("copied", proxy.port);
     const first = await begin();
