@@ -144,7 +144,7 @@ class Writer {
     }
     if (boxedTypes.has(type)) return this.special(value.valueOf(), "");
     const loss = lossOf(value, type);
-    if (loss !== undefined) throw new BadValue(loss, { hasAdvice: true });
+    if (loss !== undefined) throw new BadValue(loss);
     const isEmpty = type === "RegExp" || Object.keys(value).length === 0;
     const members = isEmpty ? membersOf(value) : [];
     return members.length > 0 ? this.#unsent(value, type, members) : this.#fields(value as Fields);
@@ -156,7 +156,7 @@ class Writer {
       type === "RegExp"
         ? "it is a RegExp. Send its source and flags"
         : `it is an instance of ${name}, which has no public fields. Send its data, or give the class a toJSON()`;
-    if (this.#field === undefined) throw new BadValue(loss, { hasAdvice: true });
+    if (this.#field === undefined) throw new BadValue(loss);
     warnOnce(name, `The field ${JSON.stringify(this.#field)} is serialized as empty: ${loss}.`);
     return tag(
       "Unsent",
@@ -175,7 +175,6 @@ class Writer {
     if (onReference) return `{"$skein":${onReference(job, task)}}`;
     throw new BadValue(
       "it refers to a job's output, which is allowed only in an input. Await the result",
-      { hasAdvice: true },
     );
   }
 

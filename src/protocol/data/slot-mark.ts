@@ -26,6 +26,5 @@ export interface ConnectTarget {
 }
 
 /** Returns undefined outside a slot. The prefix avoids collisions with users' names at the top level of a bundle. */
-export function skeinSlot<Connection = unknown>(): SlotMark<Connection> | undefined {
-  return Reflect.get(globalThis, slotKey);
-}
+export const skeinSlot = <Connection = unknown>(): SlotMark<Connection> | undefined =>
+  (globalThis as { [slotKey]?: SlotMark<Connection> })[slotKey]; // only a slot sets this key

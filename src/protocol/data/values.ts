@@ -51,12 +51,9 @@ export class BadValue extends Error {
   override readonly name = "BadValue";
   readonly #why: string;
   #place = "";
-  /** The message also says what to do. The errors of bundles built before 0.8.0 lack this field. */
-  readonly hasAdvice: boolean;
 
-  constructor(why: string, options?: ErrorOptions & { readonly hasAdvice?: boolean }) {
+  constructor(why: string, options?: ErrorOptions) {
     super(why, options);
-    this.hasAdvice = options?.hasAdvice ?? false;
     this.#why = why;
   }
 

@@ -279,10 +279,7 @@ export class FunctionRunner {
   #refuseResult(attempt: RunnerAttempt, error: unknown): void {
     if (isTooLong(error)) return endTooLarge(this.#runner, attempt, "more than 512 MiB");
     const why = error instanceof Error ? (error.message.split("\n", 1)[0] ?? "") : String(error);
-    const advises = isBadValue(error) && error.hasAdvice;
-    const message = advises
-      ? why
-      : `the result cannot be serialized as JSON: ${why}. Return plain values`;
+    const message = `the result cannot be serialized as JSON: ${why}. Return plain values`;
     const text = errorJson({ name: "BadResult", message });
     this.#runner.end(attempt, endReasons.badResult.code, text);
   }
@@ -306,7 +303,7 @@ export function loadFailureOf(thrown: unknown): Failure {
   return { code, error: toTaskError(thrown) };
 }
 
-function isBadValue(error: unknown): error is Error & { readonly hasAdvice?: boolean } {
+function isBadValue(error: unknown): error is Error {
   return error instanceof Error && error.name === "BadValue";
 }
 
