@@ -12,7 +12,7 @@ WORKDIR /source
 COPY . .
 RUN if [ -f scripts/list-package.mjs ]; then rm -f skein*.tgz && npm ci --ignore-scripts && npm pack; fi
 RUN set -- skein*.tgz && [ $# = 1 ] && [ -f "$1" ] \
-  || { echo "Build in a checkout of Skein, or in a folder with exactly one skein*.tgz." >&2; exit 1; }
+  || { echo "Build in a checkout of Skein, or in a directory with exactly one skein*.tgz." >&2; exit 1; }
 RUN npm install --global --prefix /opt/skein --ignore-scripts ./skein*.tgz
 
 FROM ${NODE}

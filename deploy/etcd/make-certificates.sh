@@ -38,7 +38,7 @@ host_of() {
   case $1 in *:*) echo "[$1]" ;; *) echo "$1" ;; esac
 }
 
-[ $# -eq 4 ] || [ $# -eq 6 ] || fail "Name a folder and three or five members."
+[ $# -eq 4 ] || [ $# -eq 6 ] || fail "Specify a directory and three or five members."
 command -v openssl >/dev/null || fail "openssl is not installed."
 unit=$(cd "$(dirname "$0")" && pwd)/skein-etcd.service
 folder=$1
@@ -49,7 +49,7 @@ for member; do
   echo "$member" | grep -Eqx '[A-Za-z0-9][A-Za-z0-9_-]*=[A-Za-z0-9.:-]+' ||
     fail "\"$member\" is not NAME=ADDRESS."
   name=${member%%=*} host=$(host_of "${member#*=}")
-  case $member in *:*:*) ;; *:*) fail "\"$member\" has a port. Give only the address." ;; esac
+  case $member in *:*:*) ;; *:*) fail "\"$member\" has a port. Specify only the address." ;; esac
   case $members in *",$name="* | *"//$host:"*) fail "\"$member\" repeats a name or an address." ;; esac
   members="$members,$name=https://$host:2380" endpoints="$endpoints,$host:2379"
 done

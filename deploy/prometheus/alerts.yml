@@ -9,7 +9,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No master is leading. No work is accepted or started, but running tasks continue.
+          summary: The cluster has no leader. No work is accepted or started, but running tasks continue.
           runbook_url: docs/runbooks.md#skeinnoleader
       - alert: SkeinMasterAway
         expr: max(skein_masters{job="skein", state="away"}) > 0
@@ -49,7 +49,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The journal of {{ $labels.instance }} works, but something is wrong with its engine: {{ $labels.kind }}.'
+          summary: 'The journal of {{ $labels.instance }} is working, but its engine reports a problem: {{ $labels.kind }}.'
           runbook_url: docs/runbooks.md#skeinjournalengine
       - alert: SkeinJournalSlow
         expr: >-
@@ -95,7 +95,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanize }} attempts per second are retried.'
+          summary: '{{ $value | humanize }} attempts per second are being retried.'
           runbook_url: docs/runbooks.md#skeinretrystorm
       - alert: SkeinAuthFailures
         expr: sum by (reason) (rate(skein_auth_failures_total{job="skein"}[5m])) > 1
@@ -103,7 +103,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanize }} requests per second are rejected: {{ $labels.reason }}.'
+          summary: '{{ $value | humanize }} requests per second are being rejected: {{ $labels.reason }}.'
           runbook_url: docs/runbooks.md#skeinauthfailures
       - alert: SkeinClockSkew
         expr: max(skein_clock_skew_seconds{job="skein"}) > 1
@@ -121,7 +121,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'Service {{ $labels.service }} has only {{ $value }} ready replicas, which is fewer than it should have.'
+          summary: 'Service {{ $labels.service }} has only {{ $value }} ready replicas, fewer than desired.'
           runbook_url: docs/runbooks.md#skeinserviceshort
       - alert: SkeinCallsFailing
         expr: >-
@@ -131,7 +131,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the calls to {{ $labels.service }} fail.'
+          summary: '{{ $value | humanizePercentage }} of calls to {{ $labels.service }} are failing.'
           runbook_url: docs/runbooks.md#skeincallsfailing
       - alert: SkeinNoGateway
         expr: max(skein_gateways{job="skein"}) == 0 and count(skein_replicas_wanted{job="skein"}) > 0
@@ -139,7 +139,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The leader hears no gateway, so calls may not reach any service.
+          summary: No gateway is connected to the leader, so calls may not reach any service.
           runbook_url: docs/runbooks.md#skeinnogateway
       - alert: SkeinDataUnreadable
         expr: max(skein_blobs{job="skein", copies="none"}) > 0
@@ -147,7 +147,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} blobs that are in use have no copy that can be read.'
+          summary: '{{ $value }} blobs that are in use have no readable copy.'
           runbook_url: docs/runbooks.md#skeindataunreadable
       - alert: SkeinScheduleStopped
         expr: max(skein_schedules{job="skein", state="refused"}) > 0
@@ -155,7 +155,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} schedules cannot make their runs.'
+          summary: '{{ $value }} schedules cannot start their runs.'
           runbook_url: docs/runbooks.md#skeinschedulestopped
       - alert: SkeinTokenEnding
         expr: max by (owner) (skein_token_left_seconds{job="skein"}) < 604800
@@ -163,5 +163,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The last token of {{ $labels.owner }} has {{ $value | humanizeDuration }} left, and a schedule or service needs it.'
+          summary: 'The last token of {{ $labels.owner }} expires in {{ $value | humanizeDuration }}, and a schedule or service needs it.'
           runbook_url: docs/runbooks.md#skeintokenending

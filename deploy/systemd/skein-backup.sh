@@ -10,7 +10,7 @@ folder=${1:?Name the folder of the backups.}
 keep=${KEEP:-14}
 case $keep in
   *[!0-9]* | 0*)
-    echo "KEEP must be a whole number of 1 or more, not \"$keep\"." >&2
+    echo "KEEP must be a positive integer, not \"$keep\"." >&2
     exit 2
     ;;
 esac

@@ -71,7 +71,7 @@ export class ReplicaPolicy {
     if (facts.isPartial) this.#calmSince = now;
     if (facts.wanted === 0) return facts.isUsed ? this.wake(now, facts) : undefined;
     if (facts.min === 0 && now - this.#usedAt >= this.#times.sleepAfterMs) {
-      return { wanted: 0, why: "nobody has called it for a while" };
+      return { wanted: 0, why: "it has received no calls for a while" };
     }
     return this.#grow(now, facts, need) ?? this.#shrink(now, facts);
   }
@@ -81,7 +81,7 @@ export class ReplicaPolicy {
     this.#usedAt = now;
     if (wanted > 0 || max === 0) return undefined;
     this.#calmSince = now;
-    return { wanted: 1, why: "it was called" };
+    return { wanted: 1, why: "it received a call" };
   }
 
   #grow(now: number, facts: ReplicaFacts, need: number): Scaled | undefined {
@@ -107,7 +107,7 @@ export class ReplicaPolicy {
     this.#waitMs = Math.max(scaleDownMs, Math.min(4 * this.#waitMs, scaleDownMaxMs));
     this.#shrankAt = now;
     this.#calmSince = now;
-    return { wanted: fitting(shrinkTo), why: "its load has fallen" };
+    return { wanted: fitting(shrinkTo), why: "its load has dropped" };
   }
 }
 
@@ -126,6 +126,6 @@ function busyReplicas({ cores, coresEach, isUsed }: ReplicaFacts): number {
 
 function loadText(facts: ReplicaFacts): string {
   return busyReplicas(facts) > facts.calls / facts.concurrency
-    ? `its replicas use ${Number(facts.cores.toFixed(2))} cores`
-    : `it has ${Number(facts.calls.toFixed(1))} calls at a time`;
+    ? `its replicas are using ${Number(facts.cores.toFixed(2))} cores`
+    : `it has ${Number(facts.calls.toFixed(1))} concurrent calls`;
 }

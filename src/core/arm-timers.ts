@@ -18,7 +18,7 @@ const staleMin = 10_000;
 
 /**
  * Rebuilds the timers whenever their number has doubled. Only a leader removes due timers, so a standby's
- * heap would otherwise grow forever. Call this after each batch, passing its previous result as `kept`.
+ * heap would otherwise grow forever. Call this after each batch with its previous result as `kept`.
  */
 export function dropStaleTimers(state: State, kept: number): number {
   if (state.timers.heap.length < Math.max(staleMin, 2 * kept)) return kept;

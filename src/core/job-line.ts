@@ -58,7 +58,7 @@ export function insertJob(line: JobLine, job: Job, order: Order): void {
 
 function insertInside(blocks: Job[][], job: Job, order: Order): void {
   const at = blockOf(blocks, job, order);
-  const block = blocks[at] ?? broken("a line has no block for a job");
+  const block = blocks[at] ?? broken("no block in the job line contains the job");
   block.splice(placeIn(block, job, order), 0, job);
   if (block.length > blockJobsMax) blocks.splice(at + 1, 0, block.splice(blockJobsMax / 2));
 }
@@ -69,7 +69,7 @@ export function removeJob(line: JobLine, job: Job, order: Order): void {
   const block = blocks[at] ?? broken(`job ${job.id} is not in its line`);
   if (block[0] === job) block.shift();
   else if (block.splice(placeIn(block, job, order), 1)[0] !== job)
-    broken(`job ${job.id} is not in its place in line`);
+    broken(`job ${job.id} is out of order in its line`);
   if (block.length === 0) blocks.splice(at, 1);
   line.size--;
 }

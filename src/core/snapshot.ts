@@ -255,7 +255,7 @@ export function decodeState(data: Plain): State {
   const known = Array.from({ length: snapshotVersion }, (_, before) => before + 1);
   if (!known.some((version) => version === loose["version"])) {
     throw new Error(
-      `snapshot version ${String(loose["version"])} is unknown; this is ${snapshotVersion}`,
+      `unknown snapshot version ${String(loose["version"])}; expected ${snapshotVersion}`,
     );
   }
   const state = createState(String(loose["journalId"]));

@@ -68,7 +68,7 @@ export function wake(state: State, job: Job, first: number, count: number): numb
 /** A task that does not run goes into backoff without a date, and keeps the reason that it failed for (F9). */
 export function startAsking(state: State, job: Job, task: number, reason: number): void {
   const before = stateOf(job.tasks, task);
-  if (before >= taskState.assigned) broken(`task ${job.id}/${task} cannot ask`);
+  if (before >= taskState.assigned) broken(`task ${job.id}/${task} cannot be held`);
   if (!isAsking(job, task)) flowOf(job).asking++;
   setReason(state, job, task, reason);
   move(job, task, before, taskState.backoff);
@@ -237,7 +237,7 @@ export function endTask(
   end: { readonly state: 4 | 5 | 6; readonly reason: number; readonly attemptOver: boolean },
 ): void {
   const before = stateOf(job.tasks, task);
-  if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has ended before`);
+  if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has already ended`);
   const held = before === taskState.assigned && !end.attemptOver;
   const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
   if (job.steps) endSteps(state, job, task, held);

@@ -22,8 +22,8 @@ export function checkRequest(request: IncomingMessage): Target | Refusal {
   const { headers, rawHeaders, httpVersion } = request;
   const encoding = headers["transfer-encoding"];
   if (encoding !== undefined && encoding.toLowerCase() !== "chunked") {
-    const message = "The gateway knows no Transfer-Encoding but chunked.";
-    return { ...malformed(message, "Compress a body with Content-Encoding."), status: 501 };
+    const message = "The gateway supports only the chunked Transfer-Encoding.";
+    return { ...malformed(message, "Use Content-Encoding to compress a body."), status: 501 };
   }
   if (encoding !== undefined && httpVersion !== "1.1") {
     return malformed("Only HTTP/1.1 has Transfer-Encoding.", "Send Content-Length.");
@@ -32,8 +32,8 @@ export function checkRequest(request: IncomingMessage): Target | Refusal {
     httpVersion === "1.1" &&
     (headers.expect?.toLowerCase() ?? "100-continue") !== "100-continue"
   ) {
-    const message = "The gateway knows no Expect but 100-continue.";
-    return { ...malformed(message, "Leave the field out."), status: 417 };
+    const message = "The gateway supports only Expect: 100-continue.";
+    return { ...malformed(message, "Omit the header."), status: 417 };
   }
   let hosts = 0;
   for (let n = 0; n < rawHeaders.length; n += 2) {
@@ -67,12 +67,12 @@ export class AuthCheck {
     if (to === undefined && fn === undefined) return this.#byRoute(target, directory);
     // The key is not looked at, so a client that would expose it fails at its first call and not after a leak.
     if (peer.scheme !== "https" && !peer.isLocal) {
-      const message = "From another machine, a call by Skein-To or Skein-Call must use TLS.";
-      const hint = "Use `skein call` or the SDK, or https on this same port.";
+      const message = "A call with Skein-To or Skein-Call from another machine must use TLS.";
+      const hint = "Use `skein call` or the SDK, or HTTPS on the same port.";
       return { error: new SkeinError("forbidden", message, { hint }) };
     }
     if (!isKey(headers[callHeaders.key], directory.table.key)) {
-      const message = "A call by Skein-To or Skein-Call needs the cluster's Skein-Key.";
+      const message = "A call with Skein-To or Skein-Call requires the cluster's Skein-Key.";
       const hint = "Use `skein call` or the SDK, or get the key from GET /v1/gateways.";
       return { error: new SkeinError("unauthorized", message, { hint }) };
     }
@@ -82,7 +82,7 @@ export class AuthCheck {
       return { error: unknownService(name, directory.names) };
     }
     if (fn !== undefined && request.method !== "POST") {
-      return malformed("A function is called with POST.", "Send its input as one JSON value.");
+      return malformed("A function must be called with POST.", "Send its input as a single JSON value.");
     }
     return { service, fn: fn === undefined ? undefined : name, hasKey: true };
   }
@@ -92,20 +92,20 @@ export class AuthCheck {
     const isOwnHost = this.#ownNames.has(host) || isAddress(host);
     const route = directory.route(host, isOwnHost, path);
     if (!route && !isOwnHost && !directory.hasHost(host)) {
-      const message = `No route has the host ${host.slice(0, 255)}.`;
+      const message = `No route matches the host ${host.slice(0, 255)}.`;
       const hint = "Add one: `skein service set SERVICE --route HOST`.";
       return { error: new SkeinError("wrong_host", message, { hint }) };
     }
     if (!route) {
-      const message = `No route leads to ${(host + path).slice(0, 255)}.`;
+      const message = `No route matches ${(host + path).slice(0, 255)}.`;
       const hint = "Add one: `skein service set SERVICE --route /PATH`.";
       return { error: new SkeinError("unknown_service", message, { hint }) };
     }
     // The path passes unchanged, so the replica could resolve it to one that no route has opened.
     if (route.path !== "/" && mayClimb(path)) {
       return malformed(
-        'The path has a ".." that could lead out of its route.',
-        "Resolve it first.",
+        'The path contains a ".." that could escape its route.',
+        "Normalize the path first.",
       );
     }
     return { service: route.service, fn: undefined, hasKey: false };

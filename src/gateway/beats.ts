@@ -93,7 +93,7 @@ export class Beats {
       return false;
     }
     if (signal.aborted) return false;
-    if (this.#trouble !== undefined) this.#options.log.info("the leader answers");
+    if (this.#trouble !== undefined) this.#options.log.info("connection to the leader restored");
     this.#trouble = undefined;
     this.#learnMasters();
     const { beat, table } = answer;
@@ -118,7 +118,7 @@ export class Beats {
     if (trouble === this.#trouble) return;
     this.#trouble = trouble;
     const fields = { reason: error.message, ...(known && { hint: known.hint }) };
-    this.#options.log.warn("the gateway gets no table, and keeps asking", fields);
+    this.#options.log.warn("failed to fetch the routing table; retrying", fields);
   }
 
   #learnMasters(): void {

@@ -107,7 +107,7 @@ export class Connections {
     if (this.#unreached.has(replica)) return;
     this.#unreached.add(replica);
     const { id, worker } = replica.listing.entry;
-    this.#log.warn("a replica cannot be reached", { replica: id, worker, reason });
+    this.#log.warn("failed to connect to a replica", { replica: id, worker, reason });
   }
 }
 

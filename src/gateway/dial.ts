@@ -22,7 +22,7 @@ export class ReplicaDialer {
    * reached, because only then may every call go to another one. It must also reject when the signal aborts.
    */
   async dial({ entry, worker }: Listing, signal: AbortSignal): Promise<Socket> {
-    if (!worker) throw new Error(`the table lacks worker ${entry.worker}`);
+    if (!worker) throw new Error(`worker ${entry.worker} is not in the routing table`);
     if (this.#network !== "" && worker.network === this.#network) {
       try {
         return await dialLocal(entry.local, signal);

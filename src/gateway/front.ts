@@ -42,7 +42,7 @@ export class Front {
   readonly #parts: FrontParts;
   /** The connections that the server has given away. */
   readonly #upgraded = new Set<Socket>();
-  /** The requests that came before the first table. Each function lets one go on. */
+  /** The requests that came before the first table. Each function lets one continue. */
   readonly #early = new Set<() => void>();
   #responses = 0;
   #onIdle: (() => void) | undefined;
@@ -152,7 +152,7 @@ export class Front {
       response.shouldKeepAlive = false;
       return this.#refuse(response, target);
     }
-    if (!directory) return this.#refuse(response, notReady("has not heard from a master yet"));
+    if (!directory) return this.#refuse(response, notReady("has not reached a master yet"));
     if (isProbe(request)) {
       if (isStopping()) return this.#refuse(response, notReady("is stopping"));
       response.writeHead(200, { "Content-Type": "text/plain", "Cache-Control": "no-store" });
@@ -194,27 +194,27 @@ function isProbe({ url = "", headers }: IncomingMessage): boolean {
 }
 
 function notReady(reason: string): Refusal {
-  const hint = "Use another gateway, or look at this one's log.";
+  const hint = "Use another gateway, or check this one's log.";
   const details = { hint, retryAfter: 1 };
   return { error: new SkeinError("service_down", `This gateway ${reason}.`, details) };
 }
 
 function noTunnels(): Refusal {
-  const hint = "Send the request to the gateway directly, and not as to a proxy.";
-  return { error: new SkeinError("bad_request", "The gateway does not take CONNECT.", { hint }) };
+  const hint = "Send the request directly to the gateway instead of using it as a proxy.";
+  return { error: new SkeinError("bad_request", "The gateway does not support CONNECT.", { hint }) };
 }
 
 function unparsed(cause: NodeJS.ErrnoException): Refusal {
   if (cause.code === "HPE_HEADER_OVERFLOW") {
-    const message = `The request's headers have more than ${limits.callHeadBytesMax / 1_024} KiB.`;
+    const message = `The request headers exceed ${limits.callHeadBytesMax / 1_024} KiB.`;
     const hint = "Send fewer cookies, or move data into the body.";
     return { error: new SkeinError("too_large", message, { hint }), status: 431 };
   }
   if (cause.code === "ERR_HTTP_REQUEST_TIMEOUT") {
-    const message = `The request's headers did not arrive within ${limits.callHeadMs / 1_000} s.`;
-    const hint = "Send the request again, and whole.";
+    const message = `The request headers were not received within ${limits.callHeadMs / 1_000} s.`;
+    const hint = "Resend the complete request.";
     return { error: new SkeinError("bad_request", message, { hint }), status: 408 };
   }
   const message = `The request is not valid HTTP/1.1 (${cause.message}).`;
-  return { error: new SkeinError("bad_request", message, { hint: "Correct the client." }) };
+  return { error: new SkeinError("bad_request", message, { hint: "Fix the client." }) };
 }

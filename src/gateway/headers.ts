@@ -1,4 +1,4 @@
-// Writes the head of a request anew for the replica, and picks the fields of a response for the client.
+// Rewrites the head of a request for the replica, and picks the fields of a response for the client.
 // Fields keep their spelling and order. Those that describe one connection do not pass (RFC 9110, 7.6.1).
 
 import type { IncomingMessage } from "node:http";

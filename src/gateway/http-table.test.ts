@@ -316,7 +316,7 @@ describe("a client", () => {
     const ready = get("/.skein/ready");
     const client = new RawClient(port, ready);
     await client.gets("ready\n");
-    // The first response cannot be written, while Node goes on parsing the packet.
+    // The first response cannot be written, while Node keeps parsing the packet.
     client.send(
       ready +
         post("Content-Length: 2") +

@@ -43,7 +43,7 @@ export async function listen(server: Server, options: ListenOptions, log: Log): 
     listen: (_: unknown, port: number) => listenOn(server, "127.0.0.1", port, { backlog }),
   };
   const { port } = await listenOnFree(loopback, plan).catch(withSkeinCode);
-  server.on("error", (error) => log.warn("a connection could not be accepted", { error }));
+  server.on("error", (error) => log.warn("failed to accept a connection", { error }));
   // Anybody can open a connection and then stay. Closing the idle ones lets this client's retry in.
   server.on("drop", () => server.closeIdleConnections());
   // The HTTP server's own `close` would also close idle connections, on which a request may be on its way.
@@ -57,7 +57,7 @@ export async function planGateway(options: ListenOptions, log: Log): Promise<Lis
   const { port = gatewayPort, advertise } = options;
   if (advertise !== undefined && options.listen === undefined) {
     const message = "Other machines cannot reach a gateway without --listen.";
-    throw new SkeinError("usage", message, { hint: "Add --listen, or leave out --advertise." });
+    throw new SkeinError("usage", message, { hint: "Add --listen, or remove --advertise." });
   }
   const nextPort = options.port === undefined;
   return planListening({ ...options, port, nextPort }, log).catch(withSkeinCode);

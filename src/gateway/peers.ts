@@ -28,7 +28,7 @@ export class Peers {
       const bitsMax = isIP(address) === 6 ? 128 : 32;
       if (isIP(address) === 0 || Number(bits ?? 0) > bitsMax) {
         throw new SkeinError("usage", `--trust: ${JSON.stringify(text)} is not an IP address.`, {
-          hint: "Give the load balancer's address, such as 10.0.0.5, or its network, such as 10.0.0.0/24.",
+          hint: "Specify the load balancer's address, such as 10.0.0.5, or its network, such as 10.0.0.0/24.",
         });
       }
       this.#trusted.addSubnet(address, Number(bits ?? bitsMax), familyOf(address));

@@ -258,7 +258,7 @@ export class ProxiedCall implements CallPort, ConnectionUser {
   #switchProtocols(head: ResponseHead, rest: Buffer | undefined): void {
     const client = this.#response.socket;
     if (this.#connectionField !== "Upgrade" || !client || !this.#connection) {
-      return this.#failTry({ kind: "malformed", fault: "it is a 101 that nobody asked for" });
+      return this.#failTry({ kind: "malformed", fault: "unexpected 101 response" });
     }
     const { balancer, clock } = this.#parts;
     const replica = this.#connection.detach();

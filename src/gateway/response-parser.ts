@@ -98,8 +98,8 @@ export class ResponseParser {
     const mark = isHead ? headEnd : lineEnd;
     const end = input.indexOf(mark, at);
     if ((end < 0 ? input.length : end + mark.length) - at > limits.callHeadBytesMax) {
-      const what = isHead ? "its headers have" : "a line between its chunks has";
-      throw new MalformedResponse(`${what} more than ${limits.callHeadBytesMax / 1_024} KiB`);
+      const what = isHead ? "its headers exceed" : "a line between its chunks exceeds";
+      throw new MalformedResponse(`${what} ${limits.callHeadBytesMax / 1_024} KiB`);
     }
     if (end < 0) {
       this.#held = input.subarray(at);
@@ -137,7 +137,7 @@ export class ResponseParser {
       this.#left = Number.parseInt(size, 16);
       this.#state = this.#left === 0 ? "trailer" : "chunk";
     } else if (this.#state === "chunkEnd") {
-      if (line !== "") throw new MalformedResponse("a chunk is longer than its size");
+      if (line !== "") throw new MalformedResponse("a chunk is longer than its declared size");
       this.#state = "size";
     } else if (line === "") this.#state = "done";
     else if (!fieldLine.test(line)) throw new MalformedResponse("a trailer is malformed");
@@ -190,7 +190,7 @@ function bodyLength({ names, fields }: ResponseHead): number | "chunked" {
   for (let n = 0; n < names.length; n++) {
     const isLength = names[n] === "content-length";
     if (!isLength && names[n] !== "transfer-encoding") continue;
-    if (length !== Infinity) throw new MalformedResponse("it gives its length twice");
+    if (length !== Infinity) throw new MalformedResponse("it specifies its length twice");
     const value = fields[2 * n + 1] ?? "";
     if (isLength && /^\d{1,15}$/.test(value)) length = Number(value);
     else if (isLength) throw new MalformedResponse("its Content-Length is not a number");

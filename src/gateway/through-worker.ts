@@ -18,7 +18,7 @@ export async function dialThroughWorker(
   signal: AbortSignal,
 ): Promise<Socket> {
   if (worker.via === "") {
-    throw new Error(`the leader cannot reach the port of worker ${worker.id}, so it names none`);
+    throw new Error(`the leader cannot reach the port of worker ${worker.id}, so it has no known address`);
   }
   const dialer = dialers.get(worker) ?? new Dialer({ pin: worker.pin || undefined });
   dialers.set(worker, dialer);
@@ -47,7 +47,7 @@ function upgrade(socket: Socket, { id, grant }: TableWorker, replica: string): P
         resolve();
       })
       .on("response", ({ statusCode = 0 }: IncomingMessage) => {
-        reject(new Error(`worker ${id} ${refusals[statusCode] ?? `answered ${statusCode}`}`));
+        reject(new Error(`worker ${id} ${refusals[statusCode] ?? `responded with status ${statusCode}`}`));
       })
       .on("error", reject)
       .end();
@@ -55,7 +55,7 @@ function upgrade(socket: Socket, { id, grant }: TableWorker, replica: string): P
 }
 
 const refusals: Readonly<Record<number, string>> = {
-  401: "does not accept the grant, as after a restart",
+  401: "rejected the grant, possibly because it restarted",
   404: "no longer runs this replica",
-  503: "gets no connection to the replica, or has too many",
+  503: "cannot connect to the replica, or has too many connections",
 };

@@ -105,7 +105,7 @@ export function newJournalId(): string {
 export function checkJournalId(journalId: string): void {
   const length = Buffer.byteLength(journalId);
   if (length === 0 || length > journalIdBytesMax || /\p{Surrogate}/u.test(journalId)) {
-    throw new TypeError(`a journal id has 1 to ${journalIdBytesMax} bytes of UTF-8`);
+    throw new TypeError(`a journal id must have 1 to ${journalIdBytesMax} bytes of UTF-8`);
   }
 }
 
@@ -126,7 +126,7 @@ function checkBytes(bytes: Buffer, name: string): void {
     throw corrupt(`${name} of ${bytes.length} bytes`, "it is shorter than its header");
   }
   if (bytes.readUInt32BE(0) !== crc32(bytes.subarray(4))) {
-    throw corrupt(`${name} of ${bytes.length} bytes`, "its CRC does not match its bytes");
+    throw corrupt(`${name} of ${bytes.length} bytes`, "its CRC does not match its contents");
   }
   if (bytes[4] !== magic || bytes[5] !== headerVersion) {
     throw corrupt(

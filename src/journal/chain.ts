@@ -5,7 +5,7 @@ import { JournalHalt } from "./halt.ts";
 import type { EncodedBatch, Journal } from "./journal.ts";
 import type { Head, StoredBatch } from "./journal.ts";
 
-const restore = "Stop this master, keep a copy of the file, and restore from another master";
+const restore = "Stop this master, save a copy of the file, and restore from another master";
 
 /** Returns the journal's head after this batch is stored. */
 export function headOf({ index, term, hash, batchId }: StoredBatch | EncodedBatch): Head {
@@ -59,14 +59,14 @@ export async function verifyByReading(journal: Journal, from?: number): Promise<
 export function gap(wanted: number, found: number | undefined): JournalHalt {
   return new JournalHalt("gap", {
     what: `index ${wanted} is missing from the journal`,
-    why: found === undefined ? "it is below the head" : `index ${found} is in its place`,
+    why: found === undefined ? "it is below the head" : `index ${found} was found instead`,
     todo: restore,
   });
 }
 
 export function trimmedAway(wanted: number, trimmed: number): JournalHalt {
   return new JournalHalt("trimmed", {
-    what: `index ${wanted} was trimmed away`,
+    what: `index ${wanted} was trimmed`,
     why: `this journal begins at index ${trimmed + 1}`,
     todo: "Load a snapshot and continue from there",
   });
@@ -74,24 +74,24 @@ export function trimmedAway(wanted: number, trimmed: number): JournalHalt {
 
 function brokenChain(index: number): JournalHalt {
   return new JournalHalt("broken_chain", {
-    what: `the batch at index ${index} does not continue index ${index - 1}`,
-    why: "the hash it names is not the hash of the batch before it",
+    what: `the batch at index ${index} does not follow from index ${index - 1}`,
+    why: "its previous-batch hash does not match the preceding batch",
     todo: restore,
   });
 }
 
 export function foreignJournal(own: string, found: string): JournalHalt {
   return new JournalHalt("foreign_journal", {
-    what: `expected journal ${own} and found ${found}`,
-    why: "batches of two journals must never mix",
+    what: `expected journal ${own} but found ${found}`,
+    why: "batches from different journals must never be mixed",
     todo: "Point this master at its own journal, or at an empty one",
   });
 }
 
 export function headWentBack(found: number, seen: number): JournalHalt {
   return new JournalHalt("head_went_back", {
-    what: `the journal ends at index ${found} but index ${seen} was seen before`,
-    why: "acknowledged decisions are gone, as after restoring an old copy",
+    what: `the journal ends at index ${found} but index ${seen} was seen earlier`,
+    why: "acknowledged decisions are missing, possibly because an old copy was restored",
     todo: "Do not start workers against it; restore the newest copy of the journal",
   });
 }

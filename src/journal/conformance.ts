@@ -17,30 +17,30 @@ import type { EncodedBatch, JournalUsage } from "./journal.ts";
 /** The conformance suite. An engine passes when every case runs without throwing. */
 export const journalCases: readonly JournalCase[] = [
   { name: "an empty journal has head 0 and nothing to read", run: empty },
-  { name: "indexes are contiguous from 1 and bytes come back as given", run: contiguous },
-  { name: "an index that is taken is a conflict and keeps its batch", run: fenceByIndex },
+  { name: "indexes are contiguous from 1 and bytes are returned unchanged", run: contiguous },
+  { name: "an append at an existing index conflicts and leaves the batch unchanged", run: fenceByIndex },
   { name: "an older term is a conflict, an equal or higher one is not", run: fenceByTerm },
   { name: "of 32 appenders exactly one wins each slot", run: race },
-  { name: "an identical batch sent again is recognised by its id", run: sentAgain },
-  { name: "a batch that is too large is refused and nothing is stored", run: tooLarge },
+  { name: "an identical batch sent twice is recognized by its id", run: sentAgain },
+  { name: "a batch that is too large is rejected and nothing is stored", run: tooLarge },
   { name: "the caller's bytes are neither changed nor detached", run: bytesStayTheCallers },
-  { name: "a reader beside the appender sees every batch once, in order", run: readWhileAppending },
+  { name: "a reader concurrent with the appender sees every batch once, in order", run: readWhileAppending },
   { name: "a read of a few bytes returns at least one batch", run: readLimits },
-  { name: "what is below the trim point is gone and says so", run: trims },
-  { name: "a trim never takes the head", run: trimPastHead },
-  { name: "a reader that a trim overtakes is told so and skips nothing", run: trimUnderReader },
-  { name: "a journal opened again has kept everything", run: reopen },
+  { name: "reading below the trim point reports that the batches were trimmed", run: trims },
+  { name: "a trim never removes the head", run: trimPastHead },
+  { name: "a reader overtaken by a trim gets an error and skips nothing", run: trimUnderReader },
+  { name: "a reopened journal retains everything", run: reopen },
   { name: "a foreign journal id halts", run: foreign },
   { name: "an expected index above the head halts", run: aboveHead },
-  { name: "a batch that does not continue the head halts and is not stored", run: brokenChain },
+  { name: "a batch that does not follow from the head halts and is not stored", run: brokenChain },
   { name: "a flipped bit halts", run: flipped },
   { name: "a gap halts", run: gapped },
-  { name: "usage grows with what is stored", run: usage },
+  { name: "usage grows with the stored data", run: usage },
   {
-    name: "a follower hears of what others append, until it ends (if it can be followed)",
+    name: "a follower is notified of other writers' appends until it stops (if the engine supports following)",
     run: follows,
   },
-  { name: "a closed journal answers with a halt, and rings no more", run: closed },
+  { name: "a closed journal halts and sends no more notifications", run: closed },
   ...durableCases,
 ];
 
@@ -394,7 +394,7 @@ async function follows(bench: JournalBench): Promise<string | void> {
   const twosNext = two.next();
   const head = await fill(other, 3);
   await twosNext;
-  assert.equal(one.rings, rings, "it rang after its end");
+  assert.equal(one.rings, rings, "notified after following stopped");
   assert.deepEqual(await journal.head(), head);
   endTwo();
 }
@@ -410,7 +410,7 @@ function bell() {
     },
     next: (): Promise<void> => {
       const rung = new Promise<void>((resolve) => waiting.push(resolve));
-      const late = delay(ringMsMax).then(() => assert.fail(`no ring within ${ringMsMax} ms`));
+      const late = delay(ringMsMax).then(() => assert.fail(`no notification within ${ringMsMax} ms`));
       return Promise.race([rung, late]);
     },
   };
@@ -427,7 +427,7 @@ async function closed(bench: JournalBench): Promise<void> {
   await journal[Symbol.asyncDispose]();
   rings = 0;
   await fill(other, 1);
-  assert.equal(rings, 0, "it rang after it was closed");
+  assert.equal(rings, 0, "notified after the journal was closed");
   await assertHalts("engine_failed", () => journal.append(1, nextBatch(journal, head)));
   await assertHalts("engine_failed", () => journal.head());
 }

@@ -53,8 +53,8 @@ export function openJournal(given: string, options: OpenJournalOptions = {}): Pr
   const rest = url.slice(colon + 1).replace(/^\/\//, "");
   if (open && (rest !== "" || url === "memory:")) return open(rest, options);
   const error = new JournalHalt("preflight", {
-    what: `no journal can be opened at "${shownUrl(url)}"`,
-    why: open ? "it names no path" : `the engines are ${[...engines.keys()].join(", ")}`,
+    what: `cannot open a journal at "${shownUrl(url)}"`,
+    why: open ? "it has no path" : `the supported engines are ${[...engines.keys()].join(", ")}`,
     todo: 'Use a URL like "sqlite:/var/lib/skein/journal.db"',
   });
   return Promise.reject(error);

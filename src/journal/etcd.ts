@@ -136,8 +136,8 @@ function journalIn(answer: Buffer, keys: JournalKeys): string | undefined {
   const other = values[0]?.key.toString();
   if (other === undefined) return undefined;
   throw new JournalHalt("foreign_journal", {
-    what: `no journal can be created under ${keys.all[0]} in etcd`,
-    why: `something else is there (${other})`,
+    what: `cannot create a journal under ${keys.all[0]} in etcd`,
+    why: `the prefix contains other data (${other})`,
     todo: "Give this cluster its own prefix",
   });
 }
@@ -175,7 +175,7 @@ export class EtcdJournal implements Journal {
   get notes(): readonly string[] {
     const why = this.#compactTrouble?.message;
     if (why === undefined) return this.settings.notes;
-    const trouble = `etcd did not free what the last trim deleted: ${why}. The next trim tries again.`;
+    const trouble = `etcd failed to free the space from the last trim: ${why}. The next trim will retry.`;
     return [...this.settings.notes, trouble];
   }
 
@@ -316,7 +316,7 @@ async function answered<T>(work: Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof JournalHalt || error instanceof EngineUnavailable) throw error;
     const { message } = asError(error);
-    throw new EngineUnavailable(`the journal in etcd cannot be read: ${message}`, { cause: error });
+    throw new EngineUnavailable(`failed to read the journal from etcd: ${message}`, { cause: error });
   }
 }
 
@@ -328,6 +328,6 @@ function closed(prefix: string): JournalHalt {
   return new JournalHalt("engine_failed", {
     what: `the journal at ${prefix} in etcd is closed`,
     why: "its owner closed it",
-    todo: "Open it again",
+    todo: "Reopen it",
   });
 }

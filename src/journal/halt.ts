@@ -65,7 +65,7 @@ export async function despiteTrims<T>(
       // A trim during the read is not fatal: this or another master then has a newer snapshot.
       const overtaken = error instanceof JournalHalt && error.kind === "trimmed";
       if (!overtaken || (await journal.trimmed()) <= before) throw error;
-      log.info("the journal was trimmed while it was read; starting over", { before });
+      log.info("the journal was trimmed during the read; starting over", { before });
     }
   }
 }

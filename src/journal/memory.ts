@@ -97,10 +97,10 @@ export class MemoryJournal implements Journal {
     return this.#after(() => {
       const fault = this.faults.shift();
       if (!fault) return this.#append(batch);
-      if (fault.kind === "refuse") return refused(fault.code, "a test wants it refused");
+      if (fault.kind === "refuse") return refused(fault.code, "injected rejection");
       if (fault.kind === "fail") throw this.#stop(diskFailed());
       if (fault.kind === "lose_answer") this.#append(batch);
-      return { kind: "unknown", cause: new Error("the answer was lost") };
+      return { kind: "unknown", cause: new Error("the response was lost") };
     });
   }
 
@@ -173,7 +173,7 @@ export class MemoryJournal implements Journal {
     this.#stopped ??= new JournalHalt("engine_failed", {
       what: "the journal is closed",
       why: "its owner closed it",
-      todo: "Open it again",
+      todo: "Reopen it",
     });
   }
 
@@ -181,14 +181,14 @@ export class MemoryJournal implements Journal {
     const store = this.#store;
     const size = batch.bytes.length;
     if (size > this.batchBytesMax) {
-      return refused("too_large", `${size} bytes are more than ${this.batchBytesMax}`);
+      return refused("too_large", `${size} bytes exceed the limit of ${this.batchBytesMax}`);
     }
     checkExtends(store.journalId, store.head, batch);
     if (store.head.index !== batch.index - 1 || store.head.term > batch.term) {
       return { kind: "conflict" };
     }
     if (store.bytes + size > this.#bytesMax) {
-      return refused("no_space", `the quota of ${this.#bytesMax} bytes is used up`);
+      return refused("no_space", `the quota of ${this.#bytesMax} bytes is exhausted`);
     }
     store.batches.push(batch);
     store.bytes += size;
@@ -248,7 +248,7 @@ function refused(code: RefusalCode, why: string): AppendResult {
 function diskFailed(): JournalHalt {
   return new JournalHalt("fsync_failed", {
     what: "the append could not be made durable",
-    why: "a test wants the disk to fail",
-    todo: "Open the journal again and verify it",
+    why: "injected disk failure",
+    todo: "Reopen the journal and verify it",
   });
 }

@@ -42,7 +42,7 @@ export function openPostgresJournal(options: PostgresJournalOptions): Promise<Jo
     let journalId = await findJournal(database);
     if (journalId === undefined) await createJournal(database, wanted ?? newJournalId());
     journalId ??= await findJournal(database);
-    if (journalId === undefined) throw new EngineUnavailable("the new journal has vanished");
+    if (journalId === undefined) throw new EngineUnavailable("the new journal has disappeared");
     if (wanted !== undefined && wanted !== journalId) throw foreignJournal(wanted, journalId);
     return new PostgresJournal(database, journalId, notes, bytesMax);
   });
@@ -244,7 +244,7 @@ class PostgresJournal implements Journal {
 
   async #confirm(batch: Head): Promise<void> {
     if (!(await passBarrier(this.database, batch))) {
-      throw new EngineUnavailable(`the batch at index ${batch.index} went away while it was read`);
+      throw new EngineUnavailable(`the batch at index ${batch.index} disappeared during the read`);
     }
     if (this.#doubted === batch.index) this.#doubted = undefined;
   }

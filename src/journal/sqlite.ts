@@ -155,7 +155,7 @@ export class SqliteJournal implements Journal {
   get notes(): readonly string[] {
     const { path, inMemory } = this.#parts;
     if (inMemory === undefined) return [];
-    return [`${path} is in memory (${inMemory}): all jobs and results are lost at a reboot.`];
+    return [`${path} is in memory (${inMemory}): all jobs and results will be lost on reboot.`];
   }
 
   get warnings(): readonly EngineWarning[] {
@@ -184,7 +184,7 @@ export class SqliteJournal implements Journal {
       new JournalHalt("engine_failed", {
         what: `the journal at ${this.#parts.path} is closed`,
         why: "its owner closed it",
-        todo: "Open it again",
+        todo: "Reopen it",
       }),
     );
   }

@@ -124,12 +124,12 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   // Step 6: stop.
   const closer = opening.move();
   const stop = async () => {
-    stopped.say("it was told to stop");
+    stopped.say("shutdown was requested");
     master.isLeaving = true;
     await handOver(master);
     await closer[Symbol.asyncDispose]().catch((error: unknown) => {
       // The journal is safe at all times, so a failed close deserves only a warning.
-      log.warn("this master could not close all of its files and connections", { error });
+      log.warn("failed to close some files or connections", { error });
     });
   };
   const shutOut = hasTls ? [] : master.loop.peek(workersNeedingTls);
@@ -158,9 +158,9 @@ async function loadFolder(options: MasterOptions, opening: Closer) {
   const stores = await openStores(options, dir, opening);
   const stopped = oneReason();
   const halt = (why: Error) => {
-    const todo = "Repair and remount it (`dmesg` shows what happened), then start this master";
-    const disk = isReadOnly(dir.own) ? `the disk of ${dir.own} is read-only. ${todo}.` : undefined;
-    options.log.error("this master stops", { error: why, ...(disk && { disk }) });
+    const todo = "Repair and remount it (`dmesg` shows the cause), then start this master";
+    const disk = isReadOnly(dir.own) ? `the disk containing ${dir.own} is read-only. ${todo}.` : undefined;
+    options.log.error("master stopping", { error: why, ...(disk && { disk }) });
     stopped.say(disk ?? why.message);
   };
   const master = await createMaster(options, dir, stores, halt, opening);
@@ -280,9 +280,9 @@ async function renewSecrets(options: MasterOptions): Promise<void> {
   if (options.token !== undefined) {
     throw new SkeinError(
       "usage",
-      "--new-key makes a new token, but SKEIN_TOKEN would override it.",
+      "--new-key creates a new token, but SKEIN_TOKEN would override it.",
       {
-        hint: "Unset SKEIN_TOKEN. The new token will be in the file `token` of the data directory.",
+        hint: "Unset SKEIN_TOKEN. The new token will be in the `token` file in the data directory.",
       },
     );
   }

@@ -38,7 +38,7 @@ async function reply<Name extends QuestionName>(asked: Asked<Name>): Promise<Rep
     return { answer: await answers[asked.name](moments, asked.input) };
   } catch (error) {
     if (error instanceof SkeinError) return { problem: toProblem(error) };
-    const message = `The past cannot be read: ${asError(error).message}`;
+    const message = `Failed to read the history: ${asError(error).message}`;
     return { problem: toProblem(new SkeinError("internal", message)) };
   }
 }

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: skein
-description: Masters, workers and gateways of Skein, on a PostgreSQL that you bring
+description: Skein masters, workers and gateways, backed by your own PostgreSQL database
 type: application
 version: 0.8.0
 appVersion: 0.8.0

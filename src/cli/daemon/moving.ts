@@ -45,7 +45,7 @@ export function explained(cause: unknown, url: string, more = ""): unknown {
   }
   if ("kind" in cause && cause.kind === "preflight") {
     const hint = `Correct this, then run the command again. See docs/${isPostgresUrl(url) ? "production" : "etcd"}.md.`;
-    return new SkeinError("usage", cause.message.replace(/^no /, "No "), { hint, cause });
+    return new SkeinError("usage", cause.message.replace(/^cannot /, "Cannot "), { hint, cause });
   }
   const isOfData = cause.name === "JournalHalt" || cause.name === "StoreError";
   return isOfData ? new SkeinError("data_unusable", cause.message, { cause }) : cause;

@@ -53,8 +53,8 @@ export function namedSpec(
   assignSet(spec, plain);
   // Otherwise any number of its tasks could run on one worker.
   if (needs && !Object.values(spec.needs.amounts).some((amount) => amount > 0)) {
-    const hint = "Give it some cpu, such as 0.1.";
-    return refuse("invalid", "A task needs at least one amount above 0.", { hint });
+    const hint = "Request some CPU, such as 0.1.";
+    return refuse("invalid", "A task must request a nonzero amount of at least one resource.", { hint });
   }
   if (scratch ?? task.scratch) spec.scratch = true;
   if (gang ?? task.gang) spec.gang = true;
@@ -71,19 +71,19 @@ export function namedSpec(
   if (obstacle === undefined) spec.perSlot = places;
   // The definition's `perSlot` may be only the default of its app, which is for tasks that can share.
   else if (perSlot !== undefined) {
-    const hint = "Leave out one of the two options.";
+    const hint = "Use only one of the two options.";
     return refuse("invalid", `A task with perSlot cannot ${obstacle}.`, { hint });
   }
   return { ok: true, spec };
 }
 
 export function unknownTask(state: State, name: string): Refusal {
-  const early = checkLevel(state, levelOf("appSet"), "jobs by name");
+  const early = checkLevel(state, levelOf("appSet"), "named jobs");
   if (early) return early;
   const asked = JSON.stringify(name.slice(0, 128));
   const old = state.definitions.get(name);
   if (old) {
-    const message = `The app ${old.app.name} no longer has the task ${asked}. Its version ${old.version.name} had it.`;
+    const message = `App ${old.app.name} no longer defines task ${asked}. It was defined in version ${old.version.name}.`;
     const hint = "Export the task again, or stop enqueueing it.";
     return refuse("unknown_task", message, { hint });
   }
@@ -96,9 +96,9 @@ export function unknownTask(state: State, name: string): Refusal {
     });
   }
   const closest = nearest(name, names);
-  const known = closest ? `Did you mean "${closest}"?` : `There are: ${listed(names)}.`;
-  return refuse("unknown_task", `No app has a task ${asked}. ${known}`, {
-    hint: "Deploy the workers of a new task before the programs that enqueue it.",
+  const known = closest ? `Did you mean "${closest}"?` : `Available tasks: ${listed(names)}.`;
+  return refuse("unknown_task", `No app defines task ${asked}. ${known}`, {
+    hint: "Deploy the workers that define a new task before the programs that enqueue it.",
   });
 }
 

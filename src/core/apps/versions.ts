@@ -24,14 +24,14 @@ export function checkManifest(state: State, id: string, manifest: Manifest): Ref
       (one) => one.info.id !== id && offers(state, one, name),
     );
     if (!other) continue;
-    const message = `The task "${name}" of the app ${manifest.app} is also a task of the app ${owner.app.name}, which worker ${other.info.id} runs.`;
+    const message = `Task "${name}" of app ${manifest.app} is also defined by app ${owner.app.name}, which runs on worker ${other.info.id}.`;
     return refuse("conflict", message, {
-      hint: "Rename one of the two tasks. If both are one app, give them the same name with defineApp.",
+      hint: "Rename one of the two tasks. If both belong to the same app, give the apps the same name with defineApp.",
     });
   }
   if (state.apps.has(manifest.app) || state.apps.size < limits.appsMax) return undefined;
   if (longestAway(state)) return undefined;
-  return refuse("conflict", `${limits.appsMax} other apps have workers already.`, {
+  return refuse("conflict", `${limits.appsMax} other apps already have workers.`, {
     hint: "Stop the workers of one of them. `skein app list` shows them.",
   });
 }
@@ -113,7 +113,7 @@ export function settleApp(turn: Turn, { app: ran }: WorkerInfo): void {
   emit(turn, { kind: "appSet", v: 1, app: app.name, added: null, dropped, live, current });
 }
 
-/** A reservation for a name that the worker no longer has would keep all other work off it for good (S4). */
+/** A reservation for a name that the worker no longer has would keep all other work off it permanently (S4). */
 export function freeIfUnoffered(turn: Turn, number: number): void {
   const { state } = turn;
   const [worker, own] = [state.workers.get(number), state.reserved.get(number)];

@@ -44,11 +44,11 @@ export interface Freed {
 export function freeResults(turn: Turn, request: FreeResultsRequest): Answer<Freed> {
   const { job, id, actor, why = "asked" } = request;
   const { state } = turn;
-  const tooEarly = checkLevel(state, levelOf("resultsFreed"), "that results were freed");
+  const tooEarly = checkLevel(state, levelOf("resultsFreed"), "entries that free results");
   if (tooEarly) return tooEarly;
   if (state.jobs.get(job)?.ended === "") {
-    const hint = "Wait for it to end, or cancel it first.";
-    return refuse("conflict", `Job ${id} has not ended.`, { hint });
+    const hint = "Wait for it to finish, or cancel it first.";
+    return refuse("conflict", `Job ${id} has not finished.`, { hint });
   }
   const uses = storedBy(state, job, sliceMax + 1);
   const more = uses.splice(sliceMax).length > 0;
@@ -60,7 +60,7 @@ export function freeResults(turn: Turn, request: FreeResultsRequest): Answer<Fre
       const message = `The undo of job ${reader} still needs the stored values of job ${id}.`;
       return refuse("conflict", message, { hint: "Wait for the undo to succeed." });
     }
-    const hint = `Wait for job ${reader} to end, or cancel it first.`;
+    const hint = `Wait for job ${reader} to finish, or cancel it first.`;
     return refuse("conflict", `Job ${reader} still needs the results of job ${id}.`, { hint });
   }
   const own = uses.filter(([hash, count]) => state.payloads.get(hash)?.uses === count);

@@ -88,7 +88,7 @@ export function removeName(turn: Turn, request: RemoveNameRequest): Answer {
 }
 
 export function noSuchName(name: string): Refusal {
-  return refuse("not_found", `Nothing is kept under the name ${JSON.stringify(name)}.`, {
+  return refuse("not_found", `No value is stored under the name ${JSON.stringify(name)}.`, {
     hint: "List the names: skein data list",
   });
 }
@@ -121,7 +121,7 @@ function checkOwner(
 ): Refusal | undefined {
   const owner = findName(state, name, wall)?.by ?? by;
   if (anyOwner || owner === by) return undefined;
-  return refuse("forbidden", `Somebody else keeps the name ${JSON.stringify(name)}.`, {
+  return refuse("forbidden", `The name ${JSON.stringify(name)} belongs to another user.`, {
     hint: "Use another name. Only its owner or an operator can replace or remove a name.",
   });
 }
@@ -134,13 +134,13 @@ function checkLimits(
   if (problem !== undefined) return refuse("bad_request", problem, { hint: "Use another name." });
   if (kept.value.length > limits.partBytesMax) {
     return refuse("too_large", "The value is too large for the journal.", {
-      hint: "Store it as a payload first. If it has many files, put them into one folder.",
+      hint: "Store it as a payload first. If it has many files, put them in one directory.",
     });
   }
   const hint = "Remove names that are no longer needed: skein data rm NAME";
   const before = state.names.get(kept.name);
   if (!before && state.names.size >= limits.namesMax) {
-    return refuse("conflict", `The cluster keeps its limit of ${limits.namesMax} names.`, { hint });
+    return refuse("conflict", `The cluster has reached its limit of ${limits.namesMax} names.`, { hint });
   }
   const unknown = kept.payloads.filter((hash) => !state.payloads.has(hash)).length;
   const more = bytesOfName(kept) + unknown * bytesPerPayload - (before ? bytesOfName(before) : 0);

@@ -72,7 +72,7 @@ export function checkDeletion(
   state: State,
   { jobs, among }: Pick<DeleteJobsRequest, "jobs" | "among">,
 ): Refusal | undefined {
-  const tooEarly = checkLevel(state, levelOf("jobsDeleted"), "that a job was deleted");
+  const tooEarly = checkLevel(state, levelOf("jobsDeleted"), "job deletions");
   if (tooEarly) return tooEarly;
   for (const name of jobs) {
     const job = state.jobs.get(name.number);
@@ -86,8 +86,8 @@ export function checkDeletion(
         hint: `Wait for the undo to succeed, or delete job ${needer.id} first.`,
       });
     }
-    return refuse("conflict", `Job ${needer.id} has not ended, and needs job ${name.id}.`, {
-      hint: `Wait for job ${needer.id} to end, or cancel or delete it first.`,
+    return refuse("conflict", `Job ${needer.id} has not finished and depends on job ${name.id}.`, {
+      hint: `Wait for job ${needer.id} to finish, or cancel or delete it first.`,
     });
   }
   return undefined;
@@ -95,7 +95,7 @@ export function checkDeletion(
 
 function refuseUndo({ id }: JobName, original: Job): Refusal {
   return refuse("conflict", `Job ${id} is the undo of job ${original.id}, and has not succeeded.`, {
-    hint: `To give up on the undo, delete job ${original.id}, which takes it along.`,
+    hint: `To abandon the undo, delete job ${original.id}, which also deletes the undo.`,
   });
 }
 

@@ -35,9 +35,9 @@ export function beginDrill(turn: Turn, request: BeginDrillRequest): Answer<{ job
   if (tooEarly) return tooEarly;
   const known = state.jobs.get(state.jobNumbers.get(id) ?? 0);
   if (known?.spec.queue === drillQueue && known.open) return { ok: true, job: known.number };
-  if (known) return refuse("conflict", `The id ${id} is taken, or its drill has ended.`);
+  if (known) return refuse("conflict", `The id ${id} is already in use, or its drill has ended.`);
   if (hashes.some((hash, at) => state.tokens.has(hash) || hashes.indexOf(hash) !== at)) {
-    return refuse("conflict", "Another token has this secret.");
+    return refuse("conflict", "Another token already has this secret.");
   }
   const terms = { role: "worker", invitation: null, on: "", by: actor.name, from: null } as const;
   const untilWall = turn.wall + limits.openJobSilenceMs;

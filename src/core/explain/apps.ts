@@ -9,10 +9,10 @@ export function unofferedText(state: State, { spec }: Job, wall = state.wall): s
   if (spec.code.kind !== "app") return undefined;
   const definition = state.definitions.get(spec.task);
   const none = `No worker offers \`${spec.task}\`.`;
-  if (!definition) return `${none} No recent version of ${spec.code.app} has it.`;
+  if (!definition) return `${none} No recent version of ${spec.code.app} defines it.`;
   const { app, version, isOffered } = definition;
   if (isLive(version)) return undefined;
   const since = age(Math.max(0, wall - version.leftWall));
-  const had = `${none} Version ${version.name} of ${app.name} had it until ${since} ago`;
+  const had = `${none} Version ${version.name} of ${app.name} defined it until ${since} ago`;
   return isOffered ? `${had}, when its last worker left.` : `${had}, and ${app.current} does not.`;
 }

@@ -113,8 +113,8 @@ function reason(rule: string, text: string, workers: readonly string[] = []): Re
 function ended(job: Job, task: number): Reason {
   const code = job.tasks.run?.reason[task] ?? 0;
   const isReplaced = code === endReasons.replaced.code && job.stopping?.said !== undefined;
-  if (isReplaced) return reason("ended", `Job ${job.stopping?.said} took its place.`);
-  return reason("ended", `It has ended: ${endReason(code).text}.`);
+  if (isReplaced) return reason("ended", `It was replaced by job ${job.stopping?.said}.`);
+  return reason("ended", `It has finished: ${endReason(code).text}.`);
 }
 
 function assigned(state: State, job: Job, task: number, time: number, said: WorkerFacts): Reason[] {
@@ -122,36 +122,36 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
   const worker = state.workers.get(workerOf(job.tasks, task));
   const id = worker?.info.id ?? "?";
   if (unstored !== undefined) {
-    const text = `It ran on worker ${id}, and its result waits there: ${unstored}.`;
+    const text = `It ran on worker ${id}, and its result is waiting to be stored: ${unstored}.`;
     return [reason("result", text, [id])];
   }
   if (stalled !== undefined) {
-    const text = `It runs on worker ${id}, and its timeouts are paused: ${stalled}.`;
+    const text = `It is running on worker ${id}, and its timeouts are paused: ${stalled}.`;
     return [reason("stalled", text, [id])];
   }
   const ails = said.ailing?.get(worker?.number ?? 0);
   if (ails !== undefined && started !== true) {
-    const text = `It is with worker ${id}, which can start nothing now and gives it back: ${ails}.`;
+    const text = `It is assigned to worker ${id}, which cannot start tasks and will return it: ${ails}.`;
     return [reason("ailing", text, [id])];
   }
   const silent = worker?.state === "suspect";
   const braked = silent ? brakeText(state, time) : undefined;
   if (braked !== undefined) {
-    return [reason("assigned", `It is with worker ${id}, which is silent. ${braked}`, [id])];
+    return [reason("assigned", `It is assigned to worker ${id}, which is not responding. ${braked}`, [id])];
   }
   const broken = brokenText(job);
   if (broken !== undefined) {
-    const waits = silent ? `Its worker ${id} is silent.` : `It is being stopped on worker ${id}.`;
+    const waits = silent ? `Its worker ${id} is not responding.` : `It is being stopped on worker ${id}.`;
     return [reason("gang", `${broken} ${waits}`, [id])];
   }
   const sleeps = silent ? undefined : sleepText(state, job, task);
   if (sleeps !== undefined) return [reason("asleep", sleeps, [id])];
   const where = silent
-    ? `It is with worker ${id}, which has been silent for a few seconds.`
+    ? `It is assigned to worker ${id}, which has not responded for a few seconds.`
     : started === undefined
-      ? `It runs on worker ${id}, or is queued there.`
+      ? `It is running or queued on worker ${id}.`
       : started
-        ? `It runs on worker ${id}.`
+        ? `It is running on worker ${id}.`
         : `It was sent to worker ${id} and is queued there.`;
   const there = reason("assigned", where, [id]);
   const why = chosen(state, job, task);
@@ -167,17 +167,17 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
   );
   const { id } = worker.info;
   if (others.length === 0)
-    return reason("placed", `${id} is the only worker that may run it.`, [id]);
+    return reason("placed", `${id} is the only worker that can run it.`, [id]);
   const all = others.length + 1;
   const own = preferredOf(job, worker);
   const most = Math.max(...others.map((one) => preferredOf(job, one).length));
   const best =
-    job.data === null ? "the most room" : "the most of its input, or else the most room,";
+    job.data === null ? "the most free capacity" : "the most input data, or else the most free capacity,";
   const why =
     own.length > most
       ? `has the most preferred labels: ${own.join(", ")}`
-      : `had ${best} at the time, among those with as many preferred labels`;
-  return reason("placed", `Of ${all} workers that may run it, ${id} ${why}.`, [id]);
+      : `had ${best} at the time, among those with the same number of preferred labels`;
+  return reason("placed", `Of ${all} eligible workers, ${id} ${why}.`, [id]);
 }
 
 function preferredOf(job: Job, worker: Worker): string[] {
@@ -201,15 +201,15 @@ function backoff(
   if (hash !== undefined) {
     const what =
       (hash === "" ? undefined : absent?.(hash)) ??
-      "It waits for an input that its worker could not get.";
-    return reason("input", `${what} It tries again in ${seconds} s.`);
+      "It is waiting for an input that its worker could not fetch.";
+    return reason("input", `${what} It will be retried in ${seconds} s.`);
   }
   const later = retryLaterText(job, task, left);
   if (later !== undefined) return reason("later", later);
   const { attempts } = policyOf(state, job.spec).retry;
   if (job.gang) return reason("backoff", pauseText(job, attempts, seconds));
   if (failures === 0 && job.spec.code.kind === "app") {
-    const text = `Its last attempt does not count as a failure, and it tries again in ${seconds} s.`;
+    const text = `Its last attempt does not count as a failure, and it will be retried in ${seconds} s.`;
     return reason("backoff", text);
   }
   return reason(
@@ -221,14 +221,14 @@ function backoff(
 function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[] {
   const { serves } = job.spec;
   if (serves) {
-    const text = `It waits for nothing: the service ${serves.service} has no replica with this number now.`;
+    const text = `It is unused: service ${serves.service} currently has no replica with this number.`;
     return [reason("unused", text)];
   }
   const reasons: Reason[] = [];
   for (const number of job.waitsFor) {
     const upstream = state.jobs.get(number);
     if (upstream?.ended !== "") continue;
-    const text = `It waits for job ${upstream.id} (${upstream.spec.task}) to end`;
+    const text = `It is waiting for job ${upstream.id} (${upstream.spec.task}) to finish`;
     const isNamed = job.spec.after.some((one) => one.job === upstream.id);
     if (isNamed) reasons.push(reason("dependency", `${text}.`));
     else reasons.push(reason("unique", `${text}, which has the same unique name.`));
@@ -238,17 +238,17 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     const done = upstream && stateOf(upstream.tasks, task) >= taskState.succeeded;
     if (upstream && !(done && task < upstream.tasks.count)) {
       reasons.push(
-        reason("dependency", `It waits for task ${upstream.id}/${task} (${upstream.spec.task}).`),
+        reason("dependency", `It is waiting for task ${upstream.id}/${task} (${upstream.spec.task}).`),
       );
     }
   }
   if (left === "unconfirmed") reasons.push(reason("delay", unconfirmedText("delay")));
   else if (left > 0) {
     const seconds = Math.ceil(left / 1000);
-    reasons.push(reason("delay", `It was submitted with a delay, ${seconds} s of which are left.`));
+    reasons.push(reason("delay", `It was submitted with a delay, and ${seconds} s remain.`));
   }
   if (awaitsInputs(job))
-    reasons.push(reason("dependency", "It waits until its parent has sent all inputs."));
+    reasons.push(reason("dependency", "It is waiting for its parent to send all inputs."));
   if (job.gang && (job.open || reasons.length === 0))
     reasons.push(reason("gang", memberText(job, task)));
   if (reasons.length === 0)
@@ -266,7 +266,7 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
   } else if (queueLimitRoom(queue) === 0) {
     const { runningMax } = queue.settings;
     const held = queue.held > 0 ? ` (${queue.held} of them still being stopped)` : "";
-    const text = `Queue "${queue.name}" is running its limit of ${plural(runningMax, "task")}${held}.`;
+    const text = `Queue "${queue.name}" has reached its concurrency limit of ${plural(runningMax, "task")}${held}.`;
     reasons.push(reason("queue", text));
   }
   const { concurrency } = job.spec;
@@ -275,7 +275,7 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
   else if (concurrency !== null && keyLimitRoom(state, job) === 0) {
     // The newest job of a key sets its limit.
     const { limit } = state.concurrency.get(concurrency.key) ?? concurrency;
-    const text = `Key "${concurrency.key}" is running its limit of ${plural(limit, "task")}.`;
+    const text = `Key "${concurrency.key}" has reached its concurrency limit of ${plural(limit, "task")}.`;
     reasons.push(reason("concurrency", text));
   }
   for (const text of rateSentences(state, job, time)) reasons.push(reason("rate", text));
@@ -343,7 +343,7 @@ function rankOf(rule: string): number {
 
 /** `why` is empty if the caller has already shown the reason. */
 function ailingText(why: string): string {
-  return why === "" ? "it can start nothing now" : `it can start nothing now: ${why}`;
+  return why === "" ? "it cannot start tasks" : `it cannot start tasks: ${why}`;
 }
 
 function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
@@ -353,6 +353,6 @@ function verdictOf(state: TaskState, reasons: readonly Reason[]): string {
   const isRefused = state === "ready" && isFilter;
   if (!isRefused) return first.text;
   const isLasting = rankOf(first.rule) === 2;
-  const none = isLasting ? "No worker in the cluster can run it" : "No worker can take it now";
+  const none = isLasting ? "No worker in the cluster can run it" : "No worker can run it right now";
   return `${none}. ${listed(first.workers)}: ${first.text}.`;
 }

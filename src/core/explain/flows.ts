@@ -12,18 +12,18 @@ export function sleepText(state: State, job: Job, task: number): string | undefi
   const child = state.jobs.get(first);
   if (!waits || !child) return undefined;
   const lent = job.amounts.filter(([name]) => isLendable(name)).map((one) => words(...one));
-  const lends = lent.length > 0 ? ` and lends ${lent.join(" and ")} meanwhile` : "";
+  const lends = lent.length > 0 ? ` and has released ${lent.join(" and ")} in the meantime` : "";
   const [whom, which] =
     waits.size === 1 ? ["a child", "The child"] : [`${waits.size} children`, "The first"];
-  return `It waits for ${whom}${lends}. ${which} is a job of ${child.spec.task}: skein why ${child.id}`;
+  return `It is waiting for ${whom}${lends}. ${which} runs ${child.spec.task}: skein why ${child.id}`;
 }
 
 export function askText({ id, tasks, flow }: Job, task: number, time: number): string {
   const failures = tasks.run?.failures[task] ?? 0;
   const how = endReason(tasks.run?.reason[task] ?? 0).text;
-  const failed = failures > 1 ? `It failed ${failures} times, last because` : "It failed because";
+  const failed = failures > 1 ? `It failed ${failures} times, most recently because` : "It failed because";
   const left = timeText((flow?.askUntil ?? 0) - time);
-  return `${failed} ${how}, and is held for a manual retry: skein task retry ${id}/${task}. In ${left} it ends as failed.`;
+  return `${failed} ${how}, and is held for a manual retry: skein task retry ${id}/${task}. Otherwise it fails permanently in ${left}.`;
 }
 
 function timeText(ms: number): string {

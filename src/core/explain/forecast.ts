@@ -40,7 +40,7 @@ export function forecast(
     return heldBack(state, job, suitable);
   const limit = fullLimitOf(state, job);
   if (line.tasks === 0 && limit === Infinity && takers.some((worker) => hasRoom(worker, job))) {
-    return { ms: 0, text: "It starts at once." };
+    return { ms: 0, text: "It will start immediately." };
   }
   const all = takers.reduce((sum, worker) => sum + slotCount(worker, job.amounts, 1_000_000), 0);
   const slots = Math.max(1, Math.min(all * perSlotOf(job), limit));
@@ -60,11 +60,11 @@ export function forecast(
   const share = shareOf(state, job);
   const ms = Math.ceil((work * share.all) / (slots * share.own) / 1_000);
   const first =
-    line.tasks === 0 ? "only running tasks before it" : `${plural(line.tasks, "task")} before it`;
+    line.tasks === 0 ? "no tasks queued ahead of it" : `${plural(line.tasks, "task")} ahead of it`;
   const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,
-    text: `It starts in about ${lasting(ms)}: ${first}, ${plural(slots, "slot")}${others}, based on measured run times.`,
+    text: `It will start in about ${lasting(ms)}: ${first}, ${plural(slots, "slot")}${others}, based on measured run times.`,
   };
 }
 
@@ -76,8 +76,8 @@ export function forecastIn(ms: number): Forecast {
 /** Run times do not tell when sleeping tasks wake, or when a reservation has served its purpose. */
 function heldBack(state: State, job: Job, suitable: readonly Worker[]): Forecast {
   const what = suitable.every((worker) => hasEnoughAsleep(state, job, worker))
-    ? "it starts when enough of the sleeping tasks have woken"
-    : "the room that comes free is kept for tasks that have waited longer";
+    ? "it will start when enough sleeping tasks have woken up"
+    : "freed capacity is reserved for tasks that have waited longer";
   return { ms: null, text: `No estimate: ${what}.` };
 }
 
@@ -89,7 +89,7 @@ function fullLimitOf(state: State, job: Job): number {
 
 /** Older jobs may have ended, but they have left the state. */
 function unmeasured(job: Job): Forecast {
-  const text = `No estimate: no task "${job.spec.task}" has run to its end lately, so its run time is not known.`;
+  const text = `No estimate: no task "${job.spec.task}" has completed recently, so its run time is unknown.`;
   return { ms: null, text };
 }
 

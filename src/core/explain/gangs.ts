@@ -15,13 +15,13 @@ import type { Change } from "./change.ts";
 
 /** Says what a waiting member waits for, unless that is a job or a delay of its own. */
 export function memberText(job: Job, task: number): string {
-  if (job.open) return "Its gang starts when the job is closed, because more tasks may follow.";
+  if (job.open) return "Its gang will start when the job is closed, because more tasks may follow.";
   const end = endOfMember(job, task);
-  if (!end) return "It waits until all members of its gang can start.";
+  if (!end) return "It is waiting until all members of its gang can start.";
   const others = plural(job.tasks.counts[taskState.assigned] ?? 0, "other member");
   const broken = brokenText(job);
-  if (broken !== undefined) return `${broken} It waits for ${others} to stop.`;
-  return `It has finished, and gets its outcome with the whole gang: it waits for ${others}.`;
+  if (broken !== undefined) return `${broken} It is waiting for ${others} to stop.`;
+  return `It has finished, but its outcome is recorded with the entire gang's. It is waiting for ${others}.`;
 }
 
 /** Says why the round that still runs cannot succeed. */
@@ -37,9 +37,9 @@ export function pauseText(job: Job, attempts: number, seconds: number): string {
   const failures = job.tasks.run?.failures[0] ?? 0;
   const why =
     setbacks > 0
-      ? `Its gang has lost ${plural(setbacks, "round")} in a row by no fault of its own`
+      ? `Its gang has lost ${plural(setbacks, "round")} in a row through no fault of its own`
       : `Its gang failed ${failures} of ${attempts} times`;
-  return `${why}, and starts again in ${seconds} s.`;
+  return `${why}, and will restart in ${seconds} s.`;
 }
 
 /** How many members the workers could ever hold at once. */
@@ -66,8 +66,8 @@ export function allowanceTexts(state: State, job: Job): string[] {
   const size = job.tasks.count;
   return allowancesOf(state, job).flatMap(({ of, name, limit, running }) => {
     if (running + size <= limit) return [];
-    const allows = `Its gang runs ${size} tasks at once, but ${of} "${name}" allows only ${limit}`;
-    return [size > limit ? `${allows}.` : `${allows}, and runs ${running} now.`];
+    const allows = `Its gang runs ${size} tasks concurrently, but ${of} "${name}" allows only ${limit}`;
+    return [size > limit ? `${allows}.` : `${allows}, and is already running ${running}.`];
   });
 }
 
@@ -81,32 +81,32 @@ export function roomText(
   const size = job.tasks.count;
   const workers = liveWorkers(state, ailing);
   const ever = roomEver(state, job, workers);
-  const needs = `Its gang needs room for ${size} tasks at once`;
+  const needs = `Its gang needs capacity for ${size} concurrent tasks`;
   if (ever === 0) return undefined;
-  if (ever < size) return `${needs}, but all workers together can hold only ${ever}.`;
+  if (ever < size) return `${needs}, but all workers together can fit only ${ever}.`;
   const own = classFor(state, job);
   const open = workers.filter(
     (worker) => isSuitable(state, job, worker) && !isKeptFrom(state, job, own, worker),
   );
   const free = sumOf(freeBerths(job, open));
   if (free >= size) return undefined;
-  return `${needs}; ${free} ${free === 1 ? "has" : "have"} it.${reservingText(state, job, time)}`;
+  return `${needs}, and there is capacity for ${free}.${reservingText(state, job, time)}`;
 }
 
 function reservingText(state: State, job: Job, time: number): string {
   const { reserved, since } = gangOf(job);
   if (reserved?.length) return ` It has reserved ${plural(reserved.length, "worker")}.`;
   const left = since + limits.reserveAfterMs - time;
-  if (left > 0) return ` In ${Math.ceil(left / 1_000)} s it reserves workers.`;
+  if (left > 0) return ` It will start reserving workers in ${Math.ceil(left / 1_000)} s.`;
   const holder = state.jobs.get(state.gangs.reserving);
-  return holder && holder !== job ? ` The gang ${holder.id} reserves before it.` : "";
+  return holder && holder !== job ? ` Gang ${holder.id} is ahead of it in reserving workers.` : "";
 }
 
 /** Says that the job must leave the room of its queue or key to a gang. */
 export function heldBackText(state: State, job: Job): string | undefined {
   const holder = state.jobs.get(state.gangs.reserving);
   if (!holder || roomBesideGang(state, job) >= (job.gang ? job.tasks.count : 1)) return undefined;
-  return `The gang ${holder.id} has waited long, so what their queue or key allows is kept for it.`;
+  return `Gang ${holder.id} has been waiting for a long time, so the capacity of their shared queue or key is reserved for it.`;
 }
 
 /** The steps without which a ready gang never starts. */

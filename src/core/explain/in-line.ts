@@ -63,11 +63,11 @@ export function orderText(state: State, own: TaskClass, job: Job): string {
   }
   const queue = `queue "${job.spec.queue}"`;
   if (before === 0) return `It is next in ${queue}.`;
-  const [jobs, go] = before === 1 ? ["job", "goes"] : ["jobs", "go"];
-  const first = `${jobs} of ${queue} with the same needs ${go} first`;
+  const [jobs, are] = before === 1 ? ["job", "is"] : ["jobs", "are"];
+  const first = `${jobs} in ${queue} with the same needs ${are} ahead of it`;
   return job.ticket === 0
     ? `${before} older ${first}.`
-    : `Tenants take turns, and ${before} ${first}.`;
+    : `Tenants are served round-robin, and ${before} ${first}.`;
 }
 
 function wantsOneOf(state: State, own: TaskClass, takers: readonly Worker[]): boolean {

@@ -16,8 +16,8 @@ export function awaitsRaise(job: Job, task: number): boolean {
 export function raiseText(state: State, job: Job, task: number): string {
   const [now, next] = [memoryOf(job), nextMemory(state, job)].map((one) => quantity("memory", one));
   const left = tasksBeforeRaise(job);
-  const when = `with ${next} when ${plural(left, "other task")} ${left === 1 ? "has" : "have"} ended`;
-  if (hasOutgrown(job, task)) return `It used more than ${now}. It runs again ${when}.`;
+  const when = `with ${next} when ${plural(left, "other task")} ${left === 1 ? "has" : "have"} finished`;
+  if (hasOutgrown(job, task)) return `It used more than ${now}. It will run again ${when}.`;
   const others = plural(job.outgrown?.tasks.size ?? 0, "task");
-  return `${others} of its job used more than ${now}. It starts ${when}.`;
+  return `${others} of its job used more than ${now}. It will start ${when}.`;
 }

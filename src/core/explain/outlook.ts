@@ -1,4 +1,4 @@
-// The outlook for a waiting task: what goes before it, when it may start, and the smallest change that would
+// The outlook for a waiting task: what is ahead of it, when it may start, and the smallest change that would
 // let it run. This costs more than `explain` and is computed only when a user asks.
 
 import { taskState } from "../../protocol/model.ts";

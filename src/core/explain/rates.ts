@@ -39,7 +39,7 @@ export function rateForecast(
     const ms = Math.max(0, nextStartAt(pace) - time) + Math.ceil((before * perMs) / count);
     if (ms <= (latest.ms ?? 0)) continue;
     const first = before === 0 ? "it is next" : `${plural(before, "task")} must start before it`;
-    latest = { ms, text: `It starts in ${shortly(ms)} at the earliest. ${text}, and ${first}.` };
+    latest = { ms, text: `It will start in ${shortly(ms)} at the earliest. ${text}, and ${first}.` };
   }
   return latest;
 }
@@ -47,7 +47,7 @@ export function rateForecast(
 function limitsOf(state: State, job: Job): Limit[] {
   const limits: Limit[] = [];
   const add = (who: string, pace: Pace | null | undefined, counts: Limit["counts"]) => {
-    if (pace) limits.push({ text: `${who} starts ${rateWords(pace.rate)}`, pace, counts });
+    if (pace) limits.push({ text: `${who} is limited to ${rateWords(pace.rate)}`, pace, counts });
   };
   const { queue, concurrency } = job.spec;
   add(`Queue "${queue}"`, present(state.queues.get(queue), "queue").pace, () => true);
@@ -57,18 +57,18 @@ function limitsOf(state: State, job: Job): Limit[] {
 }
 
 const periods = [
-  [86_400_000, "a day", "day"],
-  [3_600_000, "an hour", "hour"],
-  [60_000, "a minute", "minute"],
-  [1_000, "a second", "second"],
-  [1, "a millisecond", "millisecond"],
+  [86_400_000, "per day", "day"],
+  [3_600_000, "per hour", "hour"],
+  [60_000, "per minute", "minute"],
+  [1_000, "per second", "second"],
+  [1, "per millisecond", "millisecond"],
 ] as const;
 
 /** "100 tasks a minute", "1 task in 90 seconds". */
 export function rateWords({ count, perMs }: Rate): string {
   const fitting = periods.find(([length]) => perMs % length === 0);
   const [ms, one, unit] = present(fitting, "unit of a rate");
-  return `${plural(count, "task")} ${perMs === ms ? one : `in ${plural(perMs / ms, unit)}`}`;
+  return `${plural(count, "task")} ${perMs === ms ? one : `per ${plural(perMs / ms, unit)}`}`;
 }
 
 /** The wait for a rate is often below a second, so short waits get a decimal. */

@@ -9,7 +9,7 @@ import type { Forecast } from "./forecast.ts";
 /** The sentence for a task in backoff, if its last attempt was told to retry later. */
 export function retryLaterText(job: Job, task: number, leftMs: number): string | undefined {
   if (job.laterRetries?.get(task)?.attempt !== attemptOf(job.tasks, task)) return undefined;
-  return `It was told to retry later, and runs again in ${lasting(leftMs)}. This does not count as a failure.`;
+  return `It asked to be retried later, and will run again in ${lasting(leftMs)}. This does not count as a failure.`;
 }
 
 export function keyPauseText(
@@ -21,7 +21,7 @@ export function keyPauseText(
   const pause = pauseOf(state, job);
   if (!pause) return undefined;
   const until = timeOfDay(wall + Math.max(0, pause.until - time));
-  return `The key "${job.spec.concurrency?.key}" is paused until ${until}, because job ${shortId(pause.by)} was told to retry later.`;
+  return `Key "${job.spec.concurrency?.key}" is paused until ${until}, because job ${shortId(pause.by)} asked to be retried later.`;
 }
 
 /** The forecast by the end of the key's pause, unless the other one is later. */
@@ -30,7 +30,7 @@ export function pauseForecast(state: State, job: Job, time: number, other: Forec
   if (ms <= (other.ms ?? 0)) return other;
   return {
     ms,
-    text: `It starts in ${lasting(ms)} at the earliest, when the pause of its key ends.`,
+    text: `It will start in ${lasting(ms)} at the earliest, when its key's pause ends.`,
   };
 }
 

@@ -30,8 +30,8 @@ export function silenceOf(state: State): Silence {
 
 /** The text has no final period, like every row of the timeline. */
 export function silenceText({ silent, live, where, untilWall }: Silence): string {
-  const who = `${silent} of ${live} workers fell silent${where === "" ? "" : `, ${where}`}`;
-  return `${who}. ${silent === 1 ? "Its" : "Their"} work waits until ${timeOfDay(untilWall)}`;
+  const who = `${silent} of ${live} workers stopped responding${where === "" ? "" : `, ${where}`}`;
+  return `${who}. ${silent === 1 ? "Its" : "Their"} work will not be reassigned until ${timeOfDay(untilWall)}`;
 }
 
 /** Names the place that all workers share. If there is none, it counts the workers in each place. */

@@ -17,18 +17,18 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
     (a, b) => Number(b.type === "wait") - Number(a.type === "wait") || a.time - b.time,
   );
   const until = ({ wall, time }: OpenWait) =>
-    timeText ? `until ${timeText(wall)}` : `for ${Math.ceil((time - state.time) / 1_000)} s more`;
+    timeText ? `until ${timeText(wall)}` : `for another ${Math.ceil((time - state.time) / 1_000)} s`;
   const target = job.tasks.count > 1 ? `${shortId(job.id)}/${task}` : shortId(job.id);
   const texts = waits.slice(0, shownMax).map((wait) => {
     const name = JSON.stringify(wait.name);
     if (wait.type === "wait") {
-      return `It waits for the event ${name} ${until(wait)}. To send it: skein job send ${target} ${shellWord(wait.name)}`;
+      return `It is waiting for the event ${name} ${until(wait)}. To send it: skein job send ${target} ${shellWord(wait.name)}`;
     }
     if (wait.type === "sleep") {
-      return `It is suspended in the step ${name} ${until(wait)}, and holds no process.`;
+      return `It is suspended in step ${name} ${until(wait)}, and has no process.`;
     }
     const child = state.jobs.get(wait.child);
-    return `It is suspended in the step ${name} until its child has ended, and holds no process. The child is a job of ${child?.spec.task}: skein why ${child?.id}`;
+    return `It is suspended in step ${name} until its child finishes, and has no process. The child runs ${child?.spec.task}: skein why ${child?.id}`;
   });
   const more = waits.length - shownMax;
   return more > 0

@@ -12,7 +12,7 @@ export function undoWaitText(state: State, job: Job, task: number): string {
     return `the task's last attempt to stop on worker ${worker}`;
   }
   const [child] = job.flow?.families.get(task)?.children.keys() ?? [];
-  if (child === undefined) return "its turn among the undos that are due";
+  if (child === undefined) return "the undos that are ahead of it";
   return childText(state, jobNumbered(state, child));
 }
 
@@ -24,7 +24,7 @@ function childText(state: State, child: Job): string {
   }
   for (const { undo } of allSteps(child)) {
     if (undo?.kind !== "running") continue;
-    return `job ${jobNumbered(state, undo.job).id}, the undo of ${name}, to end`;
+    return `job ${jobNumbered(state, undo.job).id}, the undo of ${name}, to finish`;
   }
   return `the undo of ${name}`;
 }

@@ -1,4 +1,4 @@
-// With `onFailure: "ask"`, a task that has failed for good waits for a person, and its job stays open (F9).
+// With `onFailure: "ask"`, a task that has failed permanently waits for a person, and its job stays open (F9).
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason } from "../../protocol/model.ts";
@@ -13,7 +13,7 @@ import { findKey } from "../jobs/keys.ts";
 import { sweep } from "../jobs/stop.ts";
 import { resetTries } from "../steps/record.ts";
 
-/** Whether a task of this job asks when it has failed for good. */
+/** Whether a task of this job asks when it has failed permanently. */
 export function mayAsk({ spec, stopping }: Job): boolean {
   return spec.onFailure === "ask" && stopping === null;
 }
@@ -87,8 +87,8 @@ export function endUnanswered(turn: Turn, timer: AsksTimer): number {
 /** The error that the attempt threw is in the archive only, since a million of them would fill the memory. */
 function unansweredError(reason: number): Uint8Array {
   const days = limits.askMs / 86_400_000;
-  const message = `Nobody answered within ${days} days after ${endReason(reason).text}.`;
-  const hint = "The task's last attempt has the error: `skein task get`.";
+  const message = `The task was not retried within ${days} days after ${endReason(reason).text}.`;
+  const hint = "See the error of the task's last attempt: `skein task get`.";
   const json = JSON.stringify({ name: "Unanswered", message, hint });
   return Uint8Array.from(json, (character) => character.charCodeAt(0));
 }

@@ -21,7 +21,7 @@ export function runningJob(state: State, { job: number, task, attempt }: Attempt
 }
 
 export function attemptOver({ task, attempt }: AttemptName): Refusal {
-  return refuse("attempt_over", `Attempt ${attempt} of task ${task} is over.`);
+  return refuse("attempt_over", `Attempt ${attempt} of task ${task} has already ended.`);
 }
 
 /** The spec of a child, with what it takes from its parent. */
@@ -58,19 +58,19 @@ export function checkChild(
     return refuse("invalid", "A child cannot have a unique name.", { hint });
   }
   if ((spec.childOf?.depth ?? 0) > limits.childDepthMax) {
-    return refuse("too_deep", `Children may be nested ${limits.childDepthMax} levels deep.`);
+    return refuse("too_deep", `Children can be nested at most ${limits.childDepthMax} levels deep.`);
   }
   if ((family?.children.size ?? 0) >= limits.childrenMax) {
-    const hint = "Use map: one job of many tasks.";
-    return refuse("too_large", `A task may have ${limits.childrenMax} children.`, { hint });
+    const hint = "Use map to create one job with many tasks.";
+    return refuse("too_large", `A task can have at most ${limits.childrenMax} children.`, { hint });
   }
   if (waits && job.spec.gang) return gangCannotWait(job);
   return checkKept(state, spec, job, task) ?? checkAfter(state, spec, family);
 }
 
 export function gangCannotWait({ id }: Job): Refusal {
-  return refuse("cannot_wait", `The tasks of ${id} are a gang, whose members may not wait.`, {
-    hint: "Let a parent task run the gang, and wait for other jobs there.",
+  return refuse("cannot_wait", `The tasks of ${id} form a gang, and gang members cannot wait.`, {
+    hint: "Run the gang from a parent task, and wait for other jobs in the parent.",
   });
 }
 
@@ -80,7 +80,7 @@ function checkKept(state: State, spec: JobSpec, job: Job, task: number): Refusal
   if (needed === undefined) return undefined;
   const keeper = keeperFor(state, spec, job, task) ?? "";
   return refuse("cannot_wait", `${keeper} while it waits, and this child needs ${needed}.`, {
-    hint: "Let only the child need it, or submit the job with `detached` and do not wait for it.",
+    hint: "Request it only in the child, or submit the job with `detached` and do not wait for it.",
   });
 }
 
@@ -122,13 +122,13 @@ function checkAfter(state: State, { after }: JobSpec, family?: Family): Refusal 
   for (const { job: id } of after) {
     const other = state.jobs.get(state.jobNumbers.get(id) ?? 0);
     if (other?.ended !== "" || family?.children.has(other.number)) continue;
-    const message = `A child may come after its siblings or after ended jobs, and job ${id} is neither.`;
+    const message = `A child can depend only on its siblings or on finished jobs, and job ${id} is neither.`;
     return refuse("cannot_wait", message);
   }
   return undefined;
 }
 
-/** The oldest child of an earlier attempt that has the same body, and has succeeded or still goes on (F2). */
+/** The oldest child of an earlier attempt that has the same body, and has succeeded or is still running (F2). */
 export function claimable(state: State, job: Job, parent: Parent): Job | undefined {
   const family = parent.attempt > 1 ? job.flow?.families.get(parent.task) : undefined;
   if (!family) return undefined;

@@ -37,7 +37,7 @@ export interface ChildrenLeft {
   readonly task: number;
   readonly children: readonly JobNumber[];
 }
-/** These tasks have failed for good, and wait for a person. None of them is assigned (F9). */
+/** These tasks have failed permanently, and wait for a person. None of them is assigned (F9). */
 export interface Asking {
   readonly kind: "asking";
   readonly v: 1;

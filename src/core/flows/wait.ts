@@ -37,8 +37,8 @@ export function checkWait(
 }
 
 export function strangerWait(what: string): Refusal {
-  return refuse("cannot_wait", `A task may wait only for its own children, and ${what} is none.`, {
-    hint: "Put what must follow into a job that comes `after` that one, and submit it with `detached`.",
+  return refuse("cannot_wait", `A task can wait only for its own children, and ${what} is not one of them.`, {
+    hint: "Move the remaining work into a job that runs `after` that one, and submit it with `detached`.",
   });
 }
 

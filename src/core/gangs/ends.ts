@@ -110,7 +110,7 @@ export function takeEnds(state: State, job: Job): readonly MemberEnd[] {
   return ends;
 }
 
-/** The record of a member's attempt that does not become its outcome. A success was in vain then. */
+/** The record of a member's attempt that does not become its outcome. A success is discarded then. */
 export function endedAttempt(job: Job, end: MemberEnd, charged: boolean): Effect {
   const { task, attempt, worker, started, micros, logBytes, value } = end;
   const reason = isSuccess(end) ? endReasons.roundOver.code : end.code;

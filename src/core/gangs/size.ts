@@ -13,8 +13,8 @@ export function checkGangSize(
   isOpen: boolean,
 ): Refusal | undefined {
   if (size > limits.gangMax) {
-    return refuse("too_large", `A gang has at most ${limits.gangMax} tasks, not ${size}.`, {
-      hint: "Give each member a larger part of the work.",
+    return refuse("too_large", `A gang can have at most ${limits.gangMax} tasks, not ${size}.`, {
+      hint: "Give each member a larger share of the work.",
     });
   }
   if (size < 2 && !isOpen) {
@@ -24,8 +24,8 @@ export function checkGangSize(
   }
   if (spec.concurrency === null || size <= spec.concurrency.limit) return undefined;
   const { key, limit } = spec.concurrency;
-  const text = `The ${size} tasks of a gang run at once, but key "${key}" allows only ${limit}.`;
-  return refuse("invalid", text, { hint: "Raise the limit, or leave the key out." });
+  const text = `The ${size} tasks of a gang run concurrently, but key "${key}" allows only ${limit}.`;
+  return refuse("invalid", text, { hint: "Raise the limit, or omit the key." });
 }
 
 /**

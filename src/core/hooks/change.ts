@@ -37,7 +37,7 @@ export function changeHook(turn: Turn, request: ChangeHookRequest): Answer<{ cha
   const hook = state.hooks.get(name);
   if (!hook && change.kind !== "set") return noSuchHook(name);
   if (hook && !request.anyOwner && hook.settings.by !== by) {
-    return refuse("forbidden", `The hook ${name} belongs to somebody else.`, {
+    return refuse("forbidden", `Hook ${name} belongs to another user.`, {
       hint: "Use another name. Only its owner or an operator can change a hook.",
     });
   }
@@ -63,15 +63,15 @@ function isAlready({ settings, paused }: Hook, change: HookChange): boolean {
 
 function checkSettings(state: State, name: string, settings: HookSettings): Refusal | undefined {
   if (!state.hooks.has(name) && state.hooks.size >= limits.hooksMax) {
-    return refuse("conflict", `The cluster has its limit of ${limits.hooksMax} hooks.`, {
-      hint: "One hook can take several events and tasks. Remove another: skein hook remove NAME",
+    return refuse("conflict", `The cluster has reached its limit of ${limits.hooksMax} hooks.`, {
+      hint: "One hook can handle several events and tasks. To remove a hook: skein hook remove NAME",
     });
   }
   const made = specOfHook(state, name, settings);
   if (!made.ok) return made;
   if (!made.spec.gang) return undefined;
-  return refuse("invalid", `The task ${made.spec.task} is a gang, and a hook's job has one task.`, {
-    hint: "Name a task that submits the gang.",
+  return refuse("invalid", `Task ${made.spec.task} is a gang, but a hook's job has only one task.`, {
+    hint: "Specify a task that submits the gang.",
   });
 }
 

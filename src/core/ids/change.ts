@@ -41,7 +41,7 @@ export function changeJob(turn: Turn, request: ChangeJobRequest): Answer {
   const job = state.jobs.get(request.job);
   if (job?.ended !== "" || job.stopping !== null) {
     const hint = "Retry it to run it again, or enqueue a job with another id.";
-    return refuse("conflict", "The job has ended, so it cannot be changed.", { hint });
+    return refuse("conflict", "The job has finished, so it cannot be changed.", { hint });
   }
   const refusal = checkChange(job) ?? (atWall === undefined ? undefined : checkTime(job));
   if (refusal) return refusal;
@@ -70,7 +70,7 @@ function checkTime(job: Job): Refusal | undefined {
   if (job.tasks.count !== 1 || job.open || job.gang) {
     return only("has several tasks", "Cancel it and submit it again.");
   }
-  if (isSuspended(job, 0)) return only("is suspended", "A wait that has begun keeps its deadline.");
+  if (isSuspended(job, 0)) return only("is suspended", "A wait that has already started keeps its deadline.");
   if (isAsking(job, 0)) return only("is held after a failure", "Retry it to run it now.");
   return undefined;
 }

@@ -24,7 +24,7 @@ export function enqueue(
   const tooOld = checkLevel(state, safetyLevel, "named jobs");
   if (tooOld) return tooOld;
   if (term !== turn.term) {
-    return refuse("stalled", "The leader changed while the id was looked up.", { retryAfter: 1 });
+    return refuse("stalled", "The leader changed during the id lookup.", { retryAfter: 1 });
   }
   if (retries !== undefined && state.deleting.has(retries)) {
     return refuse("not_found", "The job was deleted, so it cannot be retried.");

@@ -69,7 +69,7 @@ class Shop extends Cluster {
     return this.ask({ kind: "changeJob", job, key: null, ...change });
   }
 
-  /** Goes on from a snapshot, which must have the same digest. */
+  /** Continues from a snapshot, which must have the same digest. */
   reload(): void {
     const before = digestOf(this.state);
     this.state = decodeState(structuredClone(encodeState(this.state)));

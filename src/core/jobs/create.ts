@@ -75,7 +75,7 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
   // No submit can name this queue, but a retry or a child would inherit it.
   if (spec.queue === drillQueue) {
     const hint = "Run `skein drill` again.";
-    return refuse("conflict", "Only a drill can add a job to the queue of drills.", { hint });
+    return refuse("conflict", "Only a drill can add a job to the drill queue.", { hint });
   }
   const invalid = checkUnique(spec) ?? checkSpecLevel(state, spec) ?? checkRetry(state, spec);
   return (
@@ -137,23 +137,23 @@ function checkUnique(spec: JobSpec): Refusal | undefined {
   if (spec.unique !== undefined && spec.onFailure === "ask") {
     const message =
       "A unique job cannot hold failed tasks, because a held task would block the name for days.";
-    return refuse("invalid", message, { hint: "Leave out one of the two options." });
+    return refuse("invalid", message, { hint: "Use only one of the two options." });
   }
   if (spec.overlap !== undefined && spec.unique === undefined) {
     const hint = "Give the job a unique name.";
-    return refuse("invalid", "`overlap` has no meaning without `unique`.", { hint });
+    return refuse("invalid", "`overlap` requires `unique`.", { hint });
   }
   return undefined;
 }
 
 function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
   const { state } = turn;
-  if (state.jobNumbers.has(request.id)) return refuse("conflict", `The id ${request.id} is taken.`);
+  if (state.jobNumbers.has(request.id)) return refuse("conflict", `The id ${request.id} is already in use.`);
   const name = request.spec.queue;
   const queue = state.queues.get(name);
   if (request.strictQueues && !queue) {
     const known = [...state.queues.keys()].join(", ") || "none";
-    return refuse("unknown_queue", `There is no queue "${name}"; there are: ${known}.`);
+    return refuse("unknown_queue", `There is no queue "${name}". Existing queues: ${known}.`);
   }
   const { spec, parts, due } = request;
   return checkKeyRate(state, spec) ?? roomForJob(turn, spec) ?? roomFor(state, spec, parts, due);
@@ -167,7 +167,7 @@ function roomForJob({ state, jobsMax }: Turn, { delayMs, childOf }: JobSpec): Re
   const share = delayMs > 0 ? limits.delayedShare : 1;
   const what = delayMs > 0 ? "delayed jobs" : "queued work";
   if (inHeap >= share) {
-    const hint = `The leader's heap holds ${jobsMax} jobs. Start the masters with a larger one, as in NODE_OPTIONS=--max-old-space-size=4096.`;
+    const hint = `The leader's heap can hold ${jobsMax} jobs. Start the masters with a larger heap, such as NODE_OPTIONS=--max-old-space-size=4096.`;
     return refuse("overloaded", `The cluster's memory for ${what} is full.`, {
       retryAfter: 5,
       hint,
@@ -176,7 +176,7 @@ function roomForJob({ state, jobsMax }: Turn, { delayMs, childOf }: JobSpec): Re
   if (delayMs === 0 || state.bytes <= share * limits.stateBytesMax) return undefined;
   return refuse("overloaded", "The cluster's memory for delayed jobs is full.", {
     retryAfter: 60,
-    hint: "Jobs without a delay are still accepted. Cancel delayed jobs, or submit them nearer to their time.",
+    hint: "Jobs without a delay are still accepted. Cancel delayed jobs, or submit them closer to their start time.",
   });
 }
 
@@ -202,7 +202,7 @@ function roomFor(
   if (most > 0 && waiting >= most && parts.some(({ count }) => count > 0)) {
     return refuse(
       "queue_full",
-      `Queue "${name}" allows ${most} waiting tasks and has ${waiting}.`,
+      `Queue "${name}" allows at most ${most} waiting tasks and already has ${waiting}.`,
       { retryAfter: 5 },
     );
   }
@@ -215,8 +215,8 @@ function roomForChild(state: State, bytes: number): Refusal | undefined {
 }
 
 function noRoomForChild(): Refusal {
-  return refuse("too_large", "The cluster's memory for queued work has no room for this child.", {
-    hint: "Run fewer parents at once, or use map: one job of many tasks.",
+  return refuse("too_large", "The cluster's memory for queued work is too full for this child.", {
+    hint: "Run fewer parents concurrently, or use map to create one job with many tasks.",
   });
 }
 
@@ -225,12 +225,12 @@ function checkDependencies(state: State, request: SubmitRequest): Refusal | unde
     if (state.jobNumbers.has(job)) continue;
     const ended = request.archived.get(job);
     if (ended === undefined) {
-      return refuse("unknown_dependency", `The job it waits for, ${job}, does not exist.`);
+      return refuse("unknown_dependency", `The job it depends on, ${job}, does not exist.`);
     }
     // The tasks of a retired job have left the state, so there is no way to tell which ones succeeded.
     if (mode === "each" && ended !== "succeeded" && on !== "ended") {
       const hint = "Retry the failed tasks of that job, and depend on the new job instead.";
-      return refuse("conflict", `Job ${job} ended as ${ended} and is archived.`, { hint });
+      return refuse("conflict", `Job ${job} finished as ${ended} and is archived.`, { hint });
     }
   }
   return undefined;
@@ -273,7 +273,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
     }
     return refuse(
       "part_differs",
-      `Part ${request.part} of job ${job.id} was already sent with different bytes.`,
+      `Part ${request.part} of job ${job.id} was already sent with different content.`,
     );
   }
   if (!job.open) return refuse("job_closed", `Job ${job.id} is closed.`);
@@ -284,7 +284,7 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
     );
   }
   if (job.tasks.count + request.input.count > limits.tasksPerJobMax) {
-    return refuse("too_large", `A job has at most ${limits.tasksPerJobMax} tasks.`);
+    return refuse("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`);
   }
   const unfit = job.gang && refuseGang(turn, job, job.tasks.count + request.input.count, true);
   const full = unfit ?? roomFor(state, job.spec, [request.input]);

@@ -28,7 +28,7 @@ export function findKey(state: State, key: RequestKey): Found | null {
   if (key.n <= client.highest - limits.clientWindow) {
     return refuse(
       "key_expired",
-      `Request ${key.n} of client ${key.client} is more than ${limits.clientWindow} behind.`,
+      `Request ${key.n} of client ${key.client} is more than ${limits.clientWindow} requests behind.`,
     );
   }
   return null;
@@ -37,9 +37,9 @@ export function findKey(state: State, key: RequestKey): Found | null {
 function tooManyKeys(): Refusal {
   const { userKeysMax, userKeyMs } = limits;
   const perSecond = Math.floor(userKeysMax / (userKeyMs / 1_000));
-  const kept = `Each is kept for ${userKeyMs / 3_600_000} hours, which allows ${perSecond} new keys a second on average.`;
+  const kept = `Each is retained for ${userKeyMs / 3_600_000} hours, which allows an average of ${perSecond} new keys per second.`;
   return refuse("overloaded", `${count(userKeysMax)} keys are in use. ${kept}`, {
-    hint: "Submit frequent jobs without `key`: the SDK repeats a submit safely by itself. Or put many inputs into one job, or use a `unique` name.",
+    hint: "Submit frequent jobs without `key`, because the SDK already retries submits safely. Alternatively, batch many inputs into one job, or use a `unique` name.",
     retryAfter: 60,
   });
 }

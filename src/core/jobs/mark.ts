@@ -30,11 +30,11 @@ export function markTask(turn: Turn, request: MarkTaskRequest): Answer {
   if (job.stopping !== null) return refuse("conflict", `Job ${job.id} is being stopped.`);
   if (job.gang) {
     const hint = "Cancel the job instead.";
-    return refuse("conflict", `The tasks of ${job.id} are a gang, and can only end together.`, {
+    return refuse("conflict", `The tasks of ${job.id} form a gang, and can only end together.`, {
       hint,
     });
   }
-  const early = checkLevel(turn.state, levelOf("swept", 2), "marked tasks");
+  const early = checkLevel(turn.state, levelOf("swept", 2), "manually set outcomes");
   if (early) return early;
   const reason = (wanted === "failed" ? endReasons.markedFailed : endReasons.succeeded).code;
   emit(turn, { kind: "swept", v: 2, job: job.number, first: task, count: 1, reason, error: value });
@@ -44,5 +44,5 @@ export function markTask(turn: Turn, request: MarkTaskRequest): Answer {
 }
 
 export function endedText(job: string, task: number, state: string): string {
-  return `Task ${job}/${task} has already ended as ${state}, and an outcome never changes.`;
+  return `Task ${job}/${task} has already finished as ${state}, and its outcome cannot be changed.`;
 }

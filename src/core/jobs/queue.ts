@@ -42,7 +42,7 @@ export function setQueue(turn: Turn, request: SetQueueRequest): Answer {
     ...(keepFailedMs ? { keepFailedMs } : {}),
   };
   const v = hasRetention(settings) ? 3 : rate ? 2 : 1;
-  const what = v === 3 ? "how long a queue keeps its jobs" : "rates";
+  const what = v === 3 ? "queue retention settings" : "rates";
   const tooEarly = checkLevel(turn.state, levelOf("queueSet", v), what);
   if (tooEarly) return tooEarly;
   emit(turn, {

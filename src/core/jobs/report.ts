@@ -95,7 +95,7 @@ export function report(turn: Turn, request: ReportRequest): Answer {
   if (request.n <= worker.reports) return { ok: true };
   // Only the highest report number is stored, so a skipped report would be mistaken for a recorded one.
   if (request.n > worker.reports + 1) {
-    return refuse("conflict", `Report ${request.n} came before report ${worker.reports + 1}.`);
+    return refuse("conflict", `Report ${request.n} arrived before report ${worker.reports + 1}.`);
   }
   reportBlocks(turn, worker, request.blocks, request);
   for (const range of request.returned) giveBack(turn, worker, range);

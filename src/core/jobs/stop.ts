@@ -61,7 +61,7 @@ export function cancelTask(turn: Turn, request: CancelTaskRequest): Answer {
 /** Only the rules of its service change the job of a version. */
 export function refuseVersion({ id, spec }: Pick<Job, "id" | "spec">): Refusal {
   const name = spec.serves?.service ?? "";
-  return refuse("conflict", `Job ${id} is ${spec.task}, a version of the service ${name}.`, {
+  return refuse("conflict", `Job ${id} is ${spec.task}, a version of service ${name}.`, {
     hint: `Change it with \`skein service set|restart|rollback|remove ${name}\`.`,
   });
 }

@@ -53,7 +53,7 @@ export function submit(turn: Turn, request: SubmitRequest): Submitted {
 
 /** A submit of a running task. */
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
-  // Scripts submitted jobs before there were children, and they must go on working (F7).
+  // Scripts submitted jobs before there were children, and they must keep working (F7).
   const isCommand = job.spec.code.kind === "command";
   if (parent.outlive) {
     return parent.waits && !isCommand
@@ -133,7 +133,7 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const follows = spec.overlap === "replace" ? undefined : earlier.find(hasBegun);
   for (const other of earlier) {
     if (other === follows || !needsSuccessOf(spec, other)) continue;
-    const message = `This job would replace job ${other.id}, which it needs, so neither would run.`;
+    const message = `This job would replace job ${other.id}, which it depends on, so neither would run.`;
     return refuse("conflict", message, { hint: "Give the two jobs different unique names." });
   }
   for (const other of earlier) if (other !== follows) stopJob(turn, other.number, "replaced", id);

@@ -24,7 +24,7 @@ export function setKey(turn: Turn, { pin, replace }: SetKeyRequest): Answer {
   const refusal = checkLevel(state, levelOf("keyed"), "the cluster's key");
   if (refusal) return refusal;
   if (state.pin !== null && !replace) {
-    return refuse("conflict", "This master's key is not the one that the journal names.", {
+    return refuse("conflict", "This master's key does not match the key recorded in the journal.", {
       hint: "Copy tls.key and tls.pem from another master, or start with --new-key, which revokes all tokens.",
     });
   }

@@ -15,7 +15,7 @@ export interface MoveJournalRequest extends Pick<Moved, "cluster" | "prefix"> {
 
 /** A journal that has come back to SQLite (M3) may move again. */
 export function moveJournal(turn: Turn, { cluster, prefix }: MoveJournalRequest): Answer {
-  const refusal = checkLevel(turn.state, levelOf("moved"), "a journal that has moved");
+  const refusal = checkLevel(turn.state, levelOf("moved"), "a moved journal");
   if (refusal) return refusal;
   emit(turn, { kind: "moved", v: 1, cluster, prefix });
   return { ok: true };

@@ -62,7 +62,7 @@ export function tasksBeforeRaise({ tasks: { counts, held }, outgrown }: Job): nu
   return ready + (counts[taskState.assigned] ?? 0) + held;
 }
 
-/** Emits the raises that are due. A job whose waiting tasks have all ended goes on with the memory that it has. */
+/** Emits the raises that are due. A job whose waiting tasks have all ended continues with the memory that it has. */
 export function raiseMemory(turn: Turn): void {
   const { state } = turn;
   const isNeeded = (job: Job) => job.outgrown?.tasks.size !== 0;

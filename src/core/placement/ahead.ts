@@ -56,7 +56,7 @@ export function mayGoAhead(state: State, job: Job): boolean {
   return job.spec.concurrency === null && !isShared(job) && mayWait(state, job);
 }
 
-/** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is in vain. */
+/** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is pointless. */
 export function hasShortBefore(state: State, job: Job, worker: Worker): boolean {
   if (hasShortAmong(state, job, worker, worker.alone)) return true;
   return worker.sharing.size > 0 && hasShortAmong(state, job, worker, worker.active.keys());
@@ -185,7 +185,7 @@ export function givesWay(
   });
 }
 
-/** Whether `first` gets onto the worker although `job` goes on. A stream of small jobs never ends by itself. */
+/** Whether `first` gets onto the worker although `job` continues. A stream of small jobs never ends by itself. */
 function hasOwnWay(state: State, job: Job, first: Job, worker: Worker): boolean {
   if (isShared(job) && job.shareKey === first.shareKey) return true;
   if (isShared(job) || aheadDepth(state, first) === 0) return false;

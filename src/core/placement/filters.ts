@@ -48,7 +48,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "drill",
     passing: false,
     refuses: (_state, job, _own, worker) =>
-      isOnSameSide(job, worker) ? undefined : "a drill's workers and tasks keep to themselves",
+      isOnSameSide(job, worker) ? undefined : "drill workers run only drill tasks, and vice versa",
   },
   {
     name: "app",
@@ -58,7 +58,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       const { app } = worker.info;
       return app
         ? `no task ${job.spec.task} in version ${app.version} of ${app.name}`
-        : "runs no app";
+        : "has no app loaded";
     },
   },
   {
@@ -80,15 +80,15 @@ export const workerFilters: readonly WorkerFilter[] = [
         const wanted = job.spec.needs.required[name];
         if (worker.info.labels[name] === wanted) continue;
         if (isHiddenLabel(name) && Object.keys(worker.info.labels).length >= limits.labelsMax)
-          return "has so many labels that Skein's own do not fit";
+          return "has too many labels for Skein to add its own";
         if (job.spec.code.kind === "webhook") return "too old to call webhooks";
         if (name === sharingLabel.name) return "too old to share slots (perSlot)";
         if (name === prepareLabel.name && computeLabel.name in worker.info.labels)
-          return "builds no environments (--no-prepare)";
+          return "does not build environments (--no-prepare)";
         if (name === prepareLabel.name || name === computeLabel.name)
           return "too old for environments, the cache and --memory-max";
-        if (name === stepsLabel.name) return "too old for the steps of this job";
-        if (isHiddenLabel(name)) return "too old for what this command asks for";
+        if (name === stepsLabel.name) return "too old for this job's steps";
+        if (isHiddenLabel(name)) return "too old for this command's options";
         const has = worker.info.labels[name];
         return `${has === undefined ? `no label ${name}` : `${name}=${has}`} (${name}=${wanted} needed)`;
       }
@@ -102,7 +102,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       if (isLargeEnough(job, worker)) return undefined;
       for (const [name, amount] of job.amounts) {
         const total = worker.total.get(name) ?? 0;
-        const has = total === 0 ? `no ${name}` : `${words(name, total)} in all`;
+        const has = total === 0 ? `no ${name}` : `${words(name, total)} in total`;
         if (total < amount) return `${has} (${quantity(name, amount)} needed)`;
       }
       const part = partOfDevice(job.amounts, worker.info.devices);
@@ -114,8 +114,8 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: true,
     refuses(state, _job, _own, worker) {
       if (isOpen(state, worker)) return undefined;
-      if (worker.state === "suspect") return "silent for a few seconds";
-      if (worker.state === "draining" || worker.state === "drained") return "takes nothing new";
+      if (worker.state === "suspect") return "not responding for a few seconds";
+      if (worker.state === "draining" || worker.state === "drained") return "not accepting new tasks";
       if (worker.state !== "active") return worker.state;
       return "not registered with the new leader yet";
     },
@@ -127,7 +127,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       const failed = failedBuildOf(job, worker);
       if (!failed?.isPaused) return undefined;
       const left = lasting(Math.max(1_000, failed.until - time));
-      return `could not prepare the environment on ${worker.info.platform} (${failed.why}), and tries again in ${left}`;
+      return `could not prepare the environment on ${worker.info.platform} (${failed.why}), and will retry in ${left}`;
     },
   },
   {
@@ -136,11 +136,11 @@ export const workerFilters: readonly WorkerFilter[] = [
     refuses(state, job, _own, worker) {
       if (!hasEnoughAsleep(state, job, worker)) return undefined;
       if (hasResultAsleep(state, job, worker))
-        return "results of tasks like it wait there for the store, and no more may";
+        return "at its limit of similar tasks whose results are waiting for the store";
       const count = asleepOn(state, job, worker.number);
       return count === 1
-        ? "a task like it sleeps there until its children have ended, and no more may"
-        : `${count} tasks like it sleep there until their children have ended, and no more may`;
+        ? "at its limit of 1 similar task sleeping until its children finish"
+        : `at its limit of ${count} similar tasks sleeping until their children finish`;
     },
   },
   {
@@ -176,7 +176,7 @@ export const workerFilters: readonly WorkerFilter[] = [
       if (job.spec.serves || worker.slotsUsed < worker.slotsMax) return undefined;
       if (openPlaces(worker, job) > 0) return undefined;
       const processes = worker.slotsMax === 1 ? "process" : "processes";
-      return `running its limit of ${worker.slotsMax} ${processes} (--slots-max)`;
+      return `at its limit of ${worker.slotsMax} ${processes} (--slots-max)`;
     },
   },
 ];

@@ -2,7 +2,7 @@
 // its share of the limits of its queue and key, and then workers.
 //
 // - Only one gang reserves at a time, and only room that would be enough. So no two gangs wait for each other.
-// - The choice is made anew in each turn, so a reservation ends when its workers, queue or key no longer serve.
+// - The choice is made again in each turn, so a reservation ends when its workers, queue or key no longer serve.
 
 import { limits } from "../../protocol/limits.ts";
 import { servicesQueue } from "../../protocol/model.ts";
@@ -96,7 +96,7 @@ function mayTake(state: State, job: Job, worker: Worker): boolean {
 export function roomBesideGang(state: State, job: Job): number {
   let room = Number.MAX_SAFE_INTEGER;
   if (state.gangs.reserving === 0 || state.gangs.reserving === job.number) return room;
-  const holder = present(state.jobs.get(state.gangs.reserving), "gang that reserves");
+  const holder = present(state.jobs.get(state.gangs.reserving), "reserving gang");
   const { spec } = job;
   if (spec.priority > holder.spec.priority || spec.childOf?.keeps === true) return room;
   const sharesQueue = spec.queue === holder.spec.queue;

@@ -111,7 +111,7 @@ function shareOf(totals: TotalAmounts, queue: Queue): number {
 /** Queues alternate in steps of this share of the cluster, in millionths. Finer steps would cost more. */
 const turnShare = 1_000_000 / 64;
 
-/** How many tasks the queue may get at once without passing the next queue by more than `turnShare`. */
+/** How many tasks the queue may get at once without overtaking the next queue by more than `turnShare`. */
 export function fairCount(
   totals: TotalAmounts,
   line: QueueLine,

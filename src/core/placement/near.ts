@@ -198,7 +198,7 @@ function bestPair(
       const taker = [...takers.values()].find(
         ({ worker }) => (local.get(worker.number) ?? 0) === here,
       );
-      best = { job, task, taker: present(taker, "nearest taker"), extra: most - here };
+      best = { job, task, taker: present(taker, "nearest eligible worker"), extra: most - here };
     }
     if (best.extra === 0 || room.looks < looksLeft) break;
   }

@@ -17,9 +17,9 @@ export function notTakenText(
 ): string | undefined {
   const { queues, priorityMin = priority, priorityMax = priority } = takes ?? {};
   if (queues && !queues.includes(queue))
-    return `takes only ${queues.length === 1 ? "queue" : "queues"} ${listed(queues)}`;
-  if (priority < priorityMin) return `takes no priority below ${priorityMin}`;
-  return priority > priorityMax ? `takes no priority above ${priorityMax}` : undefined;
+    return `accepts only ${queues.length === 1 ? "queue" : "queues"} ${listed(queues)}`;
+  if (priority < priorityMin) return `does not accept priorities below ${priorityMin}`;
+  return priority > priorityMax ? `does not accept priorities above ${priorityMax}` : undefined;
 }
 
 export function anyIsChoosy(workers: readonly Worker[]): boolean {

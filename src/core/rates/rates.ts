@@ -55,7 +55,7 @@ export function checkKeyRate(state: State, { concurrency }: JobSpec): Refusal | 
   const { keyPaces } = state;
   if (!concurrency?.rate || keyPaces.has(concurrency.key)) return undefined;
   if (keyPaces.size < limits.rateKeysMax) return undefined;
-  const message = `${limits.rateKeysMax} concurrency keys have a rate already.`;
+  const message = `${limits.rateKeysMax} concurrency keys already have a rate limit.`;
   return refuse("overloaded", message, { retryAfter: 5 });
 }
 
@@ -94,7 +94,7 @@ export function fireRate(turn: Turn, { of, name, at }: RateTimer): void {
 }
 
 /**
- * Derives `waits` and the timers anew. An election needs that, too: its time may be earlier than a timer that
+ * Recomputes `waits` and the timers. An election needs that, too: its time may be earlier than a timer that
  * this master fired in its last term.
  */
 export function armRates(state: State): void {

@@ -32,7 +32,7 @@ export function heedRetryAfter(
       : backoffAfter(before + 1);
   const isKnown = mayWrite(turn.state, "keyPaused");
   if (isKnown && said["pauseKey"] === true) pauseKey(turn, job, afterMs);
-  // The members of a gang can only go on together.
+  // The members of a gang can only continue together.
   const isFree = isKnown && before < limits.retriesLaterMax && !job.gang;
   return { ...item, afterMs, code: isFree ? item.code : endReasons.error.code };
 }

@@ -49,30 +49,30 @@ export function checkSave(
   const job = runningJob(state, request);
   if (!job) return attemptOver(request);
   if (job.spec.serves) {
-    return refuse("bad_request", "A replica of a service cannot save steps.", {
-      hint: "Keep the value under a name instead.",
+    return refuse("bad_request", "A service replica cannot save checkpoints.", {
+      hint: "Store the value under a name instead.",
     });
   }
   const last = job.saves?.byTask.get(request.task)?.at(-1);
   if (last?.attempt !== request.attempt || last.step <= request.step) return undefined;
-  return refuse("conflict", `Step ${request.step} comes too late: step ${last.step} is saved.`, {
-    hint: "Save steps in rising order, and wait for each save before the next one.",
+  return refuse("conflict", `Checkpoint ${request.step} is out of order: checkpoint ${last.step} is already saved.`, {
+    hint: "Save checkpoints in increasing order, and wait for each save to finish before starting the next.",
   });
 }
 
 /** A running task is never told to try again, because the queued work that takes the room may wait for it. */
 function checkRoom(state: State, saved: Pick<Save, "value" | "payloads">): Refusal | undefined {
-  const hint = "Save less. If the value has many files, put them into one folder.";
+  const hint = "Save less data. If the value has many files, put them in one directory.";
   if (saved.value.length > limits.partBytesMax) {
     return refuse("too_large", "The value is too large for the journal.", { hint });
   }
   const more = bytesOfSave(saved) + saved.payloads.length * bytesPerPayload;
   if (10 * (state.bytes + more) <= 11 * limits.stateBytesMax) return undefined;
-  const message = "The cluster's memory for queued work has no room for this save.";
+  const message = "The cluster's memory for queued work is too full for this checkpoint.";
   return refuse("too_large", message, { hint });
 }
 
-/** The save from which a task goes on. */
+/** The save from which a task continues. */
 export function savedBy({ saves, spec }: Job, task: number): Save | undefined {
   const own = saves?.byTask.get(task);
   return spec.gang ? own?.find((one) => isSameStep(one, saves?.common ?? null)) : own?.at(-1);
@@ -88,7 +88,7 @@ export function applyStepSaved(state: State, entry: StepSaved, effects: Effect[]
   const common = job.saves?.common ?? null;
   const kept = earlier.filter((one) => one === earlier.at(-1) || isSameStep(one, common));
   setSaves(state, job, task, [...kept, { attempt, step, value, payloads }]);
-  const saves = present(job.saves, "the saves of the job");
+  const saves = present(job.saves, "the job's checkpoints");
   if (job.spec.gang && isSavedByAll(job, entry)) saves.common = { attempt, step };
 }
 

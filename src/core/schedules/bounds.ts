@@ -1,5 +1,5 @@
 // The start, the end and the number of runs of a schedule (C11). Whether it has ended follows from its record, so
-// no entry says so, and new settings can make it go on.
+// no entry says so, and new settings can make it continue.
 
 import { timeAfter, type Calendar } from "./calendar.ts";
 import type { Schedule, ScheduleSettings } from "./schedule.ts";

@@ -73,7 +73,7 @@ export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
 function checkRoom(state: State, before: Schedule | undefined, bytes: number): Refusal | undefined {
   const hint = "Remove schedules that are no longer needed: skein schedule remove NAME";
   if (!before && state.schedules.size >= limits.schedulesMax) {
-    const message = `The cluster has its limit of ${limits.schedulesMax} schedules.`;
+    const message = `The cluster has reached its limit of ${limits.schedulesMax} schedules.`;
     return refuse("too_large", message, { hint });
   }
   const more = bytes - (before?.bytes ?? 0);
@@ -108,7 +108,7 @@ export function hasSteppedBack(seenWall: number, wall: number): boolean {
   return seenWall - wall > limits.scheduleStepBackMs;
 }
 
-/** Jobs that have been submitted go on. */
+/** Jobs that have been submitted continue. */
 export function removeSchedule(turn: Turn, request: RemoveScheduleRequest): Changed {
   const repeated = checkRepeated(turn.state, request);
   if (repeated) return repeated;
@@ -144,7 +144,7 @@ export function noSuchSchedule(name: string): Refusal {
 
 function checkOwner({ name, settings }: Schedule, actor: ScheduleRequest): Refusal | undefined {
   if (actor.anyOwner || settings.spec.by === actor.by) return undefined;
-  return refuse("forbidden", `The schedule ${name} belongs to somebody else.`, {
+  return refuse("forbidden", `Schedule ${name} belongs to another user.`, {
     hint: "Use another name. Only its owner or an operator can change or run a schedule.",
   });
 }

@@ -150,10 +150,10 @@ export function checkSubmitter(
   if (by === ownTokenName) return undefined;
   for (const token of state.tokens.values()) if (vouchesFor(token, by, wall)) return undefined;
   return refuse("conflict", ownerGone(by), {
-    hint: `Run \`skein token create ${by}\`, or set the schedule again with another token.`,
+    hint: `Run \`skein token create ${by}\`, or redefine the schedule with another token.`,
   });
 }
 
 export function ownerGone(by: string): string {
-  return `Its owner, ${by}, no longer has a token that may submit.`;
+  return `Its owner, ${by}, no longer has a token that can submit jobs.`;
 }

@@ -83,7 +83,7 @@ export type ScheduleChange =
       readonly nextWall: number;
     }
   | { readonly kind: "paused"; readonly reason: string }
-  /** The leader plans anew after its clock has stepped back. */
+  /** The leader replans after its clock has stepped back. */
   | { readonly kind: "resumed" | "replanned"; readonly nextWall: number }
   /** Somebody has asked for a run. */
   | { readonly kind: "ran"; readonly job: JobId; readonly wall: number }

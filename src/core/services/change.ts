@@ -85,7 +85,7 @@ export function setService(turn: Turn, request: SetServiceRequest): Changed {
     record = withNext(record, chosen);
     why = { kind: spec ? "deployed" : "rolledBack", version: chosen, by };
   } else if (chosen === current && next !== 0) {
-    record = withoutNext(record, { kind: "taken_back", text: "it was taken back" });
+    record = withoutNext(record, { kind: "taken_back", text: "it was rolled back" });
     why = { kind: "rolledBack", version: current, by };
   }
   const changed = JSON.stringify(record) !== JSON.stringify(before);
@@ -142,7 +142,7 @@ function setsVersion(change: SetServiceRequest["change"]): boolean {
 
 function checkOwner(service: Service | undefined, request: ServiceRequest): Refusal | undefined {
   if (!service || request.anyOwner || service.record.by === request.by) return undefined;
-  return refuse("forbidden", `The service ${request.name} belongs to ${service.record.by}.`, {
+  return refuse("forbidden", `Service ${request.name} belongs to ${service.record.by}.`, {
     hint: "Ask its owner or an operator, or choose another name with --name.",
   });
 }
@@ -155,16 +155,16 @@ function checkChange(
 ): Refusal | undefined {
   if (!service && !spec) return unknownService(state, name);
   if (service?.record.removed) {
-    const hint = "Try again when its replicas have stopped.";
+    const hint = "Retry once its replicas have stopped.";
     return refuse("conflict", `${name} is being removed.`, { hint });
   }
   if (!service && state.services.size >= limits.servicesMax) {
     const hint = "Remove one: skein service remove NAME";
-    return refuse("too_large", `A cluster has at most ${limits.servicesMax} services.`, { hint });
+    return refuse("too_large", `A cluster can have at most ${limits.servicesMax} services.`, { hint });
   }
-  if (spec && state.jobNumbers.has(id)) return refuse("conflict", `The id ${id} is taken.`);
+  if (spec && state.jobNumbers.has(id)) return refuse("conflict", `The id ${id} is already in use.`);
   if (spec && JSON.stringify(spec).length > limits.partBytesMax) {
-    const hint = "Put large values into files, and deploy those with --dir.";
+    const hint = "Put large values in files, and deploy them with --dir.";
     return refuse("too_large", "The command and its variables are too long.", { hint });
   }
   const early = spec && checkLevel(state, specLevel(spec), "services with environments");
@@ -181,18 +181,18 @@ function checkRollback(
   if (change.version === undefined) return undefined;
   const { name, versions } = service.record;
   if (setsVersion(change)) {
-    const hint = "Go back first, and change the settings afterwards.";
-    return refuse("invalid", "A kept version cannot be changed.", { hint });
+    const hint = "Roll back first, then change the settings.";
+    return refuse("invalid", "An earlier version cannot be changed.", { hint });
   }
   const version = versionOf(service, change.version);
   if (!version) {
     const kept = versions.map(({ number }) => `v${number}`).join(", ");
     const hint = `skein service get ${name}`;
-    return refuse("not_found", `${name} has no v${change.version}. It has ${kept}.`, { hint });
+    return refuse("not_found", `${name} has no v${change.version}. Available versions: ${kept}.`, { hint });
   }
   const conflict = functionConflict(state, name, version.functions ?? []);
   if (conflict === undefined) return undefined;
-  const message = `${name} cannot go back to v${version.number}: ${conflict}.`;
+  const message = `${name} cannot roll back to v${version.number}: ${conflict}.`;
   return refuse("conflict", message, { hint: renameHint });
 }
 
@@ -240,7 +240,7 @@ function withNewVersion(
 }
 
 function withNext(record: ServiceRecord, next: number): ServiceRecord {
-  const rest = withoutNext(record, { kind: "replaced", text: `v${next} took its place` });
+  const rest = withoutNext(record, { kind: "replaced", text: `it was replaced by v${next}` });
   return { ...withVersion(rest, next, { failure: null }), next };
 }
 

@@ -59,18 +59,18 @@ function verdictOf(
   const ready = readyText(all.filter(isHealthy).length, replicas.wanted);
   const word = serviceState(state, service);
   if (word === "removing") return `${name} is being removed: its replicas are stopping.`;
-  if (word === "failed") return `${name} has no version that works. ${first}`.trimEnd();
+  if (word === "failed") return `${name} has no working version. ${first}`.trimEnd();
   if (word === "deploying") {
     const progress = readyText(own, Math.max(1, replicas.wanted));
     return `v${next} is being deployed: ${progress}. ${first}`.trimEnd();
   }
   if (word === "starting") return `${name} v${version} is starting: ${ready}. ${first}`.trimEnd();
-  if (word === "short") return `${name} is short: ${ready}. ${first}`.trimEnd();
+  if (word === "short") return `${name} has too few replicas: ${ready}. ${first}`.trimEnd();
   const left = seconds(completeSince + limits.versionProvenMs - time);
-  const proving = next === 0 ? "" : ` It becomes the current version in ${left}.`;
+  const proving = next === 0 ? "" : ` It will become the current version in ${left}.`;
   if (word === "ready") return `${name} v${version} is ready: ${ready}.${proving}`;
-  if (replicas.max === 0) return `${name} is set to 0 replicas, so it takes no calls.`;
-  return `${name} v${version} sleeps until somebody calls it.${proving}`;
+  if (replicas.max === 0) return `${name} is set to 0 replicas, so it accepts no calls.`;
+  return `${name} v${version} is scaled to zero until it is called.${proving}`;
 }
 
 function readyText(ready: number, wanted: number): string {
@@ -85,16 +85,16 @@ function roomReasons(state: State, service: Service, waits: Replica, said: Worke
   const isFirst = all.every((one) => one.job !== job || (needsRoom(one) && one.attempt === 0));
   const who = `The ${isFirst ? "first" : "next"} replica`;
   if (mayStart(service, job, all) === 0 && clearsTheWay(state, service, job, all)) {
-    return [`${who} starts when the old ones have ended, as --stop-first asks.`];
+    return [`${who} will start when the old ones have exited, because of --stop-first.`];
   }
   const { reasons } = explain(state, job, task, state.time, said);
   const texts = reasons
     .filter(({ rule }) => rule !== "order")
     .map(({ workers, text }) => (workers.length === 0 ? text : `${listed(workers)}: ${text}`));
   const [first, ...rest] = texts;
-  if (first === undefined) return [`${who} gets a worker in a moment.`];
+  if (first === undefined) return [`${who} will be assigned to a worker shortly.`];
   return [
-    `${who} waits for room on a worker. ${first.replace(/\.$/, "")}.`,
+    `${who} is waiting for capacity on a worker. ${first.replace(/\.$/, "")}.`,
     ...rest.map((text) => `${text}.`),
   ];
 }
@@ -104,25 +104,25 @@ function replicaReason({ record }: Service, replica: Replica, time: number): str
   const who = `Replica ${task} of v${version}`;
   const where = `${who} on ${worker?.info.id ?? "its worker"}`;
   const { ends = 0, lastEnd = "" } = replica.record ?? {};
-  const ended = `ended ${ends === 1 ? "once" : `${ends} times`}, last with \`${lastEnd}\``;
+  const ended = `exited ${ends === 1 ? "once" : `${ends} times`}, most recently with \`${lastEnd}\``;
   if (state === "waiting") {
-    const why = ends === 0 ? "waits for its files" : ended;
-    return `${who} ${why}, and starts again in ${seconds(since - time)}.`;
+    const why = ends === 0 ? "is waiting for its files" : ended;
+    return `${who} ${why}, and will restart in ${seconds(since - time)}.`;
   }
-  if (worker?.state === "suspect") return `${where} may be cut off: that worker is silent.`;
+  if (worker?.state === "suspect") return `${where} may be unreachable: the worker is not responding.`;
   if (state === "starting") {
-    const before = ends === 0 ? "" : ` Before that it ${ended}.`;
+    const before = ends === 0 ? "" : ` It previously ${ended}.`;
     return `${where} has been starting for ${seconds(time - since)}.${before}`;
   }
   if (state === "sick")
-    return `${where} has failed its health checks for ${seconds(time - since)}.`;
-  if (state === "replacing") return `${where} is sick, and leaves when another one is ready.`;
+    return `${where} has been failing its health checks for ${seconds(time - since)}.`;
+  if (state === "replacing") return `${where} is unhealthy, and will be stopped when its replacement is ready.`;
   if (state === "ready")
-    return `${where} leaves when another one is ready: that worker is drained.`;
+    return `${where} will be stopped when its replacement is ready: the worker is draining.`;
   if (state === "stopping") return `${where} is stopping.`;
   const left = seconds(since + servesOf(job).drainMs - time);
-  const gone = record.removed ? "" : " and gets no new calls";
-  return `${where} is leaving${gone}. It stops when its calls have ended, or in ${left}.`;
+  const gone = record.removed ? "" : " and receives no new calls";
+  return `${where} is draining${gone}. It will stop when its calls have finished, or in ${left}.`;
 }
 
 /** The newest version is worth a sentence if it did not make it, until something else is deployed. */
@@ -145,7 +145,7 @@ function changesFor(
   const failed = failureReason(service).length > 0 ? versions.at(-1)?.number : undefined;
   const version = crashing?.version ?? all.find((one) => one.state === "sick")?.version ?? failed;
   if (version !== undefined) {
-    change.push({ text: "Read its output.", command: `skein logs ${name} --version ${version}` });
+    change.push({ text: "Check its logs.", command: `skein logs ${name} --version ${version}` });
   }
   if (!waits || all.some(isLeaving)) return change;
   const { reasons } = explain(state, waits.job, waits.task, state.time);
@@ -158,7 +158,7 @@ function changesFor(
     const text = "Stop the old version first. Calls wait while the new one starts.";
     change.push({ text, command: `skein service set ${name} --stop-first` });
   }
-  return [...change, { text: "Add a worker that has room for it.", command: "skein worker" }];
+  return [...change, { text: "Add a worker with enough capacity for it.", command: "skein worker" }];
 }
 
 function seconds(ms: number): string {

@@ -11,8 +11,8 @@ const namesShown = 20;
 export function unknownService(state: State, name: string): Refusal {
   const names = [...state.services.keys()].toSorted(byText);
   const known =
-    names.length === 0 ? "There are no services." : `There are: ${listed(names, namesShown)}.`;
-  return refuse("unknown_service", `Nothing here answers to ${JSON.stringify(name)}. ${known}`);
+    names.length === 0 ? "There are no services." : `Available services: ${listed(names, namesShown)}.`;
+  return refuse("unknown_service", `No service or function is named ${JSON.stringify(name)}. ${known}`);
 }
 
 export function routeConflict(
@@ -25,7 +25,7 @@ export function routeConflict(
     if (record.name === name || record.removed) continue;
     const taken = record.routes.find(({ host, path }) => wanted.has(host + path));
     if (!taken) continue;
-    const message = `The service ${record.name} already has the route ${taken.host}${taken.path}.`;
+    const message = `Service ${record.name} already has the route ${taken.host}${taken.path}.`;
     const hint = `Choose another route, or deploy to that service with --name ${record.name}.`;
     return refuse("conflict", message, { hint });
   }
@@ -45,7 +45,7 @@ export function functionConflict(
       .filter(({ number }) => number === record.current || number === record.next)
       .flatMap((version) => version.functions ?? [])
       .find((one) => wanted.has(one.name));
-    if (taken) return `the service ${record.name} already has the function ${taken.name}`;
+    if (taken) return `service ${record.name} already has the function ${taken.name}`;
   }
   return undefined;
 }

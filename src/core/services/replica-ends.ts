@@ -92,7 +92,7 @@ function countAgainstNext(
     const text = `its environment could not be built (${last})`;
     failNext(turn, service, { kind: "not_ready", text });
   } else if (isLast) {
-    const text = `it ended ${nextEnds} times, last with \`${last}\``;
+    const text = `it ended ${nextEnds} times, most recently with \`${last}\``;
     failNext(turn, service, { kind: "ended", text });
   } else setRecord(turn, { ...service.record, nextEnds, completeSince: -1 }, { kind: "noted" });
 }

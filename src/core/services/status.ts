@@ -54,14 +54,14 @@ export function deployOutcome(
   }
   const { kind = "replaced", text = "" } = versionOf(service, version)?.failure ?? {};
   if (kind === "replaced" || kind === "taken_back") {
-    const what = kind === "replaced" ? "has been replaced" : "was taken back";
-    const now = target ? ` Now v${target.number} is wanted.` : "";
-    const hint = `See who did what: skein service get ${name}`;
+    const what = kind === "replaced" ? "has been replaced" : "was rolled back";
+    const now = target ? ` The target is now v${target.number}.` : "";
+    const hint = `See the change history: skein service get ${name}`;
     return refuse("conflict", `${name} v${version} ${what}.${now}`, { hint });
   }
   const runs = replicasOf(state, service).some((one) => one.version === current && isHealthy(one));
   const rest =
-    current === 0 ? "" : ` v${current} ${runs ? "still runs" : "stays the current version"}.`;
+    current === 0 ? "" : ` v${current} ${runs ? "is still running" : "remains the current version"}.`;
   const message = `${name} v${version} did not start: ${text}.${rest}`;
   if (kind === "conflict") return refuse("conflict", message, { hint: renameHint });
   const hint = kind === "no_room" ? `skein worker list` : `skein logs ${name} --version ${version}`;

@@ -1,6 +1,6 @@
 // Brings each service closer to its record. The leader calls `tend` once per turn, before it places tasks.
 //
-// Every rule reads only the state and the time. So a new leader goes on where the old one stopped, and
+// Every rule reads only the state and the time. So a new leader continues where the old one stopped, and
 // looking at a service once too often changes nothing.
 
 import { limits } from "../../protocol/limits.ts";
@@ -143,7 +143,7 @@ function judgeNext(turn: Turn, service: Service, deadlines: Deadlines): void {
     setRecord(turn, { ...record, completeSince: -1 }, { kind: "noted" });
   } else if (own.length > 0 && own.every(needsRoom)) {
     if (!deadlines.isPast(latest(own) + limits.versionRoomMs)) return;
-    const text = `no worker had room for it for ${limits.versionRoomMs / 60_000} minutes`;
+    const text = `no worker had capacity for it for ${limits.versionRoomMs / 60_000} minutes`;
     failNext(turn, service, { kind: "no_room", text });
   }
 }

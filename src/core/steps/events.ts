@@ -40,9 +40,9 @@ export function sendEvent(
   if (steps.events.length >= limits.jobEventsMax) {
     return refuse(
       "too_large",
-      `Job ${job.id} has ${limits.jobEventsMax} events, the most allowed.`,
+      `Job ${job.id} has reached its limit of ${limits.jobEventsMax} events.`,
       {
-        hint: "Let the task enqueue a successor, and send further events to that.",
+        hint: "Have the task enqueue a successor, and send further events to that job.",
       },
     );
   }
@@ -56,12 +56,12 @@ export function sendEvent(
 function checkTarget({ id, spec, tasks }: Job, task: number | undefined): Refusal | undefined {
   if (spec.serves || spec.gang || spec.code.kind === "command") {
     return refuse("cannot_wait", `Job ${id} cannot wait for events.`, {
-      hint: "Commands, gangs and services get none. Send it to a job whose function calls ctx.waitFor.",
+      hint: "Commands, gangs and services cannot receive events. Send it to a job whose function calls ctx.waitFor.",
     });
   }
   if (task === undefined && tasks.count > 1) {
-    return refuse("invalid", `Job ${id} has ${tasks.count} tasks, and an event goes to one.`, {
-      hint: `Name the task, as in \`skein job send ${id}/0\`, or with "task" in the body.`,
+    return refuse("invalid", `Job ${id} has ${tasks.count} tasks, but an event is delivered to only one.`, {
+      hint: `Specify the task, as in \`skein job send ${id}/0\`, or with "task" in the body.`,
     });
   }
   if ((task ?? 0) < tasks.count) return undefined;

@@ -105,8 +105,8 @@ export function steppingJob(state: State, attempt: AttemptName): Job | Refusal {
   const job = runningJob(state, attempt);
   if (!job) return attemptOver(attempt);
   if (!job.spec.serves) return job;
-  return refuse("cannot_wait", "A replica of a service has no steps.", {
-    hint: "Submit a job whose task has the steps.",
+  return refuse("cannot_wait", "A service replica cannot use steps.", {
+    hint: "Submit a job, and run the steps in its task.",
   });
 }
 
@@ -136,19 +136,19 @@ export function resetTries(turn: Turn, job: Job, task: number): void {
 function checkAsk(turn: Turn, job: Job, task: number, ask: StepAsk): Refusal | undefined {
   if (!isWaitType(ask.type) && ask.type !== "stopped") return undefined;
   if (job.gang) {
-    return refuse("cannot_wait", `The tasks of ${job.id} are a gang, whose members may not wait.`, {
-      hint: "Let a parent task invoke the gang, and wait there.",
+    return refuse("cannot_wait", `The tasks of ${job.id} form a gang, and gang members cannot wait.`, {
+      hint: "Invoke the gang from a parent task, and wait in the parent.",
     });
   }
   if (ask.type === "stopped") return undefined;
   if ("value" in ask) {
     const child = childNamed(turn.state, ask.value)?.number ?? 0;
     if (job.flow?.families.get(task)?.children.has(child)) return undefined;
-    return refuse("cannot_wait", `Job ${ask.value} is no child of this task.`);
+    return refuse("cannot_wait", `Job ${ask.value} is not a child of this task.`);
   }
   if (deadlineOf(turn, ask) - turn.wall <= limits.stepWaitMaxMs) return undefined;
   return refuse("invalid", `The wait ${JSON.stringify(ask.name)} is longer than 5 years.`, {
-    hint: "Check its unit: a number means milliseconds.",
+    hint: "Check the unit: a plain number means milliseconds.",
   });
 }
 
@@ -194,9 +194,9 @@ export function checkRoom(
   steps: TaskSteps,
   records: readonly StepRecord[],
 ): Refusal | undefined {
-  const hint = "Let the task enqueue a successor that continues the work.";
+  const hint = "Have the task enqueue a successor that continues the work.";
   if (steps.used + records.filter(isCounted).length > limits.stepsMax) {
-    return refuse("too_large", `A task may have ${count(limits.stepsMax)} steps.`, { hint });
+    return refuse("too_large", `A task can have at most ${count(limits.stepsMax)} steps.`, { hint });
   }
   const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
   // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
@@ -205,13 +205,13 @@ export function checkRoom(
   );
   if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;
-    const message = `The steps and events of a task may have ${most} MiB of inline values.`;
-    return refuse("too_large", message, { hint: `Return less from its steps. Or: ${hint}` });
+    const message = `A task's steps and events can have at most ${most} MiB of inline values.`;
+    return refuse("too_large", message, { hint: `Return less data from its steps. Alternatively: ${hint}` });
   }
   const takesMemory = records.some(({ type }) => isWaitType(type) || type === "event");
   if (!takesMemory || 10 * state.bytes <= 11 * limits.stateBytesMax) return undefined;
-  return refuse("too_large", "The cluster's memory for queued work has no room for this wait.", {
-    hint: "Cancel jobs that wait, and retry this one.",
+  return refuse("too_large", "The cluster's memory for queued work is too full for this wait.", {
+    hint: "Cancel some waiting jobs, then retry this one.",
   });
 }
 

@@ -25,8 +25,8 @@ export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<Ta
     return { ok: true, records, renew: [], ...(undo && { isUndone: true }) };
   }
   if (undo) {
-    const message = `The task has been undone by job ${undo.value}, so its finished steps no longer hold.`;
-    const hint = "Retry it with --from-start, which runs all steps again with new keys.";
+    const message = `The task was undone by job ${undo.value}, so its finished steps are no longer valid.`;
+    const hint = "Retry it with --from-start, which reruns all steps with new keys.";
     return refuse("conflict", message, { hint });
   }
   if (mode.kind === "from") return rewind(all, mode);

@@ -51,13 +51,13 @@ function checkName(all: readonly StepRecord[], from: string): Refusal | undefine
   if (names.includes(from)) return undefined;
   const message = `The job has no step or wait ${JSON.stringify(from)}.`;
   if (names.length === 0) {
-    return refuse("invalid", `${message} It has recorded none.`, {
+    return refuse("invalid", `${message} It has not recorded any.`, {
       hint: "Retry it without --from.",
     });
   }
   const closest = nearest(from, names);
-  return refuse("invalid", `${message} It has: ${quoted(names)}.`, {
-    hint: closest ? `Did you mean ${JSON.stringify(closest)}?` : "Give --from one of these names.",
+  return refuse("invalid", `${message} Recorded names: ${quoted(names)}.`, {
+    hint: closest ? `Did you mean ${JSON.stringify(closest)}?` : "Pass one of these names to --from.",
   });
 }
 
@@ -94,7 +94,7 @@ function checkLater(
   }
   const outer = names.find((name) => withNested(all, name).has(from));
   if (outer === undefined) return undefined;
-  const message = `${shown} would not run, because it is inside the step ${JSON.stringify(outer)}, which would be kept.`;
+  const message = `${shown} would not run, because it is inside step ${JSON.stringify(outer)}, which would be reused.`;
   return refuse("conflict", message, {
     hint: "Use `--later repeat`, or retry from the outer step.",
   });

@@ -36,7 +36,7 @@ export function changeStore(turn: Turn, { term, address, change }: ChangeStoreRe
   const { place } = change;
   const tooEarly = checkStoreLevel(turn.state);
   if (tooEarly) return tooEarly;
-  if (term !== turn.term) return refuse("not_leading", "The leader has changed meanwhile.");
+  if (term !== turn.term) return refuse("not_leading", "The leader changed during the request.");
   if (place === "bucket") {
     if ((store.bucket ?? address) !== address) {
       return refuse("conflict", `The cluster's bucket is ${store.bucket}, not ${address}.`);
@@ -115,7 +115,7 @@ function count(state: State, { place, key, size }: StoredObject, sign: 1 | -1): 
   store.sum = (store.sum + sign * sumOfText(`${place} ${key} ${size}`)) | 0;
 }
 
-/** A key that is discarded again moves to the end, and its grace begins anew. */
+/** A key that is discarded again moves to the end, and its grace restarts. */
 function setTrash(store: StoreList, place: Place, key: string, time: number | undefined): void {
   const trash = store.trash[place];
   const sumAt = (at?: number) => (at === undefined ? 0 : sumOfText(`${at} ${place} ${key}`));

@@ -26,7 +26,7 @@ export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
   const { name, role, selfChosen } = claim;
   const hint = `Choose another name${selfChosen ? " with --id NAME" : ""}.`;
   if (!namePattern.test(name)) {
-    const message = "A name must have 1 to 128 letters, digits and characters of _.:@#-.";
+    const message = "A name must consist of 1 to 128 letters, digits or the characters _.:@#-.";
     return refuse("bad_request", message, { hint });
   }
   if (name === ownTokenName || name.startsWith(invitationPrefix)) {
@@ -38,14 +38,14 @@ export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
   const holders = tokensNamed(turn.state, name).filter((token) => token.role !== "master");
   // Tokens are revoked by name, so the old and the new token of a rotation need a name each.
   if (holders.some((token) => !token.ended && (token.shared || claim.shared))) {
-    const message = `The name ${name} has a token already, and a shared token needs a name of its own.`;
+    const message = `The name ${name} already has a token, and a shared token needs its own name.`;
     return refuse("conflict", message, { hint });
   }
   // A person's jobs outlive the tokens, so the name stays taken after they have ended.
   const isPerson = holders.some((token) => token.role !== "worker");
   if (isPerson && (role === "worker" || selfChosen)) {
     return refuse("conflict", `The name ${name} belongs to a person or a program.`, {
-      hint: role === "worker" ? hint : `Ask for an invitation by name: \`skein invite ${name}\`.`,
+      hint: role === "worker" ? hint : `Ask for a personal invitation: \`skein invite ${name}\`.`,
     });
   }
   const isWorker = holders.some(

@@ -53,13 +53,13 @@ export function idsFor(state: State, hash: string | undefined): (id: string) => 
 
 /** Refuses a token that is unknown or no longer valid. */
 export function checkToken(token: Token | undefined, wall: number): Refusal | undefined {
-  if (!token) return refuse("unauthorized", "This cluster does not know this token.");
+  if (!token) return refuse("unauthorized", "This cluster does not recognize this token.");
   const status = tokenStatus(token, wall);
   if (status === "valid") return undefined;
   const what = token.invitation ? "invitation" : "token";
-  const why = { ended: "was revoked", expired: "has expired", usedUp: "is used up" }[status];
+  const why = { ended: "was revoked", expired: "has expired", usedUp: "has no uses left" }[status];
   return refuse("unauthorized", `This ${what} ${why}.`, {
-    hint: "Run `skein invite` on a machine of the cluster.",
+    hint: "Run `skein invite` on one of the cluster's machines.",
   });
 }
 

@@ -38,7 +38,7 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const by = request.actor.name;
   const named = request.name !== undefined;
   const level = role === "gateway" ? servicesLevel : roleLevel(role);
-  const what = role === "gateway" || role === "producer" ? `the tokens of ${role}s` : "tokens";
+  const what = role === "gateway" || role === "producer" ? `${role} tokens` : "tokens";
   const shared = request.shared ? ({ shared: true } as const) : undefined;
   const early = shared && checkLevel(turn.state, levelOf("tokenMade", 2), "shared tokens");
   const refusal = early ?? checkLevel(turn.state, level, what) ?? checkShape(request);
@@ -75,15 +75,15 @@ function checkShape({
   }
   if (invitation && (role === "gateway" || role === "producer")) {
     const hint = `Run \`skein token create NAME --role ${role}\`.`;
-    return refuse("bad_request", `A ${role} does not join by invitation.`, { hint });
+    return refuse("bad_request", `A ${role} cannot join by invitation.`, { hint });
   }
   if (invitation) return undefined;
   if (role === "master") {
     const hint = "Run `skein invite --role master`.";
-    return refuse("bad_request", "Only an invitation can have the role master.", { hint });
+    return refuse("bad_request", "Only an invitation can have the master role.", { hint });
   }
   if (name === undefined) return refuse("bad_request", "A token needs a name.");
-  if (uses !== undefined) return refuse("bad_request", "Only an invitation has a number of uses.");
+  if (uses !== undefined) return refuse("bad_request", "Only an invitation can have a use limit.");
   return undefined;
 }
 
@@ -127,11 +127,11 @@ export function join(turn: Turn, request: JoinRequest): TokenAnswer {
 
 /** Answers a request whose hash is in the table. It never changes that token or brings it back. */
 function repeated(turn: Turn, token: Token, isSame: boolean): TokenAnswer {
-  const hint = "Make a new secret, and send its hash.";
-  if (!isSame) return refuse("conflict", "Another token has this secret.", { hint });
+  const hint = "Generate a new secret, and send its hash.";
+  if (!isSame) return refuse("conflict", "Another token already has this secret.", { hint });
   const status = tokenStatus(token, turn.wall);
   if (status === "valid" || status === "usedUp") return { ok: true, token };
-  return refuse("conflict", "The token with this secret has ended, and cannot come back.", {
+  return refuse("conflict", "The token with this secret is no longer valid, and cannot be reinstated.", {
     hint,
   });
 }
@@ -145,7 +145,7 @@ export function addToken(
   const isMachine = token.invitation === null && (role === "worker" || role === "master");
   if (isMachine && connected) {
     const hint = "Choose another name with --id NAME.";
-    return refuse("conflict", `A ${role} named ${name} is connected.`, { hint });
+    return refuse("conflict", `A ${role} named ${name} is already connected.`, { hint });
   }
   const room = findRoom(turn, role);
   if (!room.ok) return room;
@@ -175,8 +175,8 @@ function findRoom(turn: Turn, role: TokenRole): Answer<{ forgets: string | null 
     return { ok: true, forgets: token.hash };
   }
   if (role !== "worker" && tokens.size < limits.tokensMax) return { ok: true, forgets: null };
-  return refuse("conflict", `The cluster has ${tokens.size} tokens, and no room for another.`, {
-    hint: "Revoke unused tokens and invitations with `skein token revoke NAME`. They stop counting a day later.",
+  return refuse("conflict", `The cluster has reached its limit of ${tokens.size} tokens.`, {
+    hint: "Revoke unused tokens and invitations with `skein token revoke NAME`. They stop counting toward the limit after a day.",
   });
 }
 

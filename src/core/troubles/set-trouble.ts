@@ -25,7 +25,7 @@ export function setTrouble(turn: Turn, { trouble, until }: SetTroubleRequest): A
   const open = state.troubles.get(troubleKey(trouble));
   if ((open === undefined) !== (until === null)) return { ok: true };
   if (!open && state.troubles.size >= limits.troublesMax) {
-    return refuse("overloaded", `${limits.troublesMax} troubles are open already.`);
+    return refuse("overloaded", `${limits.troublesMax} troubles are already open.`);
   }
   const { name, about, level, text, hint, facts } = trouble;
   const since = open?.since ?? trouble.since;

@@ -18,15 +18,15 @@ export function checkUndone(state: State, id: string): Refusal | undefined {
     if (!undo) continue;
     if (undo.kind === "due") {
       return refuse("conflict", `Job ${id} cannot be retried, because its undo has not run yet.`, {
-        hint: `Retry it when the undo has succeeded. \`skein why ${shortId(id)}\` says what the undo waits for.`,
+        hint: `Retry it once the undo has succeeded. \`skein why ${shortId(id)}\` shows what the undo is waiting for.`,
       });
     }
     const other = state.jobs.get(undo.job)?.id ?? "";
     const [has, hint] =
       undo.kind === "running"
         ? [
-            "has not ended",
-            `Retry it when the undo has succeeded: \`skein why ${shortId(other)}\`.`,
+            "has not finished",
+            `Retry it once the undo has succeeded: \`skein why ${shortId(other)}\`.`,
           ]
         : ["did not succeed", `Retry the undo first: \`skein job retry ${shortId(other)}\`.`];
     const message = `Job ${id} cannot be retried, because its undo, job ${other}, ${has}.`;
@@ -54,8 +54,8 @@ function checkRetryOfUndo(
     );
   }
   if (latest.id === id) return undefined;
-  return refuse("conflict", `Job ${id} has been retried already, by job ${latest.id}.`, {
-    hint: `Look at that job: \`skein job get ${shortId(latest.id)}\`.`,
+  return refuse("conflict", `Job ${id} has already been retried by job ${latest.id}.`, {
+    hint: `See that job: \`skein job get ${shortId(latest.id)}\`.`,
   });
 }
 

@@ -40,16 +40,16 @@ export function forgetWorker(turn: Turn, request: ForgetWorkerRequest): Answer {
   const worker = turn.state.workers.get(request.worker);
   if (!worker) return refuse("not_found", "There is no such worker.");
   if (!isAway(worker)) {
-    const hint = "Only a lost or gone worker can be forgotten: drain it first.";
+    const hint = "Only a worker that is lost or gone can be removed. Drain it first.";
     return refuse("conflict", `Worker ${worker.info.id} is ${worker.state}.`, { hint });
   }
   if (!isBare(turn.state, worker)) {
-    return refuse("conflict", `Worker ${worker.info.id} still holds attempts.`);
+    return refuse("conflict", `Worker ${worker.info.id} still has attempts assigned.`);
   }
   if (!request.force && turn.blobs.holdsLast?.(worker.number)) {
     const { id } = worker.info;
-    return refuse("conflict", `Worker ${id} may have the last copy of data that is needed.`, {
-      hint: `Start it again. To give that data up instead: skein worker remove ${id} --force`,
+    return refuse("conflict", `Worker ${id} may have the last copy of data that is still in use.`, {
+      hint: `Restart it. To discard that data instead: skein worker remove ${id} --force`,
     });
   }
   emit(turn, { kind: "workerForgotten", v: 1, worker: worker.number });

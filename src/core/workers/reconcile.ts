@@ -1,6 +1,6 @@
 // Compares the attempts that a registering worker holds with the state (W2, W3). Missing attempts are sent
 // again, and unexpected ones are killed. If the worker no longer holds the attempt of an ended task, its
-// amounts are released. A replica that is stopping counts as ended, although its task goes on (V6).
+// amounts are released. A replica that is stopping counts as ended, although its task continues (V6).
 // So does a member of a gang whose round is broken (R6).
 
 import { attemptOf, isHeld } from "../columns.ts";

@@ -41,7 +41,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   const { state } = turn;
   const { info, manifest } = request;
   if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
-    return refuse("conflict", `Worker ${info.id} belongs to no drill that is running.`);
+    return refuse("conflict", `Worker ${info.id} does not belong to a running drill.`);
   }
   // An older master would give it any job.
   const choosy = info.devices
@@ -58,7 +58,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     if (request.otherAnswers && recent.length + 1 >= limits.incarnationChangesMax) {
       return refuse(
         "worker_id_in_use",
-        `Worker id "${info.id}" is used at ${known.info.address} and at ${info.address}.`,
+        `Worker id "${info.id}" is in use at both ${known.info.address} and ${info.address}.`,
       );
     }
     if (!isAway(known)) {

@@ -205,7 +205,7 @@ export class Balancer {
 
   #serviceOf({ request }: Call): Service {
     const service = this.#services.get(request.service);
-    if (!service) throw new Error(`a call of ${request.service}, which no table has listed`);
+    if (!service) throw new Error(`call to ${request.service}, which is not in any routing table`);
     return service;
   }
 

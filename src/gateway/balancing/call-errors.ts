@@ -11,26 +11,26 @@ const namesShownMax = 20;
 
 export function unknownService(name: string, names: readonly string[]): SkeinError {
   const there =
-    names.length === 0 ? "No service runs." : `There are: ${listed(names, namesShownMax)}.`;
-  const message = `Nothing here answers to ${JSON.stringify(name.slice(0, 128))}. ${there}`;
+    names.length === 0 ? "No services are running." : `Available services: ${listed(names, namesShownMax)}.`;
+  const message = `No service or function is named ${JSON.stringify(name.slice(0, 128))}. ${there}`;
   return new SkeinError("unknown_service", message);
 }
 
 export function serviceRemoved({ entry }: Service): SkeinError {
-  return new SkeinError("unknown_service", `${entry.name} was removed while this call waited.`);
+  return new SkeinError("unknown_service", `${entry.name} was removed while this call was waiting.`);
 }
 
 /** `busy` are the replicas that would get the call if they had room. */
 export function serviceFull({ entry, line }: Service, busy: readonly Replica[]): SkeinError {
   const { name, replicasMax } = entry;
   const calls = plural(busy[0]?.listing.version.concurrency ?? 0, "call");
-  const waiting = `${count(line.size)} more ${line.size === 1 ? "waits" : "wait"}`;
+  const waiting = `${count(line.size)} more ${line.size === 1 ? "is" : "are"} waiting`;
   const state =
     busy.length === 0
       ? `${name} has no ready replica yet`
       : busy.length === 1
-        ? `The only replica of ${name} has ${calls}`
-        : `All ${count(busy.length)} replicas of ${name} have ${calls} each`;
+        ? `The only replica of ${name} is handling ${calls}`
+        : `All ${count(busy.length)} replicas of ${name} are handling ${calls} each`;
   const more = Math.min(limits.replicasMax, 2 * Math.max(1, replicasMax));
   return new SkeinError("service_full", `${state}${line.size > 0 ? `, and ${waiting}` : ""}.`, {
     hint: `Allow more replicas: \`skein service set ${name} --replicas 1..${more}\`.`,
@@ -43,48 +43,48 @@ export function serviceDown({ entry, replicas }: Service, { request }: Call): Sk
   const { name, why } = entry;
   const own = replicas.some((one) => one.serves(request.fn))
     ? `This gateway cannot reach any replica of ${name}.`
-    : `${name} has no replica that takes this call.`;
+    : `${name} has no replica that can accept this call.`;
   return new SkeinError("service_down", request.isInsider && why !== "" ? why : own, {
-    hint: `\`skein why ${name}\` gives the reason.`,
+    hint: `\`skein why ${name}\` shows the reason.`,
     retryAfter: 1,
   });
 }
 
 export function callBroken({ request }: Call, replica: Replica, reason: NoResend): SkeinError {
   const { service, fn, method } = request;
-  const what = fn === undefined ? method : `call of ${fn}`;
+  const what = fn === undefined ? method : `call to ${fn}`;
   const why = {
-    unsafe: "It may have been carried out, so it was not sent again.",
-    large: `Its body has more than ${limits.resendBytesMax / 1_024} KiB, so it was not sent again.`,
-    twice: "It had already been sent again once.",
-    budget: `Too many calls of ${service} break, so it was not sent again.`,
+    unsafe: "It may have been executed, so it was not retried.",
+    large: `Its body is larger than ${limits.resendBytesMax / 1_024} KiB, so it was not retried.`,
+    twice: "It had already been retried once.",
+    budget: `Too many calls to ${service} are failing, so it was not retried.`,
   }[reason];
   const allow =
     fn === undefined
-      ? "If the call may be repeated, send it with an Idempotency-Key header."
-      : "If the function may be repeated, give it `retry: { attempts: 2 }`.";
-  const message = `${nameOf(service, replica)} ended while it had this ${what}. ${why}`;
+      ? "If the call is safe to repeat, send it with an Idempotency-Key header."
+      : "If the function is safe to repeat, set `retry: { attempts: 2 }`.";
+  const message = `${nameOf(service, replica)} exited while handling this ${what}. ${why}`;
   return new SkeinError("call_broken", message, {
     hint: reason === "unsafe" ? allow : logsHint(service),
   });
 }
 
 export function badResponse({ request }: Call, replica: Replica, fault: string): SkeinError {
-  const message = `The response of ${nameOf(request.service, replica)} is not valid HTTP: ${fault}.`;
+  const message = `The response from ${nameOf(request.service, replica)} is not valid HTTP: ${fault}.`;
   return new SkeinError("call_broken", message, { hint: logsHint(request.service) });
 }
 
 export function callTimeout({ request: { service } }: Call, replica: Replica): SkeinError {
   const seconds = replica.listing.version.timeoutMs / 1_000;
-  const message = `${nameOf(service, replica)} did not begin to answer within ${seconds} s.`;
+  const message = `${nameOf(service, replica)} did not start responding within ${seconds} s.`;
   return new SkeinError("call_timeout", message, {
-    hint: `Look at \`skein logs ${service}\`, or raise the limit: \`skein service set ${service} --timeout ${Math.ceil(seconds * 5)}s\`.`,
+    hint: `Check \`skein logs ${service}\`, or raise the limit: \`skein service set ${service} --timeout ${Math.ceil(seconds * 5)}s\`.`,
   });
 }
 
 export function clientStalled(): SkeinError {
-  const message = `No byte of the request's body arrived for ${limits.clientStalledMs / 1_000} s.`;
-  return new SkeinError("bad_request", message, { hint: "Send the request again, and whole." });
+  const message = `No request body data was received for ${limits.clientStalledMs / 1_000} s.`;
+  return new SkeinError("bad_request", message, { hint: "Resend the complete request." });
 }
 
 function nameOf(service: string, replica: Replica): string {
@@ -92,5 +92,5 @@ function nameOf(service: string, replica: Replica): string {
 }
 
 function logsHint(service: string): string {
-  return `Look at \`skein logs ${service}\`.`;
+  return `Check \`skein logs ${service}\`.`;
 }

@@ -30,7 +30,7 @@ for (let count = 0; count < plan.appends; count++) {
     bytes: Buffer.alloc((count % 7) ** 6, count),
   });
   const result = await journal.append(head.index, batch);
-  if (result.kind !== "appended") throw new Error(`append ended ${JSON.stringify(result)}`);
+  if (result.kind !== "appended") throw new Error(`append returned ${JSON.stringify(result)}`);
   head = headOf(batch);
   writeSync(1, `${head.index} ${head.batchId}\n`);
 }

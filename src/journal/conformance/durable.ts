@@ -17,7 +17,7 @@ const commits = 50;
 
 export const durableCases: readonly JournalCase[] = [
   {
-    name: "what was acknowledged is there after kill -9 at any moment",
+    name: "acknowledged appends survive kill -9 at any moment",
     durableOnly: true,
     run: killed,
   },
@@ -71,8 +71,8 @@ export async function everyCommitIsSynced(
   if (durable.countSyncs) return everyCommitIsCounted(durable, () => durable.countSyncs?.());
   const counter = syncCounter(durable.scratch, ways);
   if (!counter) {
-    assert.ok(await durable.claimsToSync(), "the engine itself says that it does not fsync");
-    return "fsyncs not counted (neither strace nor a compiler here): the engine's settings read back";
+    assert.ok(await durable.claimsToSync(), "the engine reports that it does not fsync");
+    return "fsyncs not counted (no strace or compiler available); checked the engine's settings instead";
   }
   const child = startChild(durable, { appends: commits, counter });
   child.lines.resume();

@@ -105,7 +105,7 @@ export class EtcdClient {
       if (tries === staleReadsMax) {
         if (!isNewer) throw revisionWentBack(header.revision, seen);
         this.#leave(connection);
-        throw new EngineUnavailable(`${connection.endpoint} answers with an old state`);
+        throw new EngineUnavailable(`${connection.endpoint} returned stale data`);
       }
       await delay(staleReadMs);
     }
@@ -248,7 +248,7 @@ export class EtcdClient {
     const dialled = this.#dial(false);
     let cancel: CancelTimer = () => {};
     const late = new Promise<never>((_, reject) => {
-      const why = `no member of etcd could be reached within ${limitMs} ms`;
+      const why = `no etcd member could be reached within ${limitMs} ms`;
       cancel = this.#clock.after(limitMs, () => reject(new EngineUnavailable(why)));
     });
     try {
@@ -317,7 +317,7 @@ export class EtcdClient {
       if (moved) await this.#dial(false).catch(() => {});
       // A call that this member forwarded to a dead leader would wait for its whole timeout.
       if (moved && wasForwarding && this.#connection !== connection) {
-        connection.destroy(new Error("etcd has another leader"));
+        connection.destroy(new Error("the etcd leader changed"));
       }
     } catch (error) {
       if (error instanceof EngineUnavailable) connection.destroy(error);
@@ -345,8 +345,8 @@ const hiddenStatus: Omit<Status, "header"> = {
 
 function revisionWentBack(revision: number, seen: number): JournalHalt {
   return new JournalHalt("head_went_back", {
-    what: `etcd is at revision ${revision} but revision ${seen} was seen before`,
-    why: "an older copy of its data was put in its place",
+    what: `etcd is at revision ${revision} but revision ${seen} was seen earlier`,
+    why: "its data was replaced with an older copy",
     todo: "Do not start workers against it; restore the newest copy of etcd's data",
   });
 }

@@ -62,7 +62,7 @@ export class EtcdConnection {
     this.#session = connect(endpoint, { ...checked, settings, maxSessionMemory });
     this.closed = new Promise((resolve) => this.#session.once("close", () => resolve()));
     this.#session.on("connect", () => {
-      // A socket goes on connecting after its session was destroyed, and succeeds when a cut heals.
+      // A socket keeps connecting after its session was destroyed, and succeeds when a cut heals.
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
     });
     this.#session.on("error", (error) => this.destroy(error));
@@ -86,7 +86,7 @@ export class EtcdConnection {
           cancel();
           if (error) reject(error);
           else if (answer) resolve(answer);
-          else reject(this.#unavailable("the answer is empty"));
+          else reject(this.#unavailable("the response is empty"));
         },
       });
       const cancel = stream ? this.#limit(stream, limitMs) : () => {};
@@ -99,7 +99,7 @@ export class EtcdConnection {
     const { token, onMessage, onEnd } = options;
     const stream = this.#request(method, token, {
       onMessage,
-      onEnd: (error) => onEnd(error ?? this.#unavailable("the stream was ended")),
+      onEnd: (error) => onEnd(error ?? this.#unavailable("the stream was closed")),
     });
     stream?.write(frame(message));
     return () => stream?.close(constants.NGHTTP2_CANCEL);
@@ -142,7 +142,7 @@ export class EtcdConnection {
   #limit(stream: ClientHttp2Stream, limitMs: number): CancelTimer {
     return this.#clock.after(limitMs, () =>
       setImmediate(() => {
-        const late = this.#unavailable(`no answer within ${Math.round(limitMs)} ms`);
+        const late = this.#unavailable(`no response within ${Math.round(limitMs)} ms`);
         stream.destroy(late);
       }),
     );
@@ -189,7 +189,7 @@ class Reply {
     stream.on("response", (headers) => {
       const type = headers["content-type"] ?? "";
       if (headers[":status"] !== 200 || !type.startsWith("application/grpc")) {
-        const { message, cause } = unavailable(`answers HTTP ${headers[":status"]}, not gRPC`);
+        const { message, cause } = unavailable(`responded with HTTP ${headers[":status"]}, not gRPC`);
         this.#settle(new NotGrpc(message, { cause }));
         stream.close(constants.NGHTTP2_CANCEL);
       } else this.#readStatus(headers);
@@ -207,7 +207,7 @@ class Reply {
     });
     stream.on("error", (error: Error) =>
       this.#settle(
-        error instanceof EngineUnavailable ? error : unavailable("the call was cut off", error),
+        error instanceof EngineUnavailable ? error : unavailable("the call was interrupted", error),
       ),
     );
     stream.on("close", () => this.#settle(undefined));
@@ -227,7 +227,7 @@ class Reply {
   }
 
   #outcome(): Error | undefined {
-    if (this.#status === undefined) return this.#unavailable("the call was cut off");
+    if (this.#status === undefined) return this.#unavailable("the call was interrupted");
     return this.#status === "0" ? undefined : etcdError(Number(this.#status), this.#message);
   }
 }

@@ -100,7 +100,7 @@ class Search {
 
   closeAllBut(kept: EtcdConnection | undefined): void {
     for (const connection of this.#connections) {
-      if (connection !== kept) connection.destroy(new Error("another member answered first"));
+      if (connection !== kept) connection.destroy(new Error("another member responded first"));
     }
   }
 
@@ -138,19 +138,19 @@ export const hiddenLeader = "hidden";
 const leads = ({ status }: Answered): boolean => status.leader === status.header.memberId;
 
 function nobody(answered: readonly Answered[], troubles: readonly Trouble[]): EngineUnavailable {
-  const without = answered.map(({ connection }) => `${connection.endpoint}: knows no leader`);
+  const without = answered.map(({ connection }) => `${connection.endpoint}: has no leader`);
   const reasons = [...troubles.map(({ error }) => error.message), ...without];
   const errors = troubles.map(({ error }) => error);
-  const cause = new AggregateError(errors, "none of the endpoints can be used");
-  return new EngineUnavailable(`no member of etcd can be used: ${reasons.join("; ")}`, { cause });
+  const cause = new AggregateError(errors, "no endpoint is usable");
+  return new EngineUnavailable(`no etcd member is usable: ${reasons.join("; ")}`, { cause });
 }
 
 export function foreignCluster(endpoint: string, wanted: string, found: string): JournalHalt {
   return new JournalHalt("foreign_journal", {
     what: `${endpoint} belongs to etcd cluster ${found}, not to ${wanted} as before`,
-    why: "what one cluster acknowledges is not in the other",
+    why: "writes acknowledged by one cluster are missing from the other",
     todo:
       "List endpoints of only one etcd cluster. If it was restored from a backup, make sure that " +
-      "no acknowledged work is lost with it, then restart",
+      "no acknowledged work was lost, then restart",
   });
 }

@@ -1,4 +1,4 @@
-// Ends a journal in etcd for good, because it continues in SQLite (M3).
+// Ends a journal in etcd permanently, because it continues in SQLite (M3).
 //
 // Every call of every version compares the key that holds the journal's id. So one write to that key stops the
 // masters that run, and keeps out those that start. The batches stay.
@@ -49,7 +49,7 @@ export function movedToSqlite({ master }: EtcdEnd): JournalHalt {
   return new JournalHalt("preflight", {
     what: "the journal in etcd is closed",
     why: `it has moved to SQLite on the machine of master ${master}`,
-    todo: "If that is this machine, run `skein journal move sqlite` again. Any other no longer has a master: see docs/etcd.md",
+    todo: "If that is this machine, rerun `skein journal move sqlite`. Other machines can no longer run a master: see docs/reference/etcd-administration.md#move-back-to-sqlite",
   });
 }
 

@@ -29,7 +29,7 @@ export class EtcdRefusal extends Error {
   readonly code: number;
 
   constructor(code: number, message: string) {
-    super(`etcd refused: ${message} (code ${code})`);
+    super(`etcd rejected the request: ${message} (code ${code})`);
     this.code = code;
     this.kind = kindOf(code, message);
   }
@@ -61,8 +61,8 @@ function kindOf(code: number, message: string): RefusalKind {
 
 export function corruptCluster(message: string): JournalHalt {
   return new JournalHalt("corrupt", {
-    what: `etcd says that its members hold different data (${message})`,
-    why: "its responses would differ from member to member",
-    todo: "Find the member that differs (etcdctl endpoint hashkv), replace it, then restart",
+    what: `etcd reports inconsistent data across its members (${message})`,
+    why: "its responses would differ between members",
+    todo: "Find the inconsistent member (etcdctl endpoint hashkv), replace it, then restart",
   });
 }

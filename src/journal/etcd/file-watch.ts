@@ -68,15 +68,15 @@ export class FileWatch {
     const hosts = (full.length > 0 ? full : this.#files).map(({ endpoint }) => hostOf(endpoint));
     const defragment = `etcdctl --endpoints=${hosts.join()} defrag`;
     if (this.#isRefusing) {
-      const text = "etcd refuses writes: it has used up its quota, and raised its alarm NOSPACE.";
+      const text = "etcd is rejecting writes: its quota is exhausted, and it has raised the NOSPACE alarm.";
       const disarm = `etcdctl --endpoints=${hosts[0]} alarm disarm`;
-      return [{ kind: "file_full", text, todo: `Make room: ${defragment} && ${disarm}` }];
+      return [{ kind: "file_full", text, todo: `Free space: ${defragment} && ${disarm}` }];
     }
     if (full.length === 0) return [];
     const shares = full.map(({ endpoint, share }) => `${hostOf(endpoint)} ${percent(share)}`);
     const text =
-      `etcd's file has nearly used up its quota (${shares.join(", ")}), counting free pages: ` +
-      "at 100 % etcd refuses writes.";
+      `etcd's database file has nearly reached its quota (${shares.join(", ")}), including free pages: ` +
+      "at 100 %, etcd rejects writes.";
     return [{ kind: "file_full", text, todo: `Defragment now: ${defragment}` }];
   }
 

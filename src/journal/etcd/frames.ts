@@ -32,7 +32,7 @@ export class GrpcFrameReader {
     const first = this.#chunks[0];
     if (!first) return undefined;
     const end = prefixBytes + first.readUInt32BE(1);
-    if (first[0] !== 0) throw new Error("a compressed message, which was not asked for");
+    if (first[0] !== 0) throw new Error("unexpected compressed message");
     if (end > messageBytesMax) throw new Error(`a message of ${end} bytes`);
     if (this.#size < end) return undefined;
     const whole = this.#join();

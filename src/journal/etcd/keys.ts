@@ -79,8 +79,8 @@ export function decodeHead(value: Buffer): Head {
   if (value.length !== headBytes) {
     throw new JournalHalt("corrupt", {
       what: `the head of the journal in etcd has ${value.length} bytes instead of ${headBytes}`,
-      why: "something else has written to its key",
-      todo: "Let only Skein write under the journal's prefix; restore etcd from a backup",
+      why: "another program has written to its key",
+      todo: "Allow only Skein to write under the journal's prefix; restore etcd from a backup",
     });
   }
   return {

@@ -178,7 +178,7 @@ export function tokenAnswer(answer: Buffer): string {
 export function watchEnded(answer: Buffer): string | undefined {
   const fields = fieldsOf(answer);
   const canceled = numberOf(fields, 4) === 1;
-  return canceled ? `etcd ended the watch: ${textOf(fields, 6)}` : undefined;
+  return canceled ? `etcd cancelled the watch: ${textOf(fields, 6)}` : undefined;
 }
 
 const nothing: Buffer = Buffer.alloc(0);

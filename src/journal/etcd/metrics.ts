@@ -28,7 +28,7 @@ export async function readMetrics(
   const page = await fetchPage(`${endpoint}/metrics`, place).catch((cause: unknown) => {
     if (!isAway(cause)) return undefined;
     const why = asError(cause).message;
-    throw new EngineUnavailable(`${endpoint}/metrics cannot be read now: ${why}`, { cause });
+    throw new EngineUnavailable(`failed to read ${endpoint}/metrics: ${why}`, { cause });
   });
   return page === undefined ? undefined : parseMetrics(page);
 }

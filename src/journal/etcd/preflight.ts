@@ -67,19 +67,19 @@ export function checkEtcdVersion(version: string, members = 0): void {
   const why = whyNot(version, members);
   if (why === undefined) return;
   throw new JournalHalt("preflight", {
-    what: `etcd ${version} cannot hold a journal`,
+    what: `etcd ${version} is not supported for the journal`,
     why,
     todo: `Use ${current} or later`,
   });
 }
 
 function whyNot(version: string, members: number): string | undefined {
-  if (isBefore(version, [3, 4, 0])) return "this client is made for 3.4 and later";
+  if (isBefore(version, [3, 4, 0])) return "this client requires 3.4 or later";
   if (isIn(version, [3, 5, 0], [3, 5, 3])) {
     return "3.5.0 to 3.5.2 can lose acknowledged writes when a member is killed";
   }
   return members === 1 && losesAlone(version)
-    ? "with one member it can lose acknowledged writes when the power fails (fixed in 3.4.21 and 3.5.5)"
+    ? "with a single member, it can lose acknowledged writes on power loss (fixed in 3.4.21 and 3.5.5)"
     : undefined;
 }
 
@@ -89,15 +89,15 @@ const losesAlone = (version: string): boolean =>
 
 /** Returns advice about a supported version. */
 export function versionNotes(version: string, members = 0): string[] {
-  const advice = `${current} or later is advised.`;
+  const advice = `${current} or later is recommended.`;
   const notes: string[] = [];
   if (members === 0 && losesAlone(version)) {
-    notes.push(`etcd ${version} can lose acknowledged writes if it has one member; ${advice}`);
+    notes.push(`etcd ${version} can lose acknowledged writes if it has a single member; ${advice}`);
   }
   if (isIn(version, [3, 4, 0], [3, 4, 20]) || isIn(version, [3, 5, 0], [3, 5, 7])) {
     notes.push(
-      `etcd ${version} refuses reads and trims once its quota is used up, so that the cluster stands ` +
-        `still until somebody defragments it by hand; ${advice}`,
+      `etcd ${version} rejects reads and trims once its quota is exhausted, which stalls the cluster ` +
+        `until etcd is defragmented manually; ${advice}`,
     );
   }
   if (notes.length > 0) return notes;
@@ -129,7 +129,7 @@ function memberNotes(members: number): string[] {
   return [`etcd has ${members} member${members === 1 ? "" : "s"}; ${lives}`];
 }
 
-const troubleNote = ({ error }: Trouble): string => `An endpoint did not answer: ${error.message}.`;
+const troubleNote = ({ error }: Trouble): string => `An endpoint did not respond: ${error.message}.`;
 
 /** Makes the error permanent if the peer is not etcd or is not trusted, because retrying would not help. */
 function notEtcd(error: unknown): unknown {
@@ -139,7 +139,7 @@ function notEtcd(error: unknown): unknown {
   const refusal = all.find((one) => one instanceof EtcdRefusal);
   if (refusal) return refusal;
   return new JournalHalt("preflight", {
-    what: "the endpoints of this journal do not accept etcd requests",
+    what: "the journal's endpoints do not accept etcd requests",
     why: error.message,
     todo: "Check host and port (etcd's client port is 2379), etcd:// or etcds://, and certificates",
     cause: error,
@@ -172,20 +172,20 @@ function isNetworkTrouble(error: Error): boolean {
 export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPlace): Error {
   // We have just logged in, and this member has not seen the token yet.
   if (refusal.kind === "token" && user) {
-    return new EngineUnavailable(`etcd does not know our token yet: ${refusal.message}`, {
+    return new EngineUnavailable(`etcd does not recognize the auth token yet: ${refusal.message}`, {
       cause: refusal,
     });
   }
   if (refusal.kind === "no_space") {
     return new JournalHalt("preflight", {
-      what: `no journal can be created under ${prefix} in etcd`,
-      why: "its quota is used up",
-      todo: "Make room (etcdctl defrag, then etcdctl alarm disarm), or raise --quota-backend-bytes",
+      what: `cannot create a journal under ${prefix} in etcd`,
+      why: "its quota is exhausted",
+      todo: "Free space (etcdctl defrag, then etcdctl alarm disarm), or raise --quota-backend-bytes",
       cause: refusal,
     });
   }
   return new JournalHalt("preflight", {
-    what: `etcd does not let ${user ? `user "${user.name}"` : "us"} read ${prefix}`,
+    what: `etcd does not allow ${user ? `user "${user.name}"` : "this client"} to read ${prefix}`,
     why: refusal.message,
     todo: "Put a user and password in the URL, and grant them readwrite on this prefix",
     cause: refusal,
@@ -203,7 +203,7 @@ async function checkRequestSize(client: EtcdClient, bytes: number): Promise<void
     if (!(error instanceof EtcdRefusal)) throw error;
     if (error.kind === "no_space") return; // A full etcd can still be opened, and `usage` reports it.
     throw new JournalHalt("preflight", {
-      what: `etcd does not accept a request of ${bytes} bytes below ${client.place.prefix}`,
+      what: `etcd does not accept a request of ${bytes} bytes under ${client.place.prefix}`,
       why: error.message,
       todo:
         error.kind === "too_large"
@@ -234,8 +234,8 @@ async function findQuota(client: EtcdClient, { status, connection }: Dialled) {
   if (isHidden && metrics?.bytesInUse === undefined) {
     throw new JournalHalt("preflight", {
       what: "etcd does not report its usage to this user",
-      why: "submits must be refused before etcd's quota is used up (its status and /metrics are closed)",
-      todo: "Let this host read /metrics of the client port, or grant the user the role root",
+      why: "Skein must reject submits before etcd's quota is exhausted, but cannot read its status or /metrics",
+      todo: "Allow this host to read /metrics on the client port, or grant the user the root role",
     });
   }
   return metrics?.quota;

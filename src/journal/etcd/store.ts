@@ -228,23 +228,23 @@ function decoded({ index, hash, bytes }: BatchSlot): StoredBatch {
   const batch = decodeBatch(bytes, index);
   if (batch.hash === hash && batch.index === index) return batch;
   throw new JournalHalt("corrupt", {
-    what: `the key of index ${index} holds a batch that does not belong there`,
-    why: "its index or its hash differs from the key's",
+    what: `the key for index ${index} contains the wrong batch`,
+    why: "its index or hash does not match the key",
     todo: "Check etcd's members (etcdctl endpoint hashkv), then restore etcd from a backup",
   });
 }
 
 function occupied(index: number, slots: number): JournalHalt {
   return new JournalHalt("corrupt", {
-    what: `the head is at index ${index - 1} and yet index ${index} cannot be written`,
+    what: `the head is at index ${index - 1} but index ${index} cannot be written`,
     why: slots > 0 ? "a batch is already stored there" : "etcd's comparisons contradict each other",
-    todo: "Let only Skein write under the journal's prefix; restore etcd from a backup",
+    todo: "Allow only Skein to write under the journal's prefix; restore etcd from a backup",
   });
 }
 
 function vanished(journalId: string): JournalHalt {
   return new JournalHalt("head_went_back", {
-    what: `journal ${journalId} is gone from etcd`,
+    what: `journal ${journalId} is missing from etcd`,
     why: "its id or its head was deleted",
     todo: "Do not start workers against it; restore etcd from a backup",
   });

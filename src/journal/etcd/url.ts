@@ -34,7 +34,7 @@ export function parseEtcdUrl(rest: string, secure: boolean): EtcdPlace {
   const scheme = secure || tls ? "https" : "http";
   const endpoints = hosts.split(",").map((host) => endpointOf(scheme, host));
   const prefix = decoded(path).replace(/\/+$/, "");
-  if (prefix === "") throw wrong("it names no prefix for the keys");
+  if (prefix === "") throw wrong("it has no key prefix");
   return {
     endpoints: [...new Set(endpoints)],
     prefix: `${prefix}/`,
@@ -67,7 +67,7 @@ function tlsOf(query: string): SecureContextOptions | undefined {
     if (!file) throw wrong(`"${name}" is not one of ${files.join(", ")}`);
     tls[file] = contents(file, path);
   }
-  if (!tls.cert !== !tls.key) throw wrong("cert and key go together");
+  if (!tls.cert !== !tls.key) throw wrong("cert and key must be specified together");
   return tls;
 }
 
@@ -83,11 +83,11 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch (cause) {
-    throw wrong("its percent-encoding is broken", cause);
+    throw wrong("its percent-encoding is invalid", cause);
   }
 }
 
 function wrong(why: string, cause?: unknown): JournalHalt {
-  const what = "no journal can be opened at this etcd URL";
+  const what = "cannot open a journal at this etcd URL";
   return new JournalHalt("preflight", { what, why, todo: example, cause });
 }

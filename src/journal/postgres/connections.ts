@@ -78,7 +78,7 @@ class Connection {
     this.#closed = new JournalHalt("engine_failed", {
       what: `the journal at ${this.#place.address} is closed`,
       why: "its owner closed it",
-      todo: "Open it again",
+      todo: "Reopen it",
     });
     // The goodbye keeps a complaint out of the server's log. Nobody waits for the response.
     void this.#client?.end();
@@ -88,7 +88,7 @@ class Connection {
   async #run<Row>(statement: Sql, values: unknown[] | undefined, before: unknown): Promise<Row[]> {
     this.#checkNotGivenUp(before);
     const cancel = this.#clock.after(this.#timeoutMs, () => {
-      const why = `it did not answer within ${this.#timeoutMs / 1000} s`;
+      const why = `it did not respond within ${this.#timeoutMs / 1000} s`;
       this.#timeout = new DatabaseFailure(this.#place.address, new Error(why));
       this.#destroy();
     });

@@ -23,9 +23,9 @@ export class DatabaseFailure extends EngineUnavailable {
     const said = /^(22...|42601)$/.test(code) ? `error ${code}` : found.message || code;
     const isReplica = code === "25006" || found.routine === "call_bool_check_hook";
     const why = isReplica
-      ? "it is a replica or read-only, and the URL must name the primary"
+      ? "it is a replica or read-only, and the URL must point to the primary"
       : said;
-    super(`PostgreSQL at ${address} cannot be used: ${why}`);
+    super(`cannot use PostgreSQL at ${address}: ${why}`);
     const [, kind, todo] = remedies.find(([sign]) => sign.test(`${code} ${why}`)) ?? otherwise;
     // A server that panics over its full disk may have written the commit.
     this.kind = kind === "full" && found.severity !== "ERROR" ? "away" : kind;
@@ -39,8 +39,8 @@ type Remedy = readonly [sign: RegExp, kind: FailureKind, todo: string];
 
 /** PgBouncer has one code for all of its errors, and the driver has none. */
 const remedies: readonly Remedy[] = [
-  [/^53100/, "full", "Give the database a larger disk."],
-  [/^25006/, "away", "Make the database writable again, or let the URL name the primary."],
+  [/^53100/, "full", "Increase the database's disk space."],
+  [/^25006/, "away", "Make the database writable again, or point the URL at the primary."],
   [
     /^42501/,
     "refused",
@@ -59,32 +59,32 @@ const remedies: readonly Remedy[] = [
   [
     /^28000 .*certificate|^ERR_OSSL|^ERR_SSL_\S*ALERT_\w*(CERT|UNKNOWN_CA|DECRYPT)/,
     "refused",
-    "Let `sslcert` and `sslkey` in the URL name a certificate that the server accepts for this user, and its key. An encrypted key needs `sslpassword`.",
+    "Set `sslcert` and `sslkey` in the URL to a certificate that the server accepts for this user, and its key. An encrypted key requires `sslpassword`.",
   ],
   [
     /^28000|^08P01 SSL required/,
     "refused",
-    "Check the user and `sslmode` in the URL, and that the server admits this machine.",
+    "Check the user and `sslmode` in the URL, and that the server allows connections from this machine.",
   ],
   [
     /^\w*(CERT|UNABLE_TO_VERIFY)/,
     "refused",
-    "Set SKEIN_JOURNAL_CA to the provider's root certificate, and use the host name that the server's certificate has.",
+    "Set SKEIN_JOURNAL_CA to the provider's root certificate, and use the host name in the server's certificate.",
   ],
   [
     /^UNBOUND|^ The server does not support/,
     "refused",
-    "Turn that on in the server, or change `sslmode` or `channel_binding` in the URL.",
+    "Enable it on the server, or change `sslmode` or `channel_binding` in the URL.",
   ],
 ];
 
 const otherwise: Remedy = [
   /^/,
   "away",
-  "Check that PostgreSQL runs, and that this machine can reach it.",
+  "Check that PostgreSQL is running and that this machine can reach it.",
 ];
 
 export function unusable(address: string, why: string, todo: string): JournalHalt {
-  const what = `no journal can be opened at ${address}`;
+  const what = `cannot open a journal at ${address}`;
   return new JournalHalt("preflight", { what, why, todo: todo.replace(/\.$/, "") });
 }

@@ -30,7 +30,7 @@ export async function findJournal(database: Database): Promise<string | undefine
   const journalId = await findOwner(database);
   if (journalId === undefined || (await selectEnds(database))) return journalId;
   const why = `a move to the schema ${database.schemaName} has not finished`;
-  throw unusable(database.address, why, "Run `skein journal move` again, where the move began");
+  throw unusable(database.address, why, "Rerun `skein journal move` on the machine where the move started");
 }
 
 /** Like `findJournal`, but also finds a journal for which a move has only reserved the schema. */
@@ -47,13 +47,13 @@ export async function findOwner(database: Database): Promise<string | undefined>
       )
     : [];
   if (!cluster) {
-    const why = `the schema ${schemaName} holds something else (${found[0]?.name})`;
-    throw unusable(address, why, "Name an unused schema with the URL's parameter `skein_schema`");
+    const why = `schema ${schemaName} contains other objects (${found[0]?.name})`;
+    throw unusable(address, why, "Specify an unused schema with the URL parameter `skein_schema`");
   }
   if (cluster.layout <= layoutVersion) return cluster.id;
   throw new JournalHalt("newer_version", {
     what: `the schema ${schemaName} at ${address} has layout ${cluster.layout}`,
-    why: `this version of Skein knows only layout ${layoutVersion}`,
+    why: `this version of Skein supports only layout ${layoutVersion}`,
     todo: "Upgrade Skein on this machine",
   });
 }

@@ -100,8 +100,8 @@ class PartsStore implements ObjectStore {
   }
 
   #vanished(key: string): StoreUnavailable {
-    const message = `A part of the object ${key} has vanished from ${this.address}.`;
-    return new StoreUnavailable("away", message, "Try again.");
+    const message = `Part of object ${key} is missing from ${this.address}.`;
+    return new StoreUnavailable("away", message, "Retry.");
   }
 }
 
@@ -121,6 +121,6 @@ async function* partsOf({ size, chunks }: ObjectBody): AsyncIterable<Uint8Array>
       at += piece.length;
     }
   }
-  if (total !== size) throw new RangeError(`an object of ${size} bytes came with ${total}`);
+  if (total !== size) throw new RangeError(`expected an object of ${size} bytes, got ${total}`);
   yield part.subarray(0, filled);
 }

@@ -31,10 +31,10 @@ export async function preflight(database: Database, trustsDurability: boolean): 
     throw unusable(address, why, `Run \`ALTER TABLE ${table} SET LOGGED\``);
   }
   if (found.isFlushing) return [];
-  if (trustsDurability) return ["PostgreSQL runs with fsync=off, and the URL says to trust it."];
+  if (trustsDurability) return ["PostgreSQL is running with fsync=off, which the URL allows with durability=trust."];
   throw unusable(
     address,
-    "the server runs with fsync=off, so a power cut would lose acknowledged work",
+    "the server is running with fsync=off, so a power failure would lose acknowledged work",
     "Turn fsync on. If the provider makes commits durable in another way, add `durability=trust` to the URL's parameters",
   );
 }

@@ -41,7 +41,7 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   const address = shownUrl(url);
   const parts = postgresUrlParts(url);
   const form =
-    "Write it like postgres://user:password@host:5432/database, with one host. In a password or a parameter, write @ as %40, ? as %3F and & as %26";
+    "Use the form postgres://user:password@host:5432/database, with one host. In a password or a parameter, encode @ as %40, ? as %3F and & as %26";
   if (!parts) throw unusable(address, "the URL is malformed", form);
   const query = new Map(parts.query);
   const unknown = [...query.keys()].find((name) => !understood.test(name) && !forOthers.test(name));
@@ -50,7 +50,7 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
     throw unusable(address, `the URL has an unknown parameter${name}`, "Correct it, or remove it");
   }
   const host = query.get("host") ?? unescaped(parts.host).replace(/^\[(.*)]$/, "$1");
-  if (host === "") throw unusable(address, "the URL names no host", form);
+  if (host === "") throw unusable(address, "the URL has no host", form);
   const port = Number(query.get("port") ?? (parts.port || 5432));
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
     throw unusable(address, "the port is not a number from 1 to 65535", form);
@@ -58,7 +58,7 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   const schema = query.get("skein_schema") ?? "skein";
   if (!isSchemaName(schema)) {
     const todo = "Use up to 63 lowercase letters, digits and underscores, and not `public`";
-    throw unusable(address, "`skein_schema` cannot name a schema of Skein's own", todo);
+    throw unusable(address, "`skein_schema` is not a valid name for Skein's schema", todo);
   }
   const [user = "", ...password] = parts.login.split(":");
   const database = query.get("dbname") ?? (unescaped(parts.database) || undefined);
@@ -94,7 +94,7 @@ function protection(given: Given, env: Environment) {
     try {
       return file ? readFileSync(file, "utf8") : undefined;
     } catch {
-      throw unusable(address, `the file in ${name} cannot be read`, "Check its path and its mode");
+      throw unusable(address, `the file in ${name} cannot be read`, "Check its path and permissions");
     }
   };
   if (env["SKEIN_JOURNAL_CA"] && env["SKEIN_JOURNAL_CA_FILE"]) {
@@ -111,7 +111,7 @@ function protection(given: Given, env: Environment) {
     (key === undefined ? read("sslcert") : undefined);
   if (ca?.includes("-----BEGIN CERTIFICATE-----") === false) {
     const todo = "Put the PEM text in SKEIN_JOURNAL_CA, or its path in SKEIN_JOURNAL_CA_FILE";
-    throw unusable(address, "the root certificate is not in PEM form", todo);
+    throw unusable(address, "the root certificate is not in PEM format", todo);
   }
   const ssl = choice(given, "ssl", ["true", "1", "false", "0"]);
   const implied = ssl === undefined ? "prefer" : /true|1/.test(ssl) ? "require" : "disable";

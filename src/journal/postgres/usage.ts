@@ -25,6 +25,6 @@ export async function measureTables(database: Database): Promise<TableBytes> {
       exists (select from ${schema}.cluster where token is not null or tls_key is not null) as "hasSecrets",
       current_setting('synchronous_standby_names') <> '' as "hasSynchronousStandby"
     from ${schema}.parts`);
-  if (!row) throw new Error("a sum has returned no row");
+  if (!row) throw new Error("the usage query returned no rows");
   return row;
 }

@@ -13,8 +13,8 @@ export function beginSqliteJournal(path: string, first: EncodedBatch): void {
   try {
     if (Number(pragma(db, "SELECT count(*) FROM batch")) > 0) {
       throw new JournalHalt("preflight", {
-        what: `a journal cannot begin at ${path}`,
-        why: "there is one already",
+        what: `cannot create a journal at ${path}`,
+        why: "one already exists",
         todo: "Choose another directory; nothing was changed",
       });
     }

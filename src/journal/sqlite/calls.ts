@@ -62,7 +62,7 @@ export type JournalFailure =
   | { readonly kind: "error"; readonly cause: Error };
 
 export function unanswered(method: string, limitMs: number): EngineUnavailable {
-  return new EngineUnavailable(`the journal did not answer "${method}" within ${limitMs} ms`);
+  return new EngineUnavailable(`the journal did not respond to "${method}" within ${limitMs} ms`);
 }
 
 export function encodeJournalError(error: Error): JournalFailure {

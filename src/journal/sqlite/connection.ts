@@ -113,7 +113,7 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
   db.exec(`PRAGMA page_size = ${pageBytesWanted}`); // Only takes effect in an empty database.
   const journalMode = String(pragma(db, "PRAGMA journal_mode = WAL"));
   if (journalMode !== "wal") {
-    throw unusablePath(ask.path, `its journal mode stayed "${journalMode}" instead of WAL`, {
+    throw unusablePath(ask.path, `its journal mode is still "${journalMode}" instead of WAL`, {
       todo: "Put the journal on a local disk that supports shared memory (mmap)",
     });
   }
@@ -125,7 +125,7 @@ function configure(db: DatabaseSyncInstance, ask: OpenAsk): SqliteSettings {
   const synchronous = Number(pragma(db, "PRAGMA synchronous"));
   if (synchronous !== 2 && ask.unsafeSynchronous === undefined) {
     throw unusablePath(ask.path, `synchronous is ${synchronous} although FULL (2) was set`, {
-      todo: "This build of SQLite can lose acknowledged writes; use the packaged one",
+      todo: "This build of SQLite can lose acknowledged writes; use the bundled one",
     });
   }
   return { version: String(pragma(db, "SELECT sqlite_version()")), journalMode, synchronous };
@@ -157,7 +157,7 @@ export function openTrouble(path: string, error: unknown): Error {
     case "busy":
       // This is temporary: a running backup, or a master paused during a commit, will release the lock.
       return new EngineUnavailable(
-        `no journal at ${path} yet: another process keeps it locked. Find it with: fuser -v ${path}`,
+        `cannot open the journal at ${path} yet: it is locked by another process. Find it with: fuser -v ${path}`,
         { cause: error },
       );
     case "not_a_database":

@@ -1,4 +1,4 @@
-// Ends a journal in SQLite for good, because it continues in another engine (M3).
+// Ends a journal in SQLite permanently, because it continues in another engine (M3).
 //
 // An entry alone would not keep masters away: a later snapshot hides it, and a master appends again the
 // batches that its history has and its journal lacks. So the transaction of the last batch also closes the

@@ -50,7 +50,7 @@ export function appendTrouble(error: unknown, path?: string): AppendResult {
   const trouble = troubleOf(error, path);
   switch (trouble) {
     case "full":
-      return { kind: "refused", code: "no_space", why: `no space is left (${cause.message})` };
+      return { kind: "refused", code: "no_space", why: `no space left (${cause.message})` };
     case "too_large":
       return { kind: "refused", code: "too_large", why: cause.message };
     case "read_only":
@@ -89,8 +89,8 @@ export function haltOf(error: unknown, path?: string): Error {
     case "corrupt":
     case "not_a_database":
       return new JournalHalt("corrupt", {
-        what: `SQLite says the journal is damaged (${describe(error)})`,
-        why: "a journal is never repaired by guessing",
+        what: `SQLite reports that the journal is corrupt (${describe(error)})`,
+        why: "a journal cannot be repaired safely",
         todo: "Check the disk, then restore this journal from another master or a backup",
         cause,
       });
@@ -108,7 +108,7 @@ export function describe(error: unknown): string {
 export function movedAway(path: string): JournalHalt {
   return new JournalHalt("preflight", {
     what: `the journal at ${path} is closed`,
-    why: "it is being moved to etcd or PostgreSQL, or has been",
+    why: "it has been or is being moved to etcd or PostgreSQL",
     todo: "Run `skein journal move URL` again with the same URL, then start the master without --journal",
   });
 }

@@ -56,8 +56,8 @@ export function waitForOthers(path: string): void {
   while (existsSync(path) && !hasBoth(path) && !isAlone(path)) {
     if (performance.now() > end) {
       throw new EngineUnavailable(
-        `no journal at ${path} yet: a file beside it was deleted while other programs use it. ` +
-          `They save it and close it; if not, end them: fuser -v ${path}`,
+        `cannot open the journal at ${path} yet: one of its files was deleted while other processes were using it. ` +
+          `They should save and close it; if they do not, stop them: fuser -v ${path}`,
       );
     }
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, aloneStepMs);

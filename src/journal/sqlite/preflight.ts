@@ -17,7 +17,7 @@ export function checkSqliteVersion(version: string): void {
   throw new JournalHalt("preflight", {
     what: `SQLite ${version} is too old for a journal`,
     why: `versions before ${versionMin.join(".")} can corrupt a WAL that two connections write`,
-    todo: "Install the version of @photostructure/sqlite that this package asks for",
+    todo: "Install the version of @photostructure/sqlite that this package requires",
   });
 }
 
@@ -29,8 +29,8 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
   if (found.kind === "shared") {
     throw unusablePath(path, `${folder} is on a shared file system (${found.name})`, {
       todo:
-        "Put the journal on a local disk; for masters on several machines use an engine " +
-        "made for that",
+        "Put the journal on a local disk; for masters on several machines, use " +
+        "PostgreSQL or etcd",
     });
   }
   try {
@@ -44,7 +44,7 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
 
 function checkFile(path: string): void {
   if (!statSync(path).isFile()) {
-    throw unusablePath(path, "it is not a regular file", { todo: "Name a file, not a directory" });
+    throw unusablePath(path, "it is not a regular file", { todo: "Specify a file, not a directory" });
   }
   try {
     accessSync(path, constants.R_OK | constants.W_OK);
@@ -53,14 +53,14 @@ function checkFile(path: string): void {
   }
 }
 
-const ownIt = "Run as a user who may write there, or choose another place";
+const ownIt = "Run as a user with write access, or choose another location";
 
 export function unusablePath(
   path: string,
   why: string,
   { todo, cause }: { todo: string; cause?: unknown },
 ): JournalHalt {
-  return new JournalHalt("preflight", { what: `no journal at ${path}`, why, todo, cause });
+  return new JournalHalt("preflight", { what: `cannot open a journal at ${path}`, why, todo, cause });
 }
 
 /**

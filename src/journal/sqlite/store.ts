@@ -224,8 +224,8 @@ interface BytesRow {
 
 function misplaced(index: number): JournalHalt {
   return new JournalHalt("corrupt", {
-    what: `the row of index ${index} holds a batch that does not belong there`,
-    why: "its index or its hash differs from the row's",
+    what: `the row for index ${index} contains the wrong batch`,
+    why: "its index or hash does not match the row",
     todo: "Check the disk, then restore this journal from another master or a backup",
   });
 }

@@ -131,11 +131,11 @@ export class SqliteThreads {
   get warnings(): readonly EngineWarning[] {
     if (!this.#deleted) return [];
     const { names, backAt } = this.#deleted;
-    const what = `${names} was deleted or replaced while this master used it.`;
+    const what = `${names} was deleted or replaced while this master was using it.`;
     if (backAt === undefined) return [stillDeleted(what, this.#ask.path)];
     if (this.#clock.now() - backAt > toldMs) return [];
     const text = `${what} All of its data was saved.`;
-    const todo = "Leave the files beside journal.db alone: they are a part of it.";
+    const todo = "Do not touch the files next to journal.db: they are part of the journal.";
     return [{ kind: "files_restored", text, todo }];
   }
 
@@ -180,7 +180,7 @@ export class SqliteThreads {
     const isAlone = othersAt(this.#ask.path)?.length === 0;
     const appends = this.#clock.now() - this.#appendedAt < appendsMs;
     if (appends && !isAlone) return void (await this.#send("copyLog"));
-    this.#away = new EngineUnavailable(`${names} was deleted: the journal is opened again`);
+    this.#away = new EngineUnavailable(`${names} was deleted; reopening the journal`);
     try {
       if (this.#underWay > 0) await new Promise<void>((resolve) => (this.#onIdle = resolve));
       const { restBytes } = await this.#send("copyLog");
@@ -213,18 +213,18 @@ export class SqliteThreads {
   /** Saves the contents of a deleted or replaced database, and stops the journal. */
   async #lost(isReplaced: boolean): Promise<JournalHalt> {
     const { path } = this.#ask;
-    this.#away = new EngineUnavailable(`${path} is gone: what it held is being saved`);
+    this.#away = new EngineUnavailable(`${path} is missing; saving its contents`);
     const saved = `${path}.saved`;
     const isSaved = await this.#send("save", saved).then(
       () => true,
       () => false,
     );
     const todo = isSaved
-      ? `Put it back, or use the saved copy: mv ${saved} ${path}. Then restart this master`
-      : "Put it back, then restart this master";
+      ? `Restore it, or use the saved copy: mv ${saved} ${path}. Then restart this master`
+      : "Restore it, then restart this master";
     this.#stopped ??= new JournalHalt("engine_failed", {
       what: `the journal at ${path} is no longer the file that was opened`,
-      why: isReplaced ? "another file has replaced it" : "it was deleted or moved away",
+      why: isReplaced ? "it was replaced by another file" : "it was deleted or moved",
       todo,
     });
     return this.#stopped;
@@ -237,7 +237,7 @@ function stillDeleted(what: string, path: string): EngineWarning {
   return {
     kind: "files_deleted",
     text: `${what} It will be recreated once every process has closed the journal.`,
-    todo: `Masters do so by themselves within seconds; end any other program (${who}).`,
+    todo: `Masters do so automatically within seconds; stop any other program (${who}).`,
   };
 }
 
@@ -266,9 +266,9 @@ function startJournalThread(name: string, clock: Clock): Thread {
     timeoutError: unanswered,
     onDeath: (cause) =>
       new JournalHalt("engine_failed", {
-        what: "the thread of the SQLite journal is gone",
+        what: "the SQLite journal thread has exited",
         why: cause.message,
-        todo: "Open the journal again; it has every acknowledged batch",
+        todo: "Reopen the journal; it contains every acknowledged batch",
         cause,
       }),
   });

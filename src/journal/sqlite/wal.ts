@@ -70,9 +70,9 @@ export class WalKeeper {
       {
         kind: "wal_held",
         text:
-          `Another program${who === "" ? "" : ` (${who})`} reads journal.db and keeps its WAL from starting over: ` +
-          `journal.db-wal has ${size} MiB and grows.`,
-        todo: "End that program, or its read transaction.",
+          `Another program${who === "" ? "" : ` (${who})`} is reading journal.db, which prevents the WAL from being reset: ` +
+          `journal.db-wal is ${size} MiB and growing.`,
+        todo: "Stop that program, or end its read transaction.",
       },
     ];
   }

@@ -42,19 +42,19 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
   const { name, party } = bearer;
   const [weakest] = may;
   if (party === "invitation") {
-    return new SkeinError("forbidden", "This is an invitation, which is good only for joining.", {
-      hint: "Run `skein join ADDRESS INVITATION` to get a token of your own.",
+    return new SkeinError("forbidden", "This is an invitation, which can only be used to join.", {
+      hint: "Run `skein join ADDRESS INVITATION` to get your own token.",
     });
   }
   if (party === "worker" && (weakest === "viewer" || weakest === "submitter")) {
     return new SkeinError("forbidden", `${name} has joined as a worker.`, {
-      hint: `To submit from here: \`skein invite NAME\` on ${hostname()}.`,
+      hint: `To submit jobs from this machine, run \`skein invite NAME\` on ${hostname()}.`,
     });
   }
   if (party === "pass") {
-    const message = `This is the pass of a task or a replica, which cannot ${act}.`;
+    const message = `This is a task or replica pass, which cannot ${act}.`;
     return new SkeinError("forbidden", message, {
-      hint: "Give the program a token of its own: `skein token create NAME`, and then `--env SKEIN_URL --env SKEIN_TOKEN`.",
+      hint: "Give the program its own token: `skein token create NAME`, and then `--env SKEIN_URL --env SKEIN_TOKEN`.",
     });
   }
   const who = party === "master" ? "This" : name;
@@ -64,9 +64,9 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
 
 /** A forged pass gets the same answer, so that a stranger does not learn which attempts run. */
 export function attemptOver(): SkeinError {
-  const message = "This pass does not belong to an attempt that runs in this cluster.";
+  const message = "This pass does not belong to an attempt that is running in this cluster.";
   return new SkeinError("unauthorized", message, {
-    hint: "A pass ends with its task or replica. For a program that runs elsewhere: `skein token create NAME`.",
+    hint: "A pass expires when its task or replica ends. For a program that runs elsewhere, use `skein token create NAME`.",
     ended: true,
   });
 }
@@ -85,7 +85,7 @@ export const partyWords: Readonly<Record<Party, string>> = {
   worker: "a worker",
   gateway: "a gateway",
   producer: "a producer",
-  pass: "the pass of a task or a replica",
+  pass: "a task or replica pass",
   invitation: "an invitation",
   master: "the cluster's own token",
 };
@@ -94,9 +94,9 @@ function howToBecome(party: Party): string {
   if (party === "master") return "To add a master: `skein invite --role master`.";
   if (party === "pass") return "Inside a task, use `ctx.skein`, or the pass in SKEIN_TOKEN.";
   if (party === "gateway" || party === "producer")
-    return `Make a token for it: \`skein token create NAME --role ${party}\`.`;
+    return `Create a token for it: \`skein token create NAME --role ${party}\`.`;
   if (party === "worker" || party === "invitation") {
-    return "Run `skein invite` on a machine of the cluster, and run the line that it prints here.";
+    return "Run `skein invite` on one of the cluster's machines, then run the command that it prints on this machine.";
   }
   return `Ask an admin for that role: \`skein invite NAME --role ${party}\`.`;
 }

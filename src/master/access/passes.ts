@@ -2,7 +2,7 @@
 //
 // - The state says which worker process runs the attempt, and so which key must have signed the pass.
 // - A pass is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
-//   ended could go on with the pass of a service or a job that they started earlier.
+//   ended could continue with the pass of a service or a job that they started earlier.
 // - As with tokens, a pass is refused only after this master has read the journal to its end.
 
 import { timingSafeEqual } from "node:crypto";
@@ -120,8 +120,8 @@ function runningAttempt(
 
 /** This answer lacks `ended`, because a new token of that name makes the pass good again. */
 function personGone(name: string): SkeinError {
-  const message = `This pass acts in the name of ${name}, who no longer has a token that may submit.`;
+  const message = `This pass acts on behalf of ${name}, who no longer has a token that can submit jobs.`;
   return new SkeinError("unauthorized", message, {
-    hint: `Run \`skein token create ${name}\`, or start the job or the service again under another token.`,
+    hint: `Run \`skein token create ${name}\`, or restart the job or service with another token.`,
   });
 }

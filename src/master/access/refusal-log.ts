@@ -47,7 +47,7 @@ export class RefusalLog {
     if (++minute.count > limits.refusalsLoggedMax) return;
     const omitted = (last?.count ?? 0) - limits.refusalsLoggedMax;
     const fields = { ...from, what: masked(from.what), code, why: masked(detail), requestId };
-    log.warn("a request was refused", omitted > 0 ? { ...fields, omitted } : fields);
+    log.warn("request rejected", omitted > 0 ? { ...fields, omitted } : fields);
   }
 }
 

@@ -7,11 +7,11 @@ import { ownTokenName } from "../../protocol/model.ts";
 
 /** This answer lacks `ended`, so a worker keeps asking (D9). */
 export function unknownToken(): SkeinError {
-  return new SkeinError("unauthorized", "The request's token is not this cluster's.");
+  return new SkeinError("unauthorized", "The request's token does not belong to this cluster.");
 }
 
 /**
- * Returns undefined if the token is valid. Workers and gateways exit for good when they read `ended`, so they get
+ * Returns undefined if the token is valid. Workers and gateways exit permanently when they read `ended`, so they get
  * it for an end date only when the clock is believed (T4). Until then they keep asking.
  */
 export function tokenRefusal(
@@ -22,9 +22,9 @@ export function tokenRefusal(
   const status = tokenStatus(token, wall);
   if (status === "valid") return undefined;
   const what = token.invitation ? "invitation" : "token";
-  const spent = status === "expired" ? `ended ${at(token.untilWall, wall)}` : "is used up";
+  const spent = status === "expired" ? `expired ${at(token.untilWall, wall)}` : "has no uses left";
   const message = token.ended ? endWords(token.ended, what, wall) : `This ${what} ${spent}.`;
-  const hint = `For a new one: \`${renewal(token)}\` on a machine of the cluster.`;
+  const hint = `To get a new one, run \`${renewal(token)}\` on one of the cluster's machines.`;
   const isDaemon = !token.invitation && (token.role === "worker" || token.role === "gateway");
   const mayReturn = isDaemon && tokenStatus(token, believedWall) === "valid";
   return new SkeinError("unauthorized", message, { hint, ...(!mayReturn && { ended: true }) });
@@ -36,9 +36,9 @@ function endWords({ by, why, wall }: TokenEnd, what: string, now: number): strin
     case "asked":
       return `${by === ownTokenName ? "An admin" : by} revoked this ${what} ${when}.`;
     case "replaced":
-      return `This ${what} ended ${when}, when a worker of the same name got a new one.`;
+      return `This ${what} was revoked ${when}, when a worker with the same name received a new one.`;
     case "keyed":
-      return `This ${what} ended ${when}, when the cluster got a new key.`;
+      return `This ${what} was revoked ${when}, when the cluster's key was replaced.`;
   }
 }
 

@@ -23,4 +23,4 @@ export function openWebhook(token: string, hook: Hook): WebhookSecrets | null | 
   return url === undefined || secret === undefined ? undefined : { url, secret };
 }
 
-export const lostWebhook = "A restore or a new key has replaced the key that sealed its URL.";
+export const lostWebhook = "The key that encrypted its URL was replaced by a restore or a key rotation.";

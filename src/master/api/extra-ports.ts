@@ -28,7 +28,7 @@ export class ExtraPorts implements AsyncDisposable {
     if (proxyPort === undefined) return;
     if (proxyPort === plan.port) {
       throw new SkeinError("usage", `--proxy-port and --port are both ${proxyPort}.`, {
-        hint: "Give the proxy port a number of its own, such as 7430.",
+        hint: "Use a different port for --proxy-port, such as 7430.",
       });
     }
     const server = createHttpServer((request, response) => {
@@ -66,9 +66,9 @@ export class ExtraPorts implements AsyncDisposable {
     const { server, port } = this.#proxy;
     const { host, hasTls } = this.#plan;
     await listenOn(server, host, port, { option: "--proxy-port" });
-    server.on("error", (error) => this.#log.warn("a connection could not be accepted", { error }));
+    server.on("error", (error) => this.#log.warn("failed to accept a connection", { error }));
     const todo = "Add --listen, unless the proxy runs on this machine.";
-    if (!hasTls) this.#log.warn("the proxy port is open on loopback only", { port, todo });
+    if (!hasTls) this.#log.warn("proxy port is listening on loopback only", { port, todo });
   }
 
   /** Only probes get an answer. So workers, clients and this master's own duplicate check find nobody here. */
@@ -94,7 +94,7 @@ export class ExtraPorts implements AsyncDisposable {
 const notYet: RequestListener = (request, response) => {
   if (answerWhileStarting(request, response)) return;
   const hint =
-    "Send it again, and let the proxy check /readyz. The master's log says why it waits.";
+    "Retry the request, and configure the proxy to check /readyz. The master's log shows what it is waiting for.";
   response.setHeader("connection", "close");
   const error = new SkeinError("unreachable", "This master is still starting.", { hint });
   sendRawProblem(response, error, "starting");

@@ -57,7 +57,7 @@ export function socketsOf(master: Master): Record<string, ServeSocket> {
 
 function moved({ identity, loop, peers, log }: Master, address: string): void {
   const todo = `On machines that have joined, run: skein join ${new URL(address).host}`;
-  log.warn("this machine has a new address", { address, todo });
+  log.warn("this machine's address has changed", { address, todo });
   identity.addresses[0] = address;
   if (loop.leads) {
     // If this request is lost with the leadership, this master's next hello carries the address.

@@ -135,7 +135,7 @@ function trim({ journal, log }: PerformingParts, below: number, halt: (why: Erro
   const known = journal.notes ?? [];
   const tell = () => {
     const news = journal.notes?.filter((note) => !known.includes(note)) ?? [];
-    for (const note of news) log.warn("about the journal's engine", { note });
+    for (const note of news) log.warn("journal engine warning", { note });
   };
   journal.trim(below).then(tell, (error: unknown) => {
     if (!(error instanceof EngineUnavailable)) halt(asError(error));

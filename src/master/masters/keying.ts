@@ -53,16 +53,16 @@ export function takeKey(
   const key = readKeyFiles(dir.root) ?? (noted === null ? makeKeyFiles(dir.root) : undefined);
   if (!key) {
     if (!wanted.hasTls) return;
-    const message = `This cluster's tokens expect its key, but ${file} is missing.`;
+    const message = `This cluster's tokens require its key, but ${file} is missing.`;
     throw new SkeinError("data_unusable", message, { hint: keyAdvice });
   }
   if (noted !== null && noted !== key.pin && !wanted.isNew) {
-    const why = "It is an earlier key or another cluster's, or --new-key was interrupted.";
-    const message = `The key in ${file} is not the one that the journal names. ${why}`;
+    const why = "It is an old key or belongs to another cluster, or --new-key was interrupted.";
+    const message = `The key in ${file} does not match the key recorded in the journal. ${why}`;
     throw new SkeinError("data_unusable", message, { hint: keyAdvice });
   }
   const todo = "Copy tls.key and token from the leader's data directory, then start this master";
-  const onOtherKey = () => halt(new Error(`the cluster has a new key, not ${file}. ${todo}`));
+  const onOtherKey = () => halt(new Error(`the cluster's key has changed and no longer matches ${file}. ${todo}`));
   const whileNoted = sharing(master, wanted.shared);
   master.keyWatch = new KeyWatch({
     loop,
@@ -119,7 +119,7 @@ export async function untilKeyIsNoted({ loop, keyWatch }: Master, signal?: Abort
   for (const endAt = performance.now() + notedMs; !keyWatch?.isNoted; await delay(lookMs, signal)) {
     if (performance.now() < endAt && !loop.halted) continue;
     const leader = loop.peek((state) => state.leader?.id ?? "none");
-    const message = `The new key did not reach the journal (last leader: ${leader}). The old tokens may still work.`;
+    const message = `The new key was not written to the journal (last leader: ${leader}). The old tokens may still work.`;
     throw new SkeinError("conflict", message, { hint: stopAll });
   }
 }

@@ -14,11 +14,11 @@ export function sharing({ loop, log }: Master, given: readonly SharedToken[]): (
   const register = ({ role, token }: SharedToken) => {
     const hash = hashOfSecret(parseToken(token)?.secret ?? new Uint8Array());
     const warn = (why: string) => {
-      const todo = `Make another with \`skein token create NAME --role ${role} --shared\`.`;
-      log.warn(`the given token for ${role}s does not work`, { why, todo });
+      const todo = `Create another with \`skein token create NAME --role ${role} --shared\`.`;
+      log.warn(`the configured ${role} token is not valid`, { why, todo });
     };
     const known = loop.peek(({ tokens }) => tokens.get(hash));
-    if (known?.ended) return warn("It was revoked, and never comes back.");
+    if (known?.ended) return warn("It was revoked, and cannot be reinstated.");
     if (known?.shared && known.role === role) return;
     const terms = {
       hash,

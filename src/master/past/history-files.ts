@@ -1,4 +1,4 @@
-// Reads the batches of a history that a running master goes on writing, sealing and pruning. It changes
+// Reads the batches of a history that a running master is still writing, sealing and pruning. It changes
 // nothing. A file that turns out to be damaged or foreign counts as missing until the next question.
 
 import { open } from "node:fs/promises";

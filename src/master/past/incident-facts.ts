@@ -30,7 +30,7 @@ export interface FailedJob {
   readonly task: string;
   /** When it was submitted. */
   readonly wall: number;
-  /** Tasks that failed for good. */
+  /** Tasks that failed permanently. */
   failed: number;
 }
 

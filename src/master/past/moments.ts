@@ -77,8 +77,8 @@ export class Moments {
   async walk(since: When, until: When, visitor: Visitor): Promise<Moment> {
     const [first, last] = [await this.#indexOf(since), await this.#indexOf(until)];
     if (last < first) {
-      throw new SkeinError("bad_request", "That span ends before it begins.", {
-        hint: "Give the earlier moment first.",
+      throw new SkeinError("bad_request", "The time range ends before it begins.", {
+        hint: "Specify the earlier time first.",
       });
     }
     const held = await this.#rebuilder.rebuild(first);
@@ -103,7 +103,7 @@ export class Moments {
     if (when.wall > present.wall + aheadMs) {
       throw inFuture(
         iso(when.wall),
-        `the clock of ${this.#owner.master} shows ${iso(present.wall)}`,
+        `${this.#owner.master}'s clock shows ${iso(present.wall)}`,
       );
     }
     const index = await this.#files.indexAt(when.wall);
@@ -146,7 +146,7 @@ function isElection({ bytes, format }: StoredBatch): boolean {
 
 function inFuture(what: string, present: string): SkeinError {
   return new SkeinError("bad_request", `${what} is in the future: ${present}.`, {
-    hint: "Ask for an earlier moment, or leave the moment out to see the present.",
+    hint: "Specify an earlier time, or omit it to see the current state.",
   });
 }
 

@@ -11,7 +11,7 @@ export interface Sources {
   readonly starts: Starts;
 }
 
-const elsewhere = "ask another master with --url";
+const elsewhere = "query another master with --url";
 
 /** The error for the moment of a batch. Index 0 stands for a time before all batches. */
 export async function outOfReach(sources: Sources, index: number): Promise<SkeinError> {
@@ -21,14 +21,14 @@ export async function outOfReach(sources: Sources, index: number): Promise<Skein
     new SkeinError("history_gone", `The history of ${sources.master} ${what}.`, { hint });
   if (before && after) {
     const gap = `has a gap between ${named(before)} and ${named(after)}`;
-    return gone(gap, `Ask for one of these batches, or ${elsewhere}.`);
+    return gone(gap, `Specify one of these batches, or ${elsewhere}.`);
   }
-  if (after) return gone(`begins at ${named(after)}`, `Ask for a later moment, or ${elsewhere}.`);
+  if (after) return gone(`begins at ${named(after)}`, `Specify a later time, or ${elsewhere}.`);
   if (before) {
-    const hint = `Ask for that batch or an earlier moment, or ${elsewhere}.`;
+    const hint = `Specify that batch or an earlier time, or ${elsewhere}.`;
     return gone(`has a gap after ${named(before)}`, hint);
   }
-  return gone("has no moment that can be rebuilt", `Wait for its next snapshot, or ${elsewhere}.`);
+  return gone("has no state that can be rebuilt", `Wait for its next snapshot, or ${elsewhere}.`);
 }
 
 /** The first moment from a batch on that can be rebuilt, as far as is known. */

@@ -156,7 +156,7 @@ export class PastClient {
     const onEnd = (how: unknown) => {
       if (this.#child !== child) return;
       this.#end();
-      log.warn("the process that reads the past has ended by itself", { how: String(how), stderr });
+      log.warn("history reader process exited unexpectedly", { how: String(how), stderr });
     };
     child.on("error", onEnd).on("exit", (code, signal) => onEnd(signal ?? code));
     if (child.pid !== undefined) putLast(child.pid);
@@ -171,12 +171,12 @@ export class PastClient {
 
   #ended(): SkeinError {
     const { master } = this.#options.owner;
-    const why = this.#isStopped ? "the master stops" : "it may have run out of memory";
+    const why = this.#isStopped ? "the master is shutting down" : "it may have run out of memory";
     return new SkeinError(
       "overloaded",
-      `The process that reads the past on ${master} ended: ${why}.`,
+      `The history reader process on ${master} exited: ${why}.`,
       {
-        hint: "Ask another master, or ask about a shorter span.",
+        hint: "Query another master, or specify a shorter time range.",
         retryAfter: 5,
       },
     );
@@ -205,14 +205,14 @@ function putLast(pid: number): void {
 }
 
 function lineIsFull(): SkeinError {
-  const message = `${pastLimits.pastQuestionsMax} questions about the past are waiting.`;
-  return new SkeinError("overloaded", message, { hint: "Try again in 5 s.", retryAfter: 5 });
+  const message = `${pastLimits.pastQuestionsMax} history queries are already waiting.`;
+  return new SkeinError("overloaded", message, { hint: "Retry in 5 s.", retryAfter: 5 });
 }
 
 function gotNoTurn(): SkeinError {
-  const message = `Other questions about the past have kept this one waiting for ${pastLimits.pastTurnMs / 1_000} s.`;
+  const message = `This query waited ${pastLimits.pastTurnMs / 1_000} s behind other history queries.`;
   return new SkeinError("overloaded", message, {
-    hint: "Try again, or ask another master.",
+    hint: "Retry, or query another master.",
     retryAfter: 5,
   });
 }
@@ -220,7 +220,7 @@ function gotNoTurn(): SkeinError {
 /** This error is not retryable, because the same question would take as long again. */
 function tookTooLong(): SkeinError {
   const seconds = pastLimits.pastAnswerMs / 1_000;
-  return new SkeinError("too_large", `That question about the past takes more than ${seconds} s.`, {
-    hint: "Ask about a shorter span, or ask a master whose machine is less busy.",
+  return new SkeinError("too_large", `The history query timed out after ${seconds} s.`, {
+    hint: "Specify a shorter time range, or query a less busy master.",
   });
 }

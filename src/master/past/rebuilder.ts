@@ -77,7 +77,7 @@ export class Rebuilder {
     }
   }
 
-  /** Goes on from the state that `rebuild` has just returned, and shows the visitor every batch. */
+  /** Continues from the state that `rebuild` has just returned, and shows the visitor every batch. */
   async advance(held: Held, index: number, visitor: BatchVisitor): Promise<void> {
     const { files } = this.#sources;
     if (files.reach(held.state.index) >= index) await this.#apply(held, index, visitor);
@@ -155,15 +155,15 @@ export class Rebuilder {
     if (bytes <= this.#freeBytes * pastLimits.pastMemoryShare) return;
     const has = `${this.#sources.master} may use only half of its ${sizeText(this.#freeBytes)} of free memory`;
     throw new SkeinError("too_large", `That state needs at least ${sizeText(bytes)}, and ${has}.`, {
-      hint: "Ask another master with --url.",
+      hint: "Query another master with --url.",
     });
   }
 
   #paused(batchesLeft: number): SkeinError {
-    const left = `${count(batchesLeft)} batches are left`;
-    const message = `Master ${this.#sources.master} is still rebuilding that moment: ${left}.`;
+    const left = `${count(batchesLeft)} batches remain`;
+    const message = `Master ${this.#sources.master} is still rebuilding that state: ${left}.`;
     return new SkeinError("overloaded", message, {
-      hint: "Ask again within a minute, and it goes on from there.",
+      hint: "Retry within a minute to resume the rebuild.",
       retryAfter: 1,
     });
   }

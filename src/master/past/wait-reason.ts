@@ -34,30 +34,30 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
   const key = `key "${concurrency?.key}"`;
   const isQueuesRate = found?.pace && nextStartAt(found.pace) > time;
   const text = {
-    dependency: `for ${upstreamOf(job)} to end`,
-    unique: "for an earlier job with the same unique name to end",
-    delay: "for its delay to pass",
+    dependency: `for ${upstreamOf(job)} to finish`,
+    unique: "for an earlier job with the same unique name to finish",
+    delay: "for its delay to elapse",
     waking: "for the leader to start it",
-    backoff: "in backoff before it was tried again",
-    asks: "for a person to retry it",
-    input: "for an input that its worker could not get",
+    backoff: "in backoff before a retry",
+    asks: "for a manual retry",
+    input: "for an input that its worker could not fetch",
     stopping: "for its job to be stopped",
     unused: "for its service to need another replica",
-    gang: word === "ready" ? "for room for its whole gang" : "for the other members of its gang",
-    queue: `for the limit of running tasks of queue "${queue}"`,
-    concurrency: `for the limit of running tasks of ${key}`,
-    later: "because it was told to retry later",
-    pause: `for the pause of ${key} to end`,
-    rate: `for the rate of ${isQueuesRate ? `queue "${queue}"` : key}`,
+    gang: word === "ready" ? "for capacity for its entire gang" : "for the other members of its gang",
+    queue: `on the concurrency limit of queue "${queue}"`,
+    concurrency: `on the concurrency limit of ${key}`,
+    later: "because it asked to be retried later",
+    pause: `for the pause on ${key} to end`,
+    rate: `on the rate limit of ${isQueuesRate ? `queue "${queue}"` : key}`,
   }[rule];
   return text === undefined ? ofWorkers(state, job, task, reasons) : { rule, text };
 }
 
 function upstreamOf({ spec: { after } }: Job): string {
   const [first] = after;
-  if (!first || after.length > 1) return "the jobs before it";
+  if (!first || after.length > 1) return "its dependencies";
   const job = `job ${shortId(first.job)}`;
-  return first.mode === "each" ? `its task of ${job}` : job;
+  return first.mode === "each" ? `its paired task in ${job}` : job;
 }
 
 /** The task is ready, and no limit holds it back. The workers that came closest to taking it give the reason. */
@@ -65,27 +65,27 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
   const all = regularWorkers(state).filter((worker) => worker.state !== "gone");
   if (all.length === 0) return { rule: "workers", text: "for a worker to join" };
   if (!all.some((worker) => hasCode(state, job, worker)))
-    return { rule: "needs", text: `for a worker whose app has the task ${job.spec.task}` };
+    return { rule: "needs", text: `for a worker whose app defines task ${job.spec.task}` };
   const suitable = all.filter((worker) => isSuitable(state, job, worker));
   if (suitable.length === 0) {
     if (all.some((worker) => isPausedFor(job, worker)))
-      return { rule: "state", text: "for a worker to build its environment again" };
+      return { rule: "state", text: "for a worker to rebuild its environment" };
     return all.some((worker) => couldEverRun(state, job, worker))
-      ? { rule: "state", text: "for a worker that takes work" }
+      ? { rule: "state", text: "for a worker that accepts work" }
       : { rule: "needs", text: `for a worker with ${needsOf(job, all)}` };
   }
   const { queue, priority } = job.spec;
   const { before, tasks } = inLine(state, job, task, suitable);
   if (before.some((one) => one.job.spec.priority > priority)) {
-    return { rule: "priority", text: `behind tasks of a higher priority in queue "${queue}"` };
+    return { rule: "priority", text: `behind higher-priority tasks in queue "${queue}"` };
   }
-  if (tasks > 0) return { rule: "order", text: `behind older tasks of queue "${queue}"` };
+  if (tasks > 0) return { rule: "order", text: `behind older tasks in queue "${queue}"` };
   const has = (name: string) => reasons.some(({ rule }) => rule === name);
   if (has("order")) return { rule: "waking", text: "for the leader to start it" };
   if (has("reserved"))
     return { rule: "reserved", text: "for a worker that was not reserved for larger tasks" };
-  if (has("slots")) return { rule: "slots", text: "for a worker below its limit of processes" };
-  if (!has("free")) return { rule: "asleep", text: "for sleeping tasks like it to wake" };
+  if (has("slots")) return { rule: "slots", text: "for a worker below its process limit" };
+  if (!has("free")) return { rule: "asleep", text: "for similar sleeping tasks to wake up" };
   const free = ({ total, used }: Worker, name: string) =>
     (total.get(name) ?? 0) - (used.get(name) ?? 0);
   const amounts = lackedByAll(job, suitable, free);

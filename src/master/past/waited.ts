@@ -14,7 +14,7 @@ import { waitReason, type WaitReason } from "./wait-reason.ts";
 
 type Reader = Pick<Moments, "at">;
 
-const noLeader = { rule: "leader", text: "for a master to lead" };
+const noLeader = { rule: "leader", text: "for a leader to be elected" };
 const forgotten = { rule: "unknown", text: "for reasons that the history no longer shows" };
 
 export async function waited(moments: Reader, question: WaitedQuestion): Promise<Waited> {

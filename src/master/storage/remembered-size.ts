@@ -31,14 +31,14 @@ export function rememberedSize(
       if (given !== known) writeWholeSync(file, `${given}\n`);
     } catch (error) {
       // The master must start all the same, because a smaller size is a way to make room on a full disk.
-      const text = `the ${store}'s size could not be saved: give ${flag} again at the next start`;
+      const text = `failed to save the ${store}'s size; pass ${flag} again at the next start`;
       log.warn(text, { error });
     }
     return given;
   }
   if (known === undefined || known >= least[store]) return known;
   // A guess could delete what somebody wanted to keep.
-  throw new SkeinError("data_unusable", `The file ${file} holds no size for the ${store}.`, {
-    hint: `Start the master with ${flag}, or delete the file to get the default.`,
+  throw new SkeinError("data_unusable", `The file ${file} does not contain a valid size for the ${store}.`, {
+    hint: `Start the master with ${flag}, or delete the file to use the default.`,
   });
 }

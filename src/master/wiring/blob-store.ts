@@ -37,7 +37,7 @@ export function storeCopies({ objects }: Stores, parts: () => Master): StoreCopi
 const trialMs = { first: 30_000, later: 1_000 };
 
 /**
- * The journal records a bucket for good, so a new one must work (O17). A known one only gets a warning, because small
+ * The journal records a bucket permanently, so a new one must work (O17). A known one only gets a warning, because small
  * jobs run without it.
  */
 export async function tryBucket({
@@ -55,7 +55,7 @@ export async function tryBucket({
     if (!isNew && signal.aborted) return;
     if (!(cause instanceof StoreUnavailable)) throw cause;
     const { kind, message, todo } = cause;
-    if (!isNew) return log.warn("large data waits for the bucket", { why: message, todo });
+    if (!isNew) return log.warn("large data is waiting for the bucket", { why: message, todo });
     throw new SkeinError(kind === "away" ? "unreachable" : "usage", message, { hint: todo, cause });
   }
 }
@@ -67,7 +67,7 @@ async function useEveryRight(bucket: ObjectStore, key: string, signal: AbortSign
   const chunks = await bucket.get(key, { signal });
   if (!chunks || (await text(chunks)) !== key) {
     const message = `The bucket ${bucket.address} did not return what was just written to it.`;
-    throw new StoreUnavailable("refused", message, "Give --store an endpoint without a cache.");
+    throw new StoreUnavailable("refused", message, "Point --store at an endpoint without a cache.");
   }
   await bucket.delete([key], signal);
 }

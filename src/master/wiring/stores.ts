@@ -59,19 +59,19 @@ export const defaultId = "m1";
 export async function openFolder(options: StoreOptions, opening: Closer): Promise<DataDir> {
   const { dataDir, id = defaultId, token } = options;
   const onWait = (by: string) =>
-    options.log.warn("waiting for an earlier master of this directory, which is ending", { by });
+    options.log.warn("waiting for the previous master in this directory to exit", { by });
   const dir = await openDataDir({ root: dataDir, id, token, onWait });
   opening.defer(() => dir.release());
   if (dir.tokenRepaired) {
     const why =
-      "a power failure can cause this; programs that have the old token must be given this one";
-    options.log.warn("the token file was empty, so a new token was written", {
+      "a power failure can cause this; programs that use the old token need the new one";
+    options.log.warn("token file was empty; generated a new token", {
       file: join(dataDir, "token"),
       why,
     });
   }
   if (dir.tokenDiffers) {
-    const why = "the token that was given wins; programs that read the file are refused";
+    const why = "the configured token takes precedence; programs that read the file will be rejected";
     options.log.warn("the data directory has a different token", {
       file: join(dataDir, "token"),
       why,
@@ -88,7 +88,7 @@ export async function openStores(
   const { log } = options;
   const journalUrl = journalUrlOf(dir, options.journalUrl);
   const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
-  for (const note of journal.notes ?? []) log.warn("about the journal's engine", { note });
+  for (const note of journal.notes ?? []) log.warn("journal engine warning", { note });
   const { journalId } = journal;
   const database = databaseOf(journal);
   const objects = { database: database && partsStore(database), ...options.objects };

@@ -177,7 +177,7 @@ export function superviseParts(master: Master, closer: Closer): void {
   closer.defer(() => master.series.stop());
   closer.defer(() => master.past.stop());
   closer.defer(() => master.metrics.stop());
-  closer.defer(() => master.peers.stop("this master stops"));
+  closer.defer(() => master.peers.stop("master stopping"));
   closer.defer(() => master.database?.logs.stop());
   closer.defer(() => master.database?.room.stop());
   const retention = startRetention(master);
@@ -282,7 +282,7 @@ async function rebuild(
   why: string,
 ): Promise<void> {
   const { loop } = master;
-  log.warn("the state is built again", { why });
+  log.warn("rebuilding state", { why });
   try {
     const loaded = await loadState();
     loop.adopt(loaded);
@@ -412,7 +412,7 @@ function wirePeers(wiring: Wiring): Peers {
     onHave: (standby, hashes, applied) => parts().copies.had(standby, hashes, applied),
     fetch: (hash, from, done) => parts().copies.fetch(hash, nearest(from), done),
     onRefused: (code, why) => {
-      log.error("the master at the leader's address refuses this one", { code, why });
+      log.error("the master at the leader's address rejected this master", { code, why });
       parts().leadership.refused(code);
     },
   });

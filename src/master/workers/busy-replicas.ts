@@ -1,7 +1,7 @@
 // Tells a replica that works from one that hangs (V9). With one thread, neither answers its checks. Only the
 // gateways know whether it has a call.
 //
-// - A replica that has a call when its checks go unanswered gets the service's timeout. That time begins anew
+// - A replica that has a call when its checks go unanswered gets the service's timeout. That time restarts
 //   with each answer to a slow call, but not with a new call, so that callers cannot keep a hung replica alive.
 // - A replica that is sick stays so until it passes a check.
 

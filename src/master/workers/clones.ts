@@ -59,8 +59,8 @@ export class Clones {
     const [kept, refused] = [holder.connection.remote, newcomer.connection.remote];
     const info = this.#ports.loop.peek(({ workers }) => workers.get(holder.worker)?.info);
     const first = info ? `The first, process ${info.pid} on ${info.hostname},` : "The first";
-    const message = `Worker id "${worker}" is used at ${kept} and at ${refused}. ${first} answers and keeps it.`;
-    this.#ports.log.warn("two processes use one worker id", { worker, kept, refused });
+    const message = `Worker id "${worker}" is in use at both ${kept} and ${refused}. ${first} is still responding and keeps the id.`;
+    this.#ports.log.warn("duplicate worker id", { worker, kept, refused });
     newcomer.connection.send([{ kind: "refuse", code: "worker_id_in_use", message }]);
     newcomer.connection.close(message);
   }

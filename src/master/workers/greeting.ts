@@ -12,13 +12,13 @@ export function checkHello(hello: WorkerHello, journalId: string): MasterRefuse 
   const [min, max] = hello.protocol;
   if (max < protocolVersionMin || min > protocolVersion) {
     const own = `${protocolVersionMin} to ${protocolVersion}`;
-    const what = `Worker ${hello.id} (${hello.version}) speaks ${min} to ${max}, this master ${own}.`;
-    const message = `${what} Upgrade the older side.`;
+    const what = `Worker ${hello.id} (${hello.version}) supports protocol versions ${min} to ${max}, but this master supports ${own}.`;
+    const message = `${what} Upgrade the older one.`;
     return { kind: "refuse", code: "protocol_version", message };
   }
   if (hello.journalId !== null && hello.journalId !== journalId) {
-    const what = `Worker ${hello.id} works for cluster ${hello.journalId}, this is ${journalId}.`;
-    const message = `${what} Give it a data directory of its own.`;
+    const what = `Worker ${hello.id} belongs to cluster ${hello.journalId}, but this is cluster ${journalId}.`;
+    const message = `${what} Give it its own data directory.`;
     return { kind: "refuse", code: "foreign_journal", message };
   }
   return undefined;

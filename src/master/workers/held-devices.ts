@@ -27,6 +27,6 @@ export function deviceReasons(loads: Loads, state: State, job: Job, task: number
     ({ isEnding, names }) => isEnding && job.amounts.some(([kind]) => Object.hasOwn(names, kind)),
   );
   if (!awaited) return [];
-  const text = `It waits for ${devicesText(awaited.names)} on worker ${held.id}, which an earlier task's process holds until it has exited.`;
+  const text = `It is waiting for ${devicesText(awaited.names)} on worker ${held.id}, which an earlier task's process is using until it exits.`;
   return [{ rule: "device", text, workers: [held.id] }];
 }

@@ -149,7 +149,7 @@ export class WorkerLiveness {
     this.#ports.dial(info, (answers) => {
       if (watch) watch.dialling = false;
       if (answers || this.#sessions.isBound(worker)) return;
-      this.lose(worker, incarnation, `its process has ended (${reason})`, cause);
+      this.lose(worker, incarnation, `its process exited (${reason})`, cause);
     });
   }
 

@@ -58,7 +58,7 @@ export class LogRelay {
   /** Ends the requests to a worker whose session has closed. */
   gone(worker: number): void {
     for (const [request, following] of [...this.#following]) {
-      if (following.worker === worker) this.#end(request, "the worker's session was cut", true);
+      if (following.worker === worker) this.#end(request, "the worker's session was lost", true);
     }
   }
 

@@ -106,7 +106,7 @@ export class ServingReplicas {
         return this.#found(session, said, { via: found.address, pin: offer.pin ?? "" });
       }
       if (waitMs === againMs.first) {
-        const text = "gateways on other machines cannot reach the replicas of a worker";
+        const text = "gateways on other machines cannot reach a worker's replicas";
         log.warn(text, { worker: id, reason: found.message });
       }
       this.#found(session, said, noWay);

@@ -107,14 +107,14 @@ function local(wire: WorkerConnection, nearest: (address: string) => string): Wo
 
 function refuse(wire: Wire<SentMessage, WorkerMessage>, error: unknown, log: Log): void {
   const why = asError(error).message;
-  log.warn("a worker sent an invalid frame", { remote: wire.remote, why });
+  log.warn("received an invalid frame from a worker", { remote: wire.remote, why });
   log.debug("where it failed", { error });
   // Refuse explicitly, or the worker would reconnect and send the same message again.
   if (error instanceof MessageError) {
     const message = `This master cannot accept the worker's message: ${why}.`;
     wire.send([{ kind: "refuse", code: error.code, message }]);
   }
-  wire.close(`a frame could not be read: ${why}`);
+  wire.close(`failed to parse a frame: ${why}`);
 }
 
 /** The payloads that the results in a message name, and that masters keep. */

@@ -75,7 +75,7 @@ export class WorkerSessions {
   stop(): void {
     this.#liveness.stop();
     this.#ports.blobs?.deposed();
-    for (const { connection } of [...this.#sessions.values()]) connection.close("the master stops");
+    for (const { connection } of [...this.#sessions.values()]) connection.close("the master is shutting down");
   }
 
   // ── queries from the API ───────────────────────────────────────────────────────────────
@@ -118,7 +118,7 @@ export class WorkerSessions {
   /** This master now leads: all deadlines restart, and every worker must register (W1). */
   elected(term: number, state: State): void {
     this.#term = term;
-    this.#ports.log.info("this master leads: workers are told", { term });
+    this.#ports.log.info("became the leader; notifying workers", { term });
     this.#bound.clear();
     this.recalls.clear();
     this.#liveness.elected(state);
@@ -171,7 +171,7 @@ export class WorkerSessions {
   /** The worker cannot come back, so its tasks need not wait for its silence to run out. */
   #cut(session: WorkerSession): void {
     const { connection, worker, incarnation } = session;
-    const reason = "its token has ended";
+    const reason = "its token is no longer valid";
     if (this.#bound.get(worker) === session)
       this.#liveness.lose(worker, incarnation, reason, "goodbye");
     this.closed(connection, reason);
@@ -317,8 +317,8 @@ export class WorkerSessions {
     if (token !== undefined && !loop.peek((state) => idsFor(state, token)(hello.id))) {
       const { name: by = "", shared } = loop.peek(({ tokens }) => tokens.get(token)) ?? {};
       const [why, id] = shared
-        ? [`Worker ${hello.id} has a token of its own.`, "another --id"]
-        : [`This token is for the worker ${by}, not for ${hello.id}.`, `--id ${by}`];
+        ? [`Worker ${hello.id} has its own token.`, "another --id"]
+        : [`This token is for worker ${by}, not for ${hello.id}.`, `--id ${by}`];
       this.#ports.onForbidden?.(why, { remote: connection.remote, by });
       return this.#refuse(session, "forbidden", `${why} Start it with ${id}, or join again.`);
     }
@@ -396,14 +396,14 @@ export class WorkerSessions {
       this.#ports.loop.peek((state) => numberOf(state, id, incarnation)),
     );
     if (session?.incarnation === incarnation) return;
-    session?.connection.close("another life of this worker was registered");
+    session?.connection.close("another incarnation of this worker registered");
   }
 
   #bind(session: WorkerSession, worker: number, incarnation: string): void {
     const before = this.#bound.get(worker);
     if (before && before !== session) {
       before.phase = "closed";
-      before.connection.close("a newer session of this worker took its place");
+      before.connection.close("replaced by a newer session from the same worker");
       // The old session may never have ended on this side, and readers of logs are still waiting on it.
       this.#ports.onWorkerGone(worker);
     }
@@ -442,12 +442,12 @@ export class WorkerSessions {
     };
     loop.read(look, (verdict) => {
       if (session.phase !== "registering" || this.#bound.get(worker) !== session) return;
-      if (!verdict) return session.connection.close("another process took this worker's place");
+      if (!verdict) return session.connection.close("another process replaced this worker");
       session.phase = "active";
       const send = (data: boolean) => session.connection.send(data ? withData(verdict) : verdict);
       if (blobs?.term) blobs.term.enrolment.verdict(session.connection, send);
       else send(false);
-      log.info("a worker has registered", { worker: session.hello?.id, term: this.#term });
+      log.info("worker registered", { worker: session.hello?.id, term: this.#term });
       const said = { started: message.started, tasks: [] };
       loop.peek((state) => this.#hints.take(state, worker, said));
       loop.poke();
@@ -462,7 +462,7 @@ export class WorkerSessions {
     this.#ports.loop.request(request, bytes, (answer) => {
       // The entry's effect sends `recorded`. If the term has ended, the worker reports to the next leader.
       if (answer.ok || answer.code === "not_leading") return;
-      this.#ports.log.warn("a report was not taken", { worker, n, why: answer.message });
+      this.#ports.log.warn("report rejected", { worker, n, why: answer.message });
       session.connection.close(answer.message);
     });
   }

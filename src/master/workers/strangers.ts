@@ -46,14 +46,14 @@ export class Strangers {
     this.#gate.ready({ strong: true }, (not) => {
       if (session.phase === "closed") return;
       // The worker reconnects, and the actual leader decides.
-      if (not) return connection.close("this master does not know whether it leads");
+      if (not) return connection.close("this master cannot confirm that it is the leader");
       const worker = hello?.id ?? "";
-      const what = "An older copy of this cluster's data was put back";
-      this.#ports.log.warn(`${what}: a worker that has seen more begins anew`, { worker });
+      const what = "This cluster was restored from an older copy of its data";
+      this.#ports.log.warn(`${what}; resetting a worker that has seen newer data`, { worker });
       const isOld = hello?.position === undefined;
       const code = isOld ? "worker_id_in_use" : "older_copy";
-      const rest = isOld ? "start this worker again" : "what it did since then is not known here";
-      const message = `${what}, and worker ${worker} has seen more than it holds: ${rest}.`;
+      const rest = isOld ? "restart this worker" : "its work since then is unknown to the cluster";
+      const message = `${what}, and worker ${worker} has seen newer data: ${rest}.`;
       connection.send([{ kind: "refuse", code, message }]);
       connection.close(message);
     });

@@ -94,14 +94,14 @@ export class WorkerMessages {
       case "stock":
         return checkBlobNews(message["kind"], message);
       default: {
-        const what = `a message of unknown kind: ${shown(message["kind"])}`;
+        const what = `unknown message kind: ${shown(message["kind"])}`;
         throw new MessageError(what, "protocol_version");
       }
     }
   }
 
   #hello(hello: Fields): void {
-    if (this.#life) throw new MessageError("a second hello");
+    if (this.#life) throw new MessageError("duplicate hello message");
     const [min, max] = list(hello, "protocol");
     if (!isWhole(min) || !isWhole(max)) throw wrong("protocol", hello["protocol"], "[min, max]");
     checkText(hello, "version");
@@ -160,10 +160,10 @@ function checkInfo(info: Fields): void {
   checkWhole(info, "pid");
   if (info["slotsMax"] !== undefined) checkWhole(info, "slotsMax");
   if (!takesSchema.optional().safeParse(info["takes"]).success)
-    throw wrong("takes", info["takes"], "names of queues and a range of priorities");
+    throw wrong("takes", info["takes"], "queue names and a priority range");
   for (const [name, amount] of Object.entries(asFields(info["amounts"], "amounts"))) {
     if (!namePattern.test(name) || !isWhole(amount)) {
-      throw wrong(`amounts.${name}`, amount, "a whole number of thousandths with a valid name");
+      throw wrong(`amounts.${name}`, amount, "an integer number of thousandths with a valid name");
     }
   }
   if (info["devices"] !== undefined) checkDevices(info["devices"]);
@@ -171,7 +171,7 @@ function checkInfo(info: Fields): void {
   if (labels.length > limits.labelsMax) throw new MessageError("too many labels");
   for (const [name, value] of labels) {
     const fits = typeof value === "string" && value.length <= limits.labelCharsMax;
-    if (!namePattern.test(name) || !fits) throw wrong(`labels.${name}`, value, "a short text");
+    if (!namePattern.test(name) || !fits) throw wrong(`labels.${name}`, value, "a short string");
   }
 }
 
@@ -192,7 +192,7 @@ function checkFollowUp(followUp: Fields): void {
   const { kind, name } = followUp;
   for (const field of ["job", "task", "attempt"]) checkWhole(followUp, field);
   if (!followUpKinds.some((one) => one === kind)) throw wrong("kind", kind, "a follow-up's kind");
-  if (name !== "" && !isStepName(name)) throw wrong("name", name, "the name of a step");
+  if (name !== "" && !isStepName(name)) throw wrong("name", name, "a step name");
 }
 
 function checkBlock(block: Fields): void {
@@ -223,7 +223,7 @@ function checkBlock(block: Fields): void {
     }
   } catch (error) {
     if (error instanceof MessageError) throw error;
-    throw new MessageError(`a block cannot be read: ${(error as Error).message}`);
+    throw new MessageError(`failed to parse a block: ${(error as Error).message}`);
   }
 }
 
@@ -255,7 +255,7 @@ function checkProgress(progress: Fields): void {
     checkDevices(asFields(one, "devices")["names"]);
   }
   if (!loadUseSchema.safeParse(load).success)
-    throw new MessageError("the measured use of a load cannot be read");
+    throw new MessageError("failed to parse the resource usage in a load report");
   if (load["unstored"] === undefined) return;
   for (const result of list(load, "unstored")) {
     const of = asFields(result, "unstored");
@@ -282,7 +282,7 @@ function checkRanges(ranges: readonly unknown[], name: string): void {
     }
     tasks += count;
   }
-  if (tasks > rangeTasksMax) throw new MessageError(`${name} names ${tasks} tasks`);
+  if (tasks > rangeTasksMax) throw new MessageError(`${name} lists ${tasks} tasks`);
 }
 
 /** The result has its fields in one order, so that equal manifests have the same text. */

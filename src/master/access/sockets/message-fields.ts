@@ -35,11 +35,11 @@ export function list(of: Fields, name: string): readonly unknown[] {
 
 export function checkText(of: Fields, name: string, max = textMax): void {
   const value = of[name];
-  if (typeof value !== "string" || value.length > max) throw wrong(name, value, "a short text");
+  if (typeof value !== "string" || value.length > max) throw wrong(name, value, "a short string");
 }
 
 export function checkWhole(of: Fields, name: string): void {
-  if (!isWhole(of[name])) throw wrong(name, of[name], "a whole number, not negative");
+  if (!isWhole(of[name])) throw wrong(name, of[name], "a non-negative integer");
 }
 
 export function isWhole(value: unknown): value is number {

@@ -93,7 +93,7 @@ export class Wire<Sent, Received> {
   read(data: Uint8Array): readonly Received[] {
     const frame = new ExactDecoder().decode(data);
     if (!Array.isArray(frame) || typeof frame[0] !== "number" || !Array.isArray(frame[2])) {
-      throw new TypeError("a frame is [n, ack, messages]");
+      throw new TypeError("a frame must be [n, ack, messages]");
     }
     if (frame[0] !== this.#received + 1)
       throw new RangeError(`frame ${frame[0]} after ${this.#received}`);
@@ -144,7 +144,7 @@ export function listenTo<Sent, Received>(
   wire: Wire<Sent, Received>,
   events: WireEvents<Received>,
 ): void {
-  let reason = "the connection was cut";
+  let reason = "the connection was lost";
   socket.on("message", (data: Buffer) => {
     // Drop the frames after a failed one. Accepting them would acknowledge the failed one too.
     if (wire.closing) return;

@@ -89,11 +89,11 @@ function taskView({ task, version, isOffered }: Definition) {
 }
 
 export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">): void {
-  const same = "The same on every master that keeps up: use the maximum.";
+  const same = "Identical on all up-to-date masters; aggregate with max.";
   registry.gauge(
     {
       name: "skein_app_workers",
-      help: `The workers of each live or current version of an app. ${same}`,
+      help: `Workers running each live or current version of an app. ${same}`,
       labels: ["app", "version"],
     },
     () =>
@@ -102,7 +102,7 @@ export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">
   registry.gauge(
     {
       name: "skein_app_unoffered_tasks",
-      help: `The ready tasks of named jobs whose name no worker has. ${same}`,
+      help: `Ready tasks of named jobs that no worker offers. ${same}`,
     },
     () =>
       loop.peek((state): GaugeSample[] => {

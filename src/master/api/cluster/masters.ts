@@ -110,8 +110,8 @@ export async function handleStepDown(
 function checkedTarget({ peers, identity }: Master, to: string | undefined): string | null {
   const live = peers.live().map(({ id }) => id);
   if (live.length === 0) {
-    throw new SkeinError("conflict", `${identity.id} leads, and no other master stands by.`, {
-      hint: "Start one: `skein master --id m2`, or stop this one if you want no leader.",
+    throw new SkeinError("conflict", `${identity.id} is the leader, and there is no standby.`, {
+      hint: "Start one: `skein master --id m2`, or stop this master to run without a leader.",
     });
   }
   if (to === undefined || live.includes(to)) return to ?? null;

@@ -28,7 +28,7 @@ import { streamResponse } from "../http/stream-response.ts";
 import { parseRange } from "../../../payloads/parse-range.ts";
 
 /** A backup consists of the same files. */
-const backup = { may: may.administer, act: "make a backup" };
+const backup = { may: may.administer, act: "create a backup" };
 const position = { may: may.replicate, act: "compare journals" };
 
 export function bindPeerRoutes(router: Router, context: ApiContext): void {

@@ -44,7 +44,7 @@ export type GaugeSources = Pick<
   | "version"
 >;
 
-const sameOnAll = "The same on every master that keeps up: use the maximum.";
+const sameOnAll = "Identical on all up-to-date masters; aggregate with max.";
 
 export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const { loop } = master;
@@ -56,7 +56,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   metrics.registry.gauge(
     {
       name: "skein_pool_workers",
-      help: "The machines of each pool of skein autoscale: coming, up, closed, away or ended. Only the leader has it.",
+      help: "Machines in each skein autoscale pool: coming, up, closed, away or ended. Reported only by the leader.",
       labels: ["pool", "state"],
     },
     () => see((state) => master.pools.counts(state)),
@@ -79,18 +79,18 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
   registry.gauge(
     {
       name: "skein_tasks",
-      help: `Tasks that have not ended: ready, assigned, or waiting for a delay, a back-off or other tasks. ${sameOnAll}`,
+      help: `Unfinished tasks: ready, assigned, or waiting for a delay, a backoff or other tasks. ${sameOnAll}`,
       labels: ["state"],
     },
     () => see(tasksByState),
   );
-  registry.gauge({ name: "skein_jobs", help: `Jobs that have not ended. ${sameOnAll}` }, () =>
+  registry.gauge({ name: "skein_jobs", help: `Unfinished jobs. ${sameOnAll}` }, () =>
     see((state) => [[state.jobs.size - state.finished.size - openVersions(state)]]),
   );
   registry.gauge(
     {
       name: "skein_queue_tasks",
-      help: `Tasks that have not ended, by queue: waiting or assigned. ${sameOnAll}`,
+      help: `Unfinished tasks, by queue: waiting or assigned. ${sameOnAll}`,
       labels: ["queue", "state"],
     },
     () =>
@@ -118,7 +118,7 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
   registry.gauge(
     {
       name: "skein_keys_paused",
-      help: `Concurrency keys that are paused, because a task was told to retry later. ${sameOnAll}`,
+      help: `Concurrency keys that are paused, because a task asked to be retried later. ${sameOnAll}`,
     },
     () => see((state) => [[state.keyPauses.size]]),
   );
@@ -135,14 +135,14 @@ function addFlows({ registry }: Metrics, see: See): void {
   registry.gauge(
     {
       name: "skein_tasks_suspended",
-      help: `Tasks that wait for a time, an event or a child, and hold no process. They also count as waiting. ${sameOnAll}`,
+      help: `Tasks that are suspended until a time, an event or a child's completion. They also count as waiting. ${sameOnAll}`,
     },
     () => see((state) => [[jobQueues(state).reduce((sum, queue) => sum + queue.suspended, 0)]]),
   );
   registry.gauge(
     {
       name: "skein_tasks_asleep",
-      help: `Tasks that wait for children and lend their cpu and memory. They also count as assigned. ${sameOnAll}`,
+      help: `Tasks that are waiting for children and have released their CPU and memory. They also count as assigned. ${sameOnAll}`,
     },
     () => see((state) => [[sleepingTasks(state)]]),
   );
@@ -213,7 +213,7 @@ function addWorkers({ registry }: Metrics, see: See): void {
 
 function addUse({ registry }: Metrics, master: GaugeSources, see: See): void {
   const add = (name: string, what: string, amount: "cpu" | "memory", unit: number) => {
-    const help = `${what} that tasks have reserved and that slots use, on the workers that measure it. Only the leader has it.`;
+    const help = `${what} reserved by tasks and used by slots, on workers that measure it. Reported only by the leader.`;
     registry.gauge({ name, help, labels: ["pool", "state"] }, () => {
       const pools = new Map<string, readonly [number, number]>();
       for (const worker of see(regularWorkers)) {
@@ -240,7 +240,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   const { usage, archive } = master;
   const one = (name: string, help: string, read: () => number) =>
     registry.gauge({ name, help }, () => [[read()]]);
-  one("skein_term", "The term of the last election that this master knows of.", () =>
+  one("skein_term", "The latest term known to this master.", () =>
     see(({ term }) => term),
   );
   one("skein_journal_index", "Index of the last batch that this master has applied.", () =>
@@ -248,23 +248,23 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   );
   one(
     "skein_journal_bytes",
-    "Bytes of the journal, as of a second ago.",
+    "Size of the journal in bytes, updated every second.",
     () => usage().journalBytes,
   );
   one(
     "skein_journal_used_ratio",
-    "How full the journal's quota or its disk is, whichever is fuller; 1 while the archive cannot be written.",
+    "Used fraction of the journal's quota or disk, whichever is higher; 1 while the archive cannot be written.",
     () => usage().share,
   );
   registry.gauge(
     {
       name: "skein_journal_warnings",
-      help: "1 for each active warning about the journal's engine.",
+      help: "1 for each active warning from the journal engine.",
       labels: ["kind"],
     },
     () => (master.journal.warnings ?? []).map(({ kind }) => [1, kind]),
   );
-  one("skein_state_bytes", "Estimated bytes of memory that jobs and tasks use.", () =>
+  one("skein_state_bytes", "Estimated bytes of memory used by jobs and tasks.", () =>
     see(({ bytes }) => bytes),
   );
   one(
@@ -274,7 +274,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   );
   one(
     "skein_snapshot_lag_batches",
-    "Batches after the newest snapshot that the journal names.",
+    "Batches since the newest snapshot recorded in the journal.",
     () => see(({ index, snapshotIndex }) => index - snapshotIndex),
   );
   one(
@@ -284,7 +284,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   );
   one(
     "skein_archive_queued_bytes",
-    "Bytes on their way into the archive.",
+    "Bytes queued for the archive.",
     () => archive.queuedBytes,
   );
   one("skein_archive_ok", "1 while the archive can be written.", () =>
@@ -294,20 +294,20 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
 
 function addMasters({ registry }: Metrics, master: GaugeSources, see: See): void {
   const { loop, leadership, peers, identity } = master;
-  registry.gauge({ name: "skein_leads", help: "1 while this master leads." }, () => [
+  registry.gauge({ name: "skein_leads", help: "1 while this master is the leader." }, () => [
     [loop.leads ? 1 : 0],
   ]);
   registry.gauge(
     {
       name: "skein_applied_lag_seconds",
-      help: "How old this master's state may be: the time since it was last known to be current.",
+      help: "Maximum staleness of this master's state: the time since it was last known to be current.",
     },
     () => [[leadership.newsAgeMs() / 1_000]],
   );
   registry.gauge(
     {
       name: "skein_masters",
-      help: "Masters as the leader sees them: live (it leads or stands by) or away. Not reported by a standby.",
+      help: "Masters as seen by the leader: live (leader or standby) or away. Not reported by a standby.",
       labels: ["state"],
     },
     () => {
@@ -333,7 +333,7 @@ function addMasters({ registry }: Metrics, master: GaugeSources, see: See): void
   registry.gauge(
     {
       name: "skein_clock_skew_seconds",
-      help: "The greatest difference between the leader's clock and a standby's; 0 on a standby.",
+      help: "The largest difference between the leader's clock and a standby's; 0 on a standby.",
     },
     () => [[Math.max(0, ...peers.live().map(({ clockMs }) => Math.abs(clockMs ?? 0))) / 1_000]],
   );
@@ -343,7 +343,7 @@ function addFiles({ registry }: Metrics, { payloads, keptLogs }: GaugeSources): 
   registry.gauge(
     {
       name: "skein_logs_queued_bytes",
-      help: "Bytes of logs that workers have pushed and that wait for this master's disk.",
+      help: "Bytes of logs pushed by workers and not yet written to this master's disk.",
     },
     () => [[keptLogs.store.waitingBytes]],
   );
@@ -372,7 +372,7 @@ function addProcess({ registry }: Metrics, master: GaugeSources): void {
     return (user + system) / 1e6;
   };
   registry.total(
-    { name: "process_cpu_seconds_total", help: "User and system time of this process." },
+    { name: "process_cpu_seconds_total", help: "User and system CPU time of this process." },
     cpuSeconds,
   );
   registry.gauge(
@@ -380,7 +380,7 @@ function addProcess({ registry }: Metrics, master: GaugeSources): void {
     () => [[process.memoryUsage.rss()]],
   );
   registry.gauge(
-    { name: "process_start_time_seconds", help: "When this master started, since the epoch." },
+    { name: "process_start_time_seconds", help: "Start time of this master, since the Unix epoch." },
     () => [[startedWall / 1_000]],
   );
 }

@@ -161,10 +161,10 @@ export function healthy(state: State, time: number): string {
   const { waiting } = inQueues(state);
   const waited = oldestWait(state, time);
   if (workers.length === 0) {
-    return `Healthy: no worker ${regularWorkers(state).length === 0 ? "has joined yet" : "takes work now"}.`;
+    return `Healthy: no worker ${regularWorkers(state).length === 0 ? "has joined yet" : "is accepting work"}.`;
   }
   const parts = [plural(workers.length, "worker"), `${plural(running, "task")} running`];
-  if (asleep > 0) parts.push(`${asleep} asleep`);
+  if (asleep > 0) parts.push(`${asleep} sleeping`);
   if (waiting > 0) parts.push(`${waiting} waiting`);
   const isAnyReady = [...state.classes.values()].some(({ queue }) => isJobQueue(queue));
   if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);

@@ -45,7 +45,7 @@ export function storeView({
 /** What a cluster on PostgreSQL survives, with `live` masters. */
 export function wordsForDatabase({ bucket, onlyOnMachines }: StoreView, live: number): string {
   if (!onlyOnMachines)
-    return "Keep the disks for now: the leader is still counting what only machines hold.";
+    return "Do not discard any disks yet: the leader is still checking which data exists only on local disks.";
   const { state, payloads, blobs } = onlyOnMachines;
   if (state || payloads > 0) {
     const what = [
@@ -53,27 +53,27 @@ export function wordsForDatabase({ bucket, onlyOnMachines }: StoreView, live: nu
       ...(payloads > 0 ? [plural(payloads, "large value")] : []),
       ...(blobs > 0 ? [plural(blobs, "blob")] : []),
     ];
-    return `Keep the disks for now: the store still lacks ${listed(what)}.`;
+    return `Do not discard any disks yet: the store is still missing ${listed(what)}.`;
   }
   const holders = bucket ? "PostgreSQL and the bucket have" : "PostgreSQL has";
-  const cure = bucket ? "" : " A bucket (--store) keeps blobs of any size.";
+  const cure = bucket ? "" : " A bucket (--store) stores blobs of any size.";
   const data =
     blobs === 0
-      ? `Every machine and disk may vanish: ${holders} all jobs, results and blobs. The database's own disk must stay.`
-      : `Losing all machines would lose ${plural(blobs, "blob")} that only they hold. ${holders} the rest.${cure}`;
+      ? `Can lose every machine and disk except the database's: ${holders} all jobs, results and blobs.`
+      : `Losing all machines would lose ${plural(blobs, "blob")} stored only on them. ${holders} the rest.${cure}`;
   const work =
     live === 1
-      ? "No task starts while the one master is away."
-      : `Work goes on without ${live - 1} of ${live} masters.`;
+      ? "No tasks start while the only master is down."
+      : `Work continues if ${live - 1} of ${live} masters fail.`;
   return `${data} ${work}`;
 }
 
 /** What a bucket adds on SQLite and etcd. */
 export function wordsForBucket({ onlyOnMachines }: StoreView): string {
-  if (!onlyOnMachines) return "The blobs that the bucket lacks are still being counted.";
+  if (!onlyOnMachines) return "Still counting the blobs that are not in the bucket.";
   return onlyOnMachines.blobs === 0
-    ? "Every worker may vanish: the bucket has all blobs."
-    : `The bucket still lacks ${plural(onlyOnMachines.blobs, "blob")} that only machines hold.`;
+    ? "Can lose every worker: all blobs are in the bucket."
+    : `The bucket is still missing ${plural(onlyOnMachines.blobs, "blob")} stored only on local disks.`;
 }
 
 /** A value that this master does not know is 0. */
@@ -86,21 +86,21 @@ export function addStoreMetrics({ registry }: Metrics, master: StoreSources): vo
     "Bytes in PostgreSQL that count against the limit.",
     () => room()?.bytes,
   );
-  one("skein_database_max_bytes", "The limit that --database-max sets.", () => room()?.bytesMax);
+  one("skein_database_max_bytes", "The limit set by --database-max.", () => room()?.bytesMax);
   one(
     "skein_database_dropped_log_bytes",
-    "Bytes of logs that PostgreSQL did not take in time, since this master started.",
+    "Bytes of logs dropped since this master started, because PostgreSQL did not accept them in time.",
     () => master.database?.logs.droppedBytes,
   );
   one(
     "skein_checkpoint_time_seconds",
-    "When the newest cluster checkpoint was made; 0 on a standby.",
+    "When the newest cluster checkpoint was created; 0 on a standby.",
     () => {
       const at = storeView(master)?.checkpoint?.at;
       return at === undefined ? undefined : Date.parse(at) / 1_000;
     },
   );
-  const help = "What the store lacks: the numbers of blobs and payloads, and 1 for the state.";
+  const help = "Data missing from the store: the number of blobs and payloads, and 1 for the state.";
   registry.gauge({ name: "skein_only_on_machines", help, labels: ["kind"] }, () =>
     Object.entries(storeView(master)?.onlyOnMachines ?? {}).map(([kind, n]) => [Number(n), kind]),
   );

@@ -8,15 +8,15 @@ import { storeView, wordsForBucket, wordsForDatabase } from "./store-status.ts";
 
 /** Several machines can look like redundancy, so a cluster with a key is told what it lacks. */
 const oneDisk =
-  "If the master's disk dies, the cluster is gone: run `skein backup` on another machine, or move the journal to etcd or PostgreSQL.";
+  "If the master's disk fails, the cluster is lost: run `skein backup` on another machine, or move the journal to etcd or PostgreSQL.";
 
 export function survives(master: Master): string {
   const { journal, loop, peers, leadership } = master;
-  if (journal.engine === "memory") return "Nothing survives: the journal is in memory.";
+  if (journal.engine === "memory") return "Nothing survives a restart: the journal is in memory.";
   if (!loop.leads) {
     const leader = freshLeader(master);
-    if (!leader) return "No master is known to lead, so fault tolerance is unknown.";
-    return `This master stands by: ${leader.id}, which leads, knows what can be lost.`;
+    if (!leader) return "There is no known leader, so fault tolerance is unknown.";
+    return `This master is a standby. Ask the leader, ${leader.id}, about fault tolerance.`;
   }
   const live = 1 + peers.live().length;
   const store = storeView(master);
@@ -32,10 +32,10 @@ export function survives(master: Master): string {
     words,
     ...(master.keyWatch && journal.engine === "sqlite" ? [oneDisk] : []),
     ...(store ? [wordsForBucket(store)] : []),
-    ...(stopped ? ["The cluster cannot replace a leader that is stopped but not dead."] : []),
+    ...(stopped ? ["The cluster cannot replace a leader whose process is frozen but has not exited."] : []),
     ...(journal.inMemory === undefined
       ? []
-      : [`All is lost at a reboot: the journal is in memory (${journal.inMemory}).`]),
+      : [`All data will be lost on reboot: the journal is in memory (${journal.inMemory}).`]),
   ].join(" ");
 }
 
@@ -58,13 +58,13 @@ function wordsForMachines(master: Master): string {
     return `Losing one machine would lose the cluster: the snapshot is on one machine only. ${todo}`;
   }
   const members = journal.members?.();
-  const masters = `Masters run on ${machines} machines`;
+  const masters = `Masters are running on ${machines} machines`;
   if (!members) return `${masters}; the number of etcd members is unknown.`;
-  if (members < 3) return `${masters}, but etcd can lose no member: it has only ${members}.`;
+  if (members < 3) return `${masters}, but etcd cannot lose any member: it has only ${members}.`;
   // With a master on every member's machine, nothing else shows that a member is out.
   const [silent] = machines < members ? [] : (journal.silentMembers ?? []);
   if (silent !== undefined) {
-    return `${masters}, but etcd does not answer at ${silent}, so the next loss may stop the cluster.`;
+    return `${masters}, but etcd is not responding at ${silent}, so another failure may stop the cluster.`;
   }
   const risk = riskOfBlobs(master);
   if (risk !== undefined) return `${masters}, but ${risk}.`;
@@ -76,7 +76,7 @@ function wordsForMachines(master: Master): string {
 function riskOfBlobs({ blobs, loop }: Master): string | undefined {
   if (loop.peek(({ copiesWanted }) => copiesWanted === 0)) return undefined;
   const { isCurrent, exposed, missing } = blobs.summary();
-  if (!isCurrent) return "the copies of blobs are still being counted";
+  if (!isCurrent) return "blob copies are still being counted";
   if (exposed + missing === 0) return undefined;
   const count = exposed || missing;
   const what = plural(count, "blob");
@@ -88,11 +88,11 @@ function wordsFor(engine: string, live: number, members: number | undefined): st
   const masters = live === 1 ? "no master" : `${live - 1} of ${live} masters`;
   if (engine === "sqlite") {
     return live === 1
-      ? "Losing the master's machine would lose the cluster: it has one master, on SQLite. A restart of the master loses nothing."
-      : `Can lose ${masters}, and no machine: all masters share one disk.`;
+      ? "Losing the master's machine would lose the cluster: it has one master, on SQLite. Restarting the master loses nothing."
+      : `Can lose ${masters}, but no machine: all masters share one disk.`;
   }
   // A stored payload is on the disks of two masters, if there are two.
-  const disks = live > 2 ? " Can lose 1 of their disks: a stored payload is on 2 of them." : "";
+  const disks = live > 2 ? " Can lose 1 of their disks: each payload is stored on 2 of them." : "";
   // An engine that does not reveal its members reports 0.
   if (!members) return `Can lose ${masters}; the number of ${engine} members is unknown.${disks}`;
   const lost = Math.floor((members - 1) / 2);

@@ -52,7 +52,7 @@ function viewOf(master: Master, state: State, worker: Worker): WorkerView {
   const connected = sessions.isConnected(state, number);
   const hour = workerEnds.of(number);
   const ails = sessions.conditions.ailing(state).get(number);
-  const fault = ails === undefined ? hour.fault : `can start nothing now: ${ails}`;
+  const fault = ails === undefined ? hour.fault : `cannot start tasks: ${ails}`;
   // The worker's own address is on its loopback interface, which says nothing about another machine.
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;

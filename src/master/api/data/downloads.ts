@@ -57,7 +57,7 @@ export async function sendPayload(
   const range = isSame ? parseRange(request.headers.range, size) : undefined;
   if (range === "outside") {
     reply.header("content-range", `bytes */${size}`);
-    sendProblem(reply, new SkeinError("bad_request", `The payload has ${size} bytes.`), 416);
+    sendProblem(reply, new SkeinError("bad_request", `The payload is ${size} bytes long.`), 416);
     return answered;
   }
   const part = range && {
@@ -69,7 +69,7 @@ export async function sendPayload(
     const pieces = isDiskOnly(master, request)
       ? await finder.openOwn(hash, body.signal, range)
       : await finder.open({ hash, size }, body.signal, range);
-    if (!pieces) throw missing(master, `Payload ${hash} is not stored any more.`);
+    if (!pieces) throw missing(master, `Payload ${hash} is no longer stored.`);
     for await (const piece of pieces) {
       traffic.sentBytes += piece.length;
       await body.write(piece);
@@ -86,7 +86,7 @@ export async function readStart(
   const size = await sizeFor(master, request, hash);
   const range = { start: 0, end: Math.min(size, length) };
   const pieces = await master.relay.finder.open({ hash, size }, signal, range);
-  if (!pieces) throw missing(master, `Payload ${hash} is not stored any more.`);
+  if (!pieces) throw missing(master, `Payload ${hash} is no longer stored.`);
   return { bytes: await buffer(pieces), size };
 }
 
@@ -127,6 +127,6 @@ async function sizeFor(
 function missing(master: Master, message: string): SkeinError {
   if (!master.loop.leads) return notLeading(master);
   return new SkeinError("not_found", message, {
-    hint: "It was freed, or its last copy was lost. Upload it again, or run its job again.",
+    hint: "It was freed, or its last copy was lost. Upload it again, or rerun its job.",
   });
 }

@@ -16,16 +16,16 @@ export function addDataMetrics(registry: Registry, master: Sources): void {
     () => relay.traffic.sentBytes,
   );
   registry.total(
-    { name: "skein_payload_received_bytes_total", help: "Bytes of uploads to this master." },
+    { name: "skein_payload_received_bytes_total", help: "Bytes uploaded to this master." },
     () => relay.traffic.receivedBytes,
   );
-  registry.gauge({ name: "skein_names", help: "Values that are kept under a name." }, () => [
+  registry.gauge({ name: "skein_names", help: "Values stored under a name." }, () => [
     [loop.peek(({ names }) => names.size)],
   ]);
   registry.gauge(
     {
       name: "skein_blobs",
-      help: "Blobs in use, by their copies: enough, one instead of two, or none. Not reported by a standby.",
+      help: "Blobs in use, by number of copies: enough, one instead of two, or none. Not reported by a standby.",
       labels: ["copies"],
     },
     () => {
@@ -35,11 +35,11 @@ export function addDataMetrics(registry: Registry, master: Sources): void {
     },
   );
   registry.gauge(
-    { name: "skein_blob_bytes", help: "Bytes of the blobs in use, each once; 0 on a standby." },
+    { name: "skein_blob_bytes", help: "Bytes of the blobs in use, counting each blob once; 0 on a standby." },
     () => [[blobs.summary().bytes]],
   );
   registry.gauge(
-    { name: "skein_blobs_copying", help: "Ordered copies that are under way; 0 on a standby." },
+    { name: "skein_blobs_copying", help: "Blob copies in progress; 0 on a standby." },
     () => [[blobs.summary().copying]],
   );
   addWorkers(registry, master);
@@ -56,7 +56,7 @@ function addWorkers(registry: Registry, { blobs }: Sources): void {
     each(({ bytes }) => bytes),
   );
   registry.gauge(
-    named("skein_worker_room_bytes", "Further bytes of copies that each worker can take."),
+    named("skein_worker_room_bytes", "Remaining capacity for blob copies on each worker, in bytes."),
     each(({ room }) => room.bytes),
   );
   registry.totals(

@@ -41,7 +41,7 @@ async function keep(
   const asked = askedBy(call);
   const forMs = timeOf(call.query.for);
   checkCapacity(master);
-  // The decision checks this again. Here it saves an upload that would be in vain.
+  // The decision checks this again. Here it saves a wasted upload.
   const refusal = master.loop.peek((state) => checkKeep({ state, wall: clock.wall() }, asked));
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, asked.name);
@@ -78,8 +78,8 @@ function timeOf(text: string | undefined): number {
   if (text === undefined) return 0;
   const ms = parseDuration(/^\d+$/.test(text) ? Number(text) : text, "for");
   if (ms > 0) return ms;
-  throw new SkeinError("invalid", "for: a value cannot be kept for no time.", {
-    hint: "Leave it out to keep the value until it is removed.",
+  throw new SkeinError("invalid", "for: the duration must be greater than zero.", {
+    hint: "Omit it to keep the value until it is removed.",
   });
 }
 
@@ -120,8 +120,8 @@ async function whole(body: UploadBody): Promise<Buffer> {
   for await (const piece of body) {
     bytes += piece.length;
     if ((body.size ?? bytes) > jsonBytesMax) {
-      throw new SkeinError("too_large", "A JSON body has at most 4 MiB here.", {
-        hint: "To keep it as a file, send another Content-Type. Programs can keep larger values.",
+      throw new SkeinError("too_large", "A JSON body is limited to 4 MiB on this route.", {
+        hint: "To store it as a file, use a different Content-Type. The SDK can store larger values.",
       });
     }
     pieces.push(piece);

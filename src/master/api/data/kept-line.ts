@@ -48,15 +48,15 @@ export function payloadsOf({ stored, files }: KeptLine): string[] {
 export function jsonLine(bytes: Buffer): string {
   const text = bytes.toString().trim();
   if (!isUtf8(bytes) || text === "") {
-    throw new SkeinError("bad_request", "The body is not JSON.", {
-      hint: "To keep it as a file, send another Content-Type.",
+    throw new SkeinError("bad_request", "The body is not valid JSON.", {
+      hint: "To store it as a file, use a different Content-Type.",
     });
   }
   parseJson(Buffer.from(text));
   const bad = filesIn(bytes).find(({ name }) => !isFileName(name));
   if (bad) {
-    throw new SkeinError("invalid", `${JSON.stringify(bad.name)} cannot be the name of a file.`, {
-      hint: 'Use a name without ".." and without "/" at its start.',
+    throw new SkeinError("invalid", `${JSON.stringify(bad.name)} is not a valid file name.`, {
+      hint: 'Use a name without ".." or a leading "/".',
     });
   }
   return text.replace(/[\r\n]\s*/g, "");

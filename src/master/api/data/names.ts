@@ -91,6 +91,6 @@ async function keptAs({ master, clock }: ApiContext, name: string): Promise<Kept
   ]);
   if (kept) return kept;
   if (!hidden) throw toError(noSuchName(name));
-  const hint = `It expired at ${sentenceTime(hidden.untilWall)}. If the master's clock is wrong, set it right, and the name returns.`;
+  const hint = `It expired at ${sentenceTime(hidden.untilWall)}. If the master's clock is wrong, correct it to restore the name.`;
   throw toError({ ...noSuchName(name), hint });
 }

@@ -20,10 +20,10 @@ export async function handleSave(
 ): Promise<RouteResponse<"save">> {
   using body = new UploadBody(call.reply.raw, master.relay.traffic);
   const { step } = call.params;
-  const asked = { ...present(call.bearer.pass, "the pass that the route demands"), step };
+  const asked = { ...present(call.bearer.pass, "the pass required by the route"), step };
   if (!master.loop.leads) throw notLeading(master);
   checkCapacity(master);
-  // The decision checks this again. Here it saves an upload that would be in vain.
+  // The decision checks this again. Here it saves a wasted upload.
   const refusal = master.loop.peek((state) => checkSave(state, asked));
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, `step-${step}`);
@@ -35,8 +35,8 @@ export async function handleSaved(
   context: ApiContext,
   call: Call<"saved">,
 ): Promise<RouteResponse<"saved">> {
-  const pass = present(call.bearer.pass, "the pass that the route demands");
-  // Ranks that read from masters which lag differently would go on from different steps.
+  const pass = present(call.bearer.pass, "the pass required by the route");
+  // Ranks that read from masters which lag differently would continue from different steps.
   await context.reads.ready({ strong: true });
   const saved = await readState(context.master, (state) => {
     const job = runningJob(state, pass);

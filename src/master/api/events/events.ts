@@ -102,7 +102,7 @@ function positionAsked({ query, request }: Call<"events">): Asked {
   }
   if (query.after === undefined) return { at: undefined };
   const at = parsePosition(query.after);
-  if (!at) throw new SkeinError("bad_request", "after: a position is written index.n");
+  if (!at) throw new SkeinError("bad_request", "after: a position must have the form index.n");
   return { at };
 }
 
@@ -130,7 +130,7 @@ async function startAt(
     if (atLeast > master.archive.added) await reads.ready({ atLeast });
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
-    const why = `There is no batch ${atLeast} here: this master is at batch ${master.archive.added}.`;
+    const why = `Batch ${atLeast} is not available: this master is at batch ${master.archive.added}.`;
     return { from: now(), why };
   }
   return { from: at };

@@ -54,7 +54,7 @@ export class EventStreams {
         archive,
         pushed: () => this.#at,
         values: () => this.#present(wanted),
-        failed: (error) => this.#master.log.warn("an event stream was aborted", { error }),
+        failed: (error) => this.#master.log.warn("event stream aborted", { error }),
       },
       at,
     );
@@ -70,7 +70,7 @@ export class EventStreams {
   /** @throws SkeinError `overloaded` */
   checkRoom(): void {
     if (this.#viewers.size < limits.viewersMax) return;
-    const text = `This master already serves ${limits.viewersMax} event streams.`;
+    const text = `This master is already serving ${limits.viewersMax} event streams.`;
     throw new SkeinError("overloaded", text, { retryAfter: 5 });
   }
 
@@ -135,7 +135,7 @@ export class EventStreams {
   }
 
   readonly #failed = (error: unknown): void => {
-    this.#master.log.warn("events could not be pushed", { error });
+    this.#master.log.warn("failed to push events", { error });
   };
 
   async #pushRows(): Promise<void> {

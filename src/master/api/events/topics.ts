@@ -46,11 +46,11 @@ export async function parseTopics(
       jobs.add(await find(word.slice(jobPrefix.length)));
     } else {
       const known = [...eventTopics, "job:ID"].join(", ");
-      throw new SkeinError("bad_request", `topics: there is no "${word}"; there are ${known}`);
+      throw new SkeinError("bad_request", `topics: unknown topic "${word}"; valid topics are ${known}`);
     }
   }
   if (topics.size + jobs.size > 0) return { topics, jobs };
-  throw new SkeinError("bad_request", "topics: name at least one");
+  throw new SkeinError("bad_request", "topics: specify at least one");
 }
 
 /** If more items than this have changed, the message has `all` instead of their ids. */

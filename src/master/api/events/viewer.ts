@@ -67,7 +67,7 @@ export class Viewer {
       if (body.over) return;
       if (isBefore(this.#at, floor)) {
         this.#at = through.index > floor.index ? through : floor;
-        const why = "The timeline was pruned past this position, so some rows are gone.";
+        const why = "The timeline was pruned past this position, so some rows are missing.";
         await body.write(reset({ why, index: archive.added }, this.#at));
         continue;
       }

@@ -20,8 +20,8 @@ export async function handleSetHook(
   const on = hookEventTypes.filter((type) => body.on.includes(type));
   const tasks = [...new Set(body.for)].toSorted();
   if (tasks.length > 0 && !on.some((type) => type.startsWith("job."))) {
-    const message = "`for` names the tasks whose jobs count, and this hook has no event of jobs.";
-    throw invalid(message, "Leave it out, or add an event such as job.failed.");
+    const message = "`for` filters job events by task, but this hook has no job events.";
+    throw invalid(message, "Omit it, or add an event such as job.failed.");
   }
   const target = targetOf(body, params.hook, context.master.token);
   const settings: HookSettings = { on, tasks, target, by: bearer.name };
@@ -36,24 +36,24 @@ function targetOf(
 ): HookTarget {
   if (task !== undefined && url === undefined) {
     if (secret === undefined) return { kind: "task", task };
-    throw invalid("Only a webhook has a secret, and this hook runs a task.", "Leave it out.");
+    throw invalid("Only a webhook can have a secret, but this hook runs a task.", "Omit the secret.");
   }
   if (task !== undefined || url === undefined) {
-    const hint = "Give one of them. For both, set two hooks.";
-    throw invalid("A hook needs either a task or the URL of a webhook.", hint);
+    const hint = "Specify one of them. To use both, create two hooks.";
+    throw invalid("A hook needs either a task or a webhook URL.", hint);
   }
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
   if (parsed?.protocol !== "https:" && parsed?.protocol !== "http:") {
-    const hint = "Give the whole address, which begins with https:// or http://.";
-    throw invalid("The URL of the webhook is not an HTTP address.", hint);
+    const hint = "Specify a full URL that begins with https:// or http://.";
+    throw invalid("The webhook URL is not a valid HTTP URL.", hint);
   }
   if (parsed.username !== "" || parsed.password !== "") {
-    const hint = "Leave them out, and let the receiver check the signature that a secret adds.";
-    throw invalid("The URL of a webhook cannot have a user's name or a password.", hint);
+    const hint = "Remove them. Set a secret instead, and verify the signature in the receiver.";
+    throw invalid("A webhook URL cannot contain a username or password.", hint);
   }
   if (secret !== undefined && !/^whsec_[A-Za-z0-9+/]{32,86}={0,2}$/.test(secret)) {
-    const message = 'The secret of a webhook is "whsec_" and 24 to 64 bytes in base64.';
-    throw invalid(message, 'Make one: echo "whsec_$(openssl rand -base64 32)"');
+    const message = 'A webhook secret must be "whsec_" followed by 24 to 64 bytes in base64.';
+    throw invalid(message, 'Generate one: echo "whsec_$(openssl rand -base64 32)"');
   }
   return sealWebhook(token, name, { url: parsed.href, secret: secret ?? null });
 }

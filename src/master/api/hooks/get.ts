@@ -63,19 +63,19 @@ export function addHookMetrics(registry: Registry, master: Pick<Master, "loop" |
       .map((view): GaugeSample => [value(view), view.name]);
   const named = (name: string, help: string) => ({
     name,
-    help: `${help} The same on every master that keeps up: use the maximum.`,
+    help: `${help} Identical on all up-to-date masters; aggregate with max.`,
     labels: ["hook"],
   });
   registry.totals(
-    named("skein_hook_jobs_total", "The jobs that a hook has made."),
+    named("skein_hook_jobs_total", "Jobs created by a hook."),
     each(({ jobs }) => jobs),
   );
   registry.totals(
-    named("skein_hook_lost_total", "The occurrences that got no job, because too many waited."),
+    named("skein_hook_lost_total", "Occurrences that were dropped because too many were pending."),
     each(({ lost }) => lost),
   );
   registry.gauge(
-    named("skein_hook_waiting", "The occurrences that have no job yet."),
+    named("skein_hook_waiting", "Occurrences that are waiting for a job to be created."),
     each(({ waiting }) => waiting),
   );
   registry.gauge(

@@ -60,13 +60,13 @@ export async function handleHookWork(
   call: Call<"hookWork">,
 ): Promise<HookWorkView> {
   const { archive, token } = context.master;
-  const pass = present(call.bearer.pass, "the pass that the route demands");
+  const pass = present(call.bearer.pass, "the pass required by the route");
   call.reply.header("cache-control", "no-store");
   const { line, isWebhook, secrets } = await readState(context.master, (state) => {
     const job = runningJob(state, pass);
     if (!job) throw toError(attemptOver(pass));
     // A producer chooses inputs, and could otherwise make a task fetch the data of any job.
-    if (!isHookJob(job)) throw new SkeinError("invalid", `No hook has made job ${job.id}.`);
+    if (!isHookJob(job)) throw new SkeinError("invalid", `Job ${job.id} was not created by a hook.`);
     // Only the core makes jobs of this kind, so no user's code gets the secrets.
     const isWebhook = job.spec.code.kind === "webhook";
     const hook = isWebhook ? state.hooks.get(job.spec.hook ?? "") : undefined;
@@ -77,7 +77,7 @@ export async function handleHookWork(
   if (!isWebhook) return workOfTask(archive, hook, occurrences[0]);
   if (secrets === undefined) {
     throw new SkeinError("conflict", `Hook ${hook} cannot call its webhook. ${lostWebhook}`, {
-      hint: "Set the hook again. The next attempt then uses it.",
+      hint: "Set the hook again. The next attempt will use the new settings.",
     });
   }
   const events = await Promise.all(occurrences.map((one) => exampleOf(archive, hook, one)));

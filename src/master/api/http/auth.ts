@@ -114,7 +114,7 @@ function checkHost(request: IncomingMessage, hosts: ReadonlySet<string>): Why | 
   if ("encrypted" in request.socket || isProxied(request)) return undefined;
   return {
     code: "wrong_host",
-    message: `The Host header ${shown(host)} is not a name of this master.`,
+    message: `The Host header ${shown(host)} does not match any of this master's names.`,
   };
 }
 
@@ -144,7 +144,7 @@ function identify(request: IncomingMessage, own: Uint8Array, options: AuthOption
   const { authorization, upgrade } = request.headers;
   if (!authorization) {
     const session = upgrade === undefined ? options.login?.sessionOf(request) : undefined;
-    if (!session) return new SkeinError("unauthorized", "The request carries no token.");
+    if (!session) return new SkeinError("unauthorized", "The request has no token.");
     return session.hash === undefined ? ownBearer : byHash(request, session.hash, options);
   }
   const text = bearer.exec(authorization)?.[1] ?? "";
@@ -173,7 +173,7 @@ function byHash(
 
 function asRefusal(cause: unknown): SkeinError {
   if (cause instanceof SkeinError) return cause;
-  return new SkeinError("internal", "The master could not check the token.", { cause });
+  return new SkeinError("internal", "The master could not verify the token.", { cause });
 }
 
 const bearer = /^Bearer +(\S+)$/i;

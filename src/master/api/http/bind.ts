@@ -158,7 +158,7 @@ function checkType(route: Route) {
     const plain = type?.split(";", 1)[0]?.trim().toLowerCase() ?? "none";
     if (takes.includes(plain) || (!hasBody && takes.length === 0)) return done();
     const wanted = takes.length === 0 ? "no body" : takes.join(" or ");
-    const message = `This route takes ${wanted}, not ${JSON.stringify(plain)}.`;
+    const message = `This route expects ${wanted}, not ${JSON.stringify(plain)}.`;
     done(new SkeinError("unsupported_media", message, { hint: `Send ${wanted}.` }));
   };
 }
@@ -244,7 +244,7 @@ function tooLate({ method }: FastifyRequest, ms: number): SkeinError {
   const seconds = Math.ceil(ms / 1_000);
   const details = { retryAfter: 1 };
   return method === "GET" || method === "HEAD"
-    ? new SkeinError("stalled", `The journal has not answered for ${seconds} s.`, details)
+    ? new SkeinError("stalled", `The journal has not responded for ${seconds} s.`, details)
     : new SkeinError(
         "outcome_unknown",
         `The outcome is still unknown after ${seconds} s.`,

@@ -141,7 +141,7 @@ function send(file: File, { method, headers }: IncomingMessage, response: Server
 
 function sayMissing(method: string, response: ServerResponse): void {
   const text =
-    "The dashboard has not been built. In a clone of the repository run: npm run build\n" +
+    "The dashboard has not been built. In a clone of the repository, run: npm run build\n" +
     "The API is at /v1, and `skein status` shows the cluster in a terminal.\n";
   response.writeHead(503, {
     "content-type": "text/plain; charset=utf-8",

@@ -27,7 +27,7 @@ export async function asLeader<T>(
 ): Promise<T> {
   const { loop } = context.master;
   const term = await requireLead(context, bytes);
-  const last = present(loop.peek(positionOf), "the position of a leader");
+  const last = present(loop.peek(positionOf), "the leader's position");
   const next = { ...last, index: last.index + 1 };
   // The next batch begins after the request has arrived. If it is stored in this term, that is proof enough.
   const isProven = () =>
@@ -73,8 +73,8 @@ export function dependsOnState(error: unknown): boolean {
 export async function confirmLead({ master, reads }: Confirming, term: number): Promise<void> {
   await reads.ready({ strong: true });
   if (master.loop.peek((state) => state.term) === term) return;
-  throw new SkeinError("stalled", "The leader changed while this request was handled.", {
-    hint: "Send it again.",
+  throw new SkeinError("stalled", "The leader changed while this request was being handled.", {
+    hint: "Retry the request.",
     retryAfter: 1,
   });
 }

@@ -83,12 +83,12 @@ export class Forwarder {
   }
 
   #send(response: ServerResponse, leader: string): void {
-    if (this.#open >= openMax) throw new Error(`${openMax} others are on their way there`);
+    if (this.#open >= openMax) throw new Error(`${openMax} other requests are already being forwarded`);
     const { method, url: path, headers: given } = response.req;
     const headers = { ...endToEnd(given), [forwardedHeader]: this.#proof };
     const onward = send({ agent: this.#agentFor(leader), method, path, headers });
     const body = new UploadBody(response, { receivedBytes: 0 });
-    const watch = this.#whenDeposed(() => onward.destroy(new Error("another master leads now")));
+    const watch = this.#whenDeposed(() => onward.destroy(new Error("the leader changed")));
     this.#open++;
     response.once("close", () => {
       this.#open--;
@@ -136,8 +136,8 @@ export class Forwarder {
 
   #fail(response: ServerResponse, cause: Error): void {
     if (response.headersSent) return;
-    const message = `This master stands by, and got no answer to the request from the leader: ${cause.message}.`;
-    const hint = "Send it again. A change may have been made, so repeat it with the same key.";
+    const message = `This master is a standby, and the leader did not respond to the forwarded request: ${cause.message}.`;
+    const hint = "Retry the request with the same key, because the change may already have been applied.";
     response.setHeader("connection", "close");
     sendRawProblem(response, new SkeinError("unreachable", message, { hint }), this.#newId());
   }

@@ -19,8 +19,8 @@ export function chosenFields(route: Route, query: unknown): readonly string[] | 
     if (known.includes(name)) continue;
     const near = nearest(name, known);
     const guess = near === undefined ? "" : `Did you mean ${near}? `;
-    throw new SkeinError("bad_request", `fields: there is no field ${JSON.stringify(name)} here.`, {
-      hint: `${guess}Fields here: ${known.join(", ")}.`,
+    throw new SkeinError("bad_request", `fields: unknown field ${JSON.stringify(name)}.`, {
+      hint: `${guess}Valid fields: ${known.join(", ")}.`,
       fields: [{ pointer: "/fields", detail: "an unknown field" }],
     });
   }

@@ -18,7 +18,7 @@ export interface Router {
 export function createRouter(app: FastifyInstance, requests: TokenRequests): Router {
   const all: string[] = [];
   app.addHook("onRoute", ({ method, url, config = {} }) => {
-    if (!("access" in config)) throw new Error(`the route ${url} does not say who may use it`);
+    if (!("access" in config)) throw new Error(`route ${url} does not declare who may use it`);
     all.push(`${String(method)} ${url.replace("::", ":")}`);
   });
   const route: Router["route"] = (access, options) => {
@@ -61,7 +61,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   changeJob: "change a job",
   sendEvent: "send an event to a job",
   sendNamedEvent: "send an event to a job",
-  attemptSteps: "record steps without the pass of an attempt",
+  attemptSteps: "record steps without an attempt's pass",
   part: "add inputs to a job",
   close: "close a job",
   cancelJob: "cancel a job",
@@ -73,20 +73,20 @@ export const acts: Partial<Record<RouteName, string>> = {
   cancelTask: "cancel a task",
   retryTask: "retry a task",
   markTask: "set the outcome of a task",
-  waits: "say that its attempt waits",
-  findCached: "ask the cache as a worker does",
+  waits: "report that its attempt is waiting",
+  findCached: "query the cache as a worker",
   pushLogs: "send logs",
   putPayload: "upload",
   postPayload: "upload",
   checkUpload: "upload",
   putSmallPayloads: "upload",
-  keep: "keep a value",
-  saved: "read what its task has saved",
-  save: "save a step",
+  keep: "store a value",
+  saved: "read its task's checkpoint",
+  save: "save a checkpoint",
   removeName: "remove a name",
   freeResults: "free the results of a job",
   cordonWorker: "cordon a worker",
-  forgetWorker: "forget a worker",
+  forgetWorker: "remove a worker",
   drainWorker: "drain a worker",
   poolBeat: "scale a pool",
   beginDrill: "run a drill",
@@ -103,7 +103,7 @@ export const acts: Partial<Record<RouteName, string>> = {
   pauseHook: "pause or resume a hook",
   removeHook: "remove a hook",
   hookWork: "read the work of a hook's job",
-  undoWork: "read the task that an undo is about",
+  undoWork: "read the original task of an undo",
   gateways: "call services",
   gatewayBeat: "act as a gateway",
   join: "be used to join",
@@ -111,5 +111,5 @@ export const acts: Partial<Record<RouteName, string>> = {
   leave: "revoke its own token",
   endTokens: "revoke tokens",
   tokens: "list tokens",
-  makeToken: "invite workers, and only an admin can make other tokens",
+  makeToken: "invite workers, and only an admin can create other tokens",
 };

@@ -59,12 +59,12 @@ function readCursor(
   const [, of = "", wall = "", at = ""] =
     /^([0-9a-f]{12})\.([0-9a-z]{1,11})\.(.*)$/s.exec(text) ?? [];
   if (of === "") {
-    throw new SkeinError("bad_request", "cursor: this is not a valid cursor.", {
-      hint: "Use the nextCursor of the previous page, unchanged.",
+    throw new SkeinError("bad_request", "cursor: invalid cursor.", {
+      hint: "Use the nextCursor from the previous page, unchanged.",
     });
   }
   if (of !== bond || !place.test(at)) {
-    throw new SkeinError("bad_request", "cursor: it belongs to another query.", {
+    throw new SkeinError("bad_request", "cursor: the cursor belongs to a different query.", {
       hint: "Use the same path, filter and sort as for the previous page, or start without a cursor.",
     });
   }

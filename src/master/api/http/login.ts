@@ -162,7 +162,7 @@ export class Login {
       return true;
     }
     if (request.headers["content-type"]?.split(";", 1)[0] !== "application/json") {
-      refuse(new SkeinError("unsupported_media", "A login must be application/json."));
+      refuse(new SkeinError("unsupported_media", "A login request must be application/json."));
       return true;
     }
     readBody(request).then((text) => this.#answer(text, response, refuse), refuse);
@@ -172,7 +172,7 @@ export class Login {
   #answer(text: string, response: ServerResponse, refuse: (error: SkeinError) => void): void {
     const code = codeIn(text);
     if (isProxied(response.req) && this.#codes.get(hashOf(code ?? ""))?.isForProxy === false) {
-      return refuse(notForProxy("the login of a token that was made without --via"));
+      return refuse(notForProxy("a login with a token that was created without --via"));
     }
     const session = code === undefined ? undefined : this.open(code);
     if (!session) {
@@ -238,7 +238,7 @@ async function readBody(request: IncomingMessage): Promise<string> {
   for await (const piece of request as AsyncIterable<Buffer>) {
     size += piece.length;
     if (size > bodyBytesMax)
-      throw new SkeinError("too_large", "The body is too large for a login.");
+      throw new SkeinError("too_large", "The login request body is too large.");
     pieces.push(piece);
   }
   return Buffer.concat(pieces).toString();

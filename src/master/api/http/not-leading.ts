@@ -6,9 +6,9 @@ import type { Master } from "../../wiring/parts.ts";
 
 export function notLeading(master: Pick<Master, "loop" | "leadership" | "identity">): SkeinError {
   const leader = freshLeader(master);
-  if (!leader) return new SkeinError("not_leading", "This master does not lead.");
+  if (!leader) return new SkeinError("not_leading", "This master is not the leader.");
   const [address] = leader.addresses;
-  return new SkeinError("not_leading", `This master stands by; ${leader.id} leads.`, {
+  return new SkeinError("not_leading", `This master is a standby; the leader is ${leader.id}.`, {
     ...(address === undefined ? {} : { leader: address }),
   });
 }

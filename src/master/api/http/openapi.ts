@@ -62,7 +62,7 @@ function operation(name: RouteName, route: Route): Json {
     ...requestBody(route),
     responses: {
       [route.status ?? 200]: answerOf(route, isMomentRoute(name)),
-      ...(name === "payload" ? { 206: { description: "The range asked for" } } : {}),
+      ...(name === "payload" ? { 206: { description: "The requested range" } } : {}),
       ...(hasTag(route)
         ? { 304: { description: "The ETag in If-None-Match is still current" } }
         : {}),
@@ -85,16 +85,16 @@ const listTexts: Readonly<Record<string, string>> = {
   fields: "Comma-separated names of the item fields to return. Defaults to all.",
   cursor: "The nextCursor of the previous page, with the same query.",
   limit: "The maximum number of items.",
-  wait: "The longest time to wait, in milliseconds.",
+  wait: "The maximum time to wait, in milliseconds.",
   waited:
-    "Also say what the task waited for before its last attempt started. The time of each reason is an estimate.",
+    "Also report what the task waited for before its last attempt started. The duration of each reason is an estimate.",
 };
 
 function atText(name: MomentRoute): string {
   const absent = absentFields[name].join(", ");
   return (
-    "Answer for this moment: a time such as 2026-11-17T14:03:00Z, or the id of an event. " +
-    `The response has the field asOf and the header Skein-At${absent === "" ? "" : `, and lacks ${absent}`}.`
+    "Return the state as of this point in time: a timestamp such as 2026-11-17T14:03:00Z, or the id of an event. " +
+    `The response has the field asOf and the header Skein-At${absent === "" ? "" : `, and omits ${absent}`}.`
   );
 }
 
@@ -149,8 +149,8 @@ function headersOf(name: RouteName, route: Route): Json[] {
   }
   if (name === "payload") return [header("Range", "One range of bytes.")];
   if (!hasTag(route)) return [];
-  const known = header("If-None-Match", "The ETag of a response that the client has.");
-  const wait = header("Prefer", "wait=30 waits up to 30 seconds for the job to end, like ?wait.");
+  const known = header("If-None-Match", "The ETag of the client's cached response.");
+  const wait = header("Prefer", "wait=30 waits up to 30 seconds for the job to finish, like ?wait.");
   return name === "job" ? [known, wait] : [known];
 }
 
@@ -196,7 +196,7 @@ function isText(type: string): boolean {
 const stampHeaders: Json = Object.fromEntries(
   Object.entries({
     "Skein-Term": "The last term that this master has applied",
-    "Skein-Index": "The last batch of the journal that it has applied",
+    "Skein-Index": "The last journal batch that it has applied",
     "Skein-Age-Ms":
       "How stale its state may be, in ms. On a leader, the time since its last append",
   }).map(([name, description]) => [name, { description, schema: { type: "integer" } }]),
@@ -205,7 +205,7 @@ const stampHeaders: Json = Object.fromEntries(
 const momentHeaders: Json = {
   "Skein-At": {
     description:
-      "With at: the moment. Refuse a response without it, because an older master ignores at",
+      "With at: the point in time. Reject a response without it, because older masters ignore at",
     schema: { type: "string" },
   },
 };
@@ -228,15 +228,15 @@ const problemSchema: Json = {
     retryable: { type: "boolean" },
     instance: { type: "string", description: "The request's id, as in the master's log" },
     leader: { type: "string", description: "For not_leading: the leader's address" },
-    job: { type: "string", description: "For key_reused: the job that the key stands for" },
+    job: { type: "string", description: "For key_reused: the job that the key belongs to" },
     bundle: { type: "string", description: "For key_reused: the hash of that job's bundle" },
     files: {
       type: "array",
       items: { type: "object" },
       description: "For key_reused: the files of that job's command",
     },
-    ended: { type: "boolean", description: "For unauthorized: the token has ended or expired" },
-    waits: { type: "boolean", description: "For the pass of a task: ask again until it works" },
+    ended: { type: "boolean", description: "For unauthorized: the token was revoked or has expired" },
+    waits: { type: "boolean", description: "For a task's pass: retry until the request succeeds" },
     failure: { type: "string", description: "For start_failed: ended, not_ready or no_room" },
     errors: {
       type: "array",

@@ -46,7 +46,7 @@ export class PackageDownload {
       response.setHeader("cache-control", "no-store");
       if (bytes) return send(bytes, method, response);
       response.writeHead(503, { "content-type": "text/plain; charset=utf-8" });
-      response.end(`This master cannot pack its installation. Its log says why. ${todo}\n`);
+      response.end(`This master failed to package its installation. See its log for details. ${todo}\n`);
     });
     return true;
   }
@@ -57,12 +57,12 @@ export class PackageDownload {
     try {
       const { bytes, leftOut } = await packInstallation(root, version);
       if (leftOut.length > 0) {
-        const what = `${packagePath} leaves out files that are missing or were edited since the build`;
+        const what = `${packagePath} omits files that are missing or were edited since the build`;
         log.warn(what, { count: leftOut.length, first: leftOut[0] });
       }
       return bytes;
     } catch (error) {
-      log.warn(`${packagePath} cannot be served`, { root, why: asError(error).message, todo });
+      log.warn(`failed to serve ${packagePath}`, { root, why: asError(error).message, todo });
       this.#packAgainAt = clock.now() + packAgainMs;
       return undefined;
     }

@@ -72,16 +72,16 @@ function readiness(master: Probed): Check[] {
   const leader = loop.leads || freshLeader(master) !== undefined;
   const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
   const stopped = loop.halted ? "this master has stopped" : undefined;
-  const lag = `its state may be ${seconds(ageMs)} old, more than ${seconds(limits.readyLagMs)}`;
+  const lag = `its state may be ${seconds(ageMs)} old, which exceeds ${seconds(limits.readyLagMs)}`;
   return [
-    { name: "leader", trouble: stopped ?? (leader ? undefined : "no master is known to lead") },
+    { name: "leader", trouble: stopped ?? (leader ? undefined : "there is no known leader") },
     { name: "state", trouble: loop.rebuilding ? "it is being rebuilt" : undefined },
     { name: "lag", trouble: ageMs < limits.readyLagMs ? undefined : lag },
     {
       name: "archive",
       trouble: archive.trouble && `it cannot be written: ${archive.trouble.message}`,
     },
-    { name: "leaving", trouble: master.isLeaving ? "this master is being stopped" : undefined },
+    { name: "leaving", trouble: master.isLeaving ? "this master is shutting down" : undefined },
     ...(master.journal.engine === "postgres" ? [linked(master)] : []),
   ];
 }
@@ -98,10 +98,10 @@ function leading({ loop, leadership, isLeaving }: Probed): Check[] {
   return [
     {
       name: "leads",
-      trouble: loop.leads && !loop.halted ? undefined : "this master does not lead",
+      trouble: loop.leads && !loop.halted ? undefined : "this master is not the leader",
     },
-    { name: "lease", trouble: isFresh ? undefined : "the journal has not answered in time" },
-    { name: "leaving", trouble: isLeaving ? "this master is being stopped" : undefined },
+    { name: "lease", trouble: isFresh ? undefined : "the journal did not respond in time" },
+    { name: "leaving", trouble: isLeaving ? "this master is shutting down" : undefined },
   ];
 }
 

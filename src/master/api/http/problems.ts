@@ -51,7 +51,7 @@ export function createErrorHandler(
     const known = toSkeinError(error, request);
     if (!known || known.kind.status === 500) {
       const { id: requestId, method, url } = request;
-      log.error("a request failed", { requestId, method, url, error: known?.cause ?? error });
+      log.error("request failed", { requestId, method, url, error: known?.cause ?? error });
     }
     if (known?.code === "forbidden" || known?.code === "unauthorized") {
       const refused = { code: known.code, detail: known.message, instance: request.id };
@@ -61,7 +61,7 @@ export function createErrorHandler(
     if (!request.raw.complete) reply.header("connection", "close");
     const told = known
       ? withEngineAdvice(master, heldIfFull(master, request, known))
-      : new SkeinError("internal", "The master could not do this.");
+      : new SkeinError("internal", "The master failed to process the request.");
     // The client of a proxy cannot reach the leader's own address.
     if (isProxied(request.raw)) return void sendProblem(reply, withoutLeader(told));
     // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
@@ -127,11 +127,11 @@ function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | und
     const most = request.routeOptions.bodyLimit;
     return new SkeinError(
       "too_large",
-      `The body is larger than the ${most} bytes that this route takes.`,
+      `The body exceeds this route's limit of ${most} bytes.`,
     );
   }
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
-    return new SkeinError("unsupported_media", "The body's content type is not known here.");
+    return new SkeinError("unsupported_media", "The request's content type is not supported.");
   }
   if (statusCode === undefined || statusCode >= 500) return undefined;
   return new SkeinError("bad_request", error.message);

@@ -28,8 +28,8 @@ export function checkForProxy(request: IncomingMessage, { party }: Bearer): Skei
 }
 
 export function notForProxy(what: string): SkeinError {
-  const message = `The proxy port does not admit ${what}, because a proxy can read what passes it.`;
+  const message = `The proxy port does not accept ${what}, because a proxy can read the traffic.`;
   return new SkeinError("forbidden", message, {
-    hint: "Use a token from `skein token create NAME --via URL`. All others belong on the master's own port.",
+    hint: "Use a token from `skein token create NAME --via URL`. Other tokens work only on the master's main port.",
   });
 }

@@ -110,14 +110,14 @@ export class Reads {
 }
 
 function olderCopy(seen: number, index: number): SkeinError {
-  const what = `An older copy of this cluster's data was put back: its journal ends at batch ${index}`;
-  return new SkeinError("older_copy", `${what}, and you have seen more, up to batch ${seen}.`);
+  const what = `This cluster was restored from an older copy of its data: its journal ends at batch ${index}`;
+  return new SkeinError("older_copy", `${what}, but this client has already seen batch ${seen}.`);
 }
 
 function tooFar(index: number, applied: number): SkeinError {
   const seconds = limits.atLeastMs / 1_000;
-  const message = `Batch ${index} is not applied here after ${seconds} s: this master is at batch ${applied}.`;
-  return new SkeinError("stalled", message, { hint: "Ask another master; it may have it." });
+  const message = `Batch ${index} was not applied within ${seconds} s: this master is at batch ${applied}.`;
+  return new SkeinError("stalled", message, { hint: "Try another master, which may have applied it." });
 }
 
 // ── moments ──────────────────────────────────────────────────────────────────────────────
@@ -156,20 +156,20 @@ export function askedMoment(
   if (wait !== undefined || (route === "job" && preferredWaitMs(request) !== undefined)) {
     throw new SkeinError(
       "bad_request",
-      "A request for a moment cannot wait: the past does not change.",
+      "A request for a past state cannot wait, because the past does not change.",
       {
-        hint: "Leave out either wait or at.",
+        hint: "Omit either wait or at.",
       },
     );
   }
-  return { route, when: present(parseWhen(text), "a valid moment") };
+  return { route, when: present(parseWhen(text), "a valid point in time") };
 }
 
 function noMoments({ method, url }: FastifyRequest): SkeinError {
   const path = url.split("?", 1)[0]?.slice(0, 200);
-  return new SkeinError("bad_request", `${method} ${path} cannot answer for a moment.`, {
+  return new SkeinError("bad_request", `${method} ${path} does not support point-in-time queries.`, {
     hint:
-      "`at` works on GET of /v1/status, and of jobs, tasks, workers, queues, services and schedules: their lists, each one, and why. " +
-      "Results, errors and logs never change, so ask for them without it.",
+      "`at` is supported on GET /v1/status, and on the list, detail and why routes of jobs, tasks, workers, queues, services and schedules. " +
+      "Results, errors and logs never change, so request them without it.",
   });
 }

@@ -59,7 +59,7 @@ export function typeText(schema: JsonSchema): string {
   if (alternatives) return [...new Set(alternatives.map(typeText))].join(" or ") + preset;
   if (items) return `list of ${typeText(items)}${preset}`;
   if (schema.type === "object" && typeof additionalProperties === "object") {
-    return `names to ${typeText(additionalProperties)}${preset}`;
+    return `map of ${typeText(additionalProperties)}${preset}`;
   }
   const type = schema.type ?? "any JSON";
   const name = typeof type === "string" ? type : type.join(" or ");

@@ -52,7 +52,7 @@ export function clientErrorHandler(
   // A pooled connection that was never used may time out just as a client sends on it, so that client must retry.
   const refusal =
     status === 408
-      ? new SkeinError("unreachable", why, { hint: "Send it again." })
+      ? new SkeinError("unreachable", why, { hint: "Retry the request." })
       : new SkeinError("bad_request", why);
   const problem = { ...toProblem(refusal), status };
   const body = JSON.stringify(problem);
@@ -62,7 +62,7 @@ export function clientErrorHandler(
 
 function notHttp(code: string | undefined): [line: string, why: string] {
   if (code === "HPE_HEADER_OVERFLOW") {
-    const why = `The headers are larger than ${headerBytesMax} bytes.`;
+    const why = `The headers exceed ${headerBytesMax} bytes.`;
     return ["431 Request Header Fields Too Large", why];
   }
   if (code === "ERR_HTTP_REQUEST_TIMEOUT") {

@@ -45,7 +45,7 @@ export async function streamResponse(
       sendRawProblem(response, heldIfFull(context.master, reply.request, error), reply.request.id);
     } else if (!isReaderGone(error)) {
       const { id: requestId, url } = reply.request;
-      context.master.log.error("a stream failed", { requestId, url, error });
+      context.master.log.error("stream failed", { requestId, url, error });
       response.destroy();
     }
   } finally {

@@ -54,7 +54,7 @@ export class UploadBody implements AsyncIterable<Uint8Array>, Disposable {
         yield piece;
       }
     } catch (cause) {
-      throw new SkeinError("bad_request", "The upload ended early.", { cause });
+      throw new SkeinError("bad_request", "The upload was interrupted.", { cause });
     } finally {
       clearTimeout(this.#silence);
     }

@@ -16,7 +16,7 @@ function detailOf(issue: Issue): string {
       return `must ${bound("at most", Number(issue.maximum), issue.origin)}`;
     case "invalid_type":
       if (issue.message.endsWith("received undefined")) return "is missing";
-      return `must be ${kinds[issue.expected] ?? `of the type ${issue.expected}`}`;
+      return `must be ${kinds[issue.expected] ?? `of type ${issue.expected}`}`;
     case "invalid_value":
       return `must be ${issue.values.map((value) => JSON.stringify(value)).join(" or ")}`;
     case "invalid_key":
@@ -51,7 +51,7 @@ function bound(which: string, limit: number, origin: string): string {
 }
 
 const kinds: Readonly<Record<string, string>> = {
-  int: "a whole number",
+  int: "an integer",
   number: "a number",
   string: "a string",
   boolean: "true or false",
@@ -120,7 +120,7 @@ export function decodeJson(bytes: Uint8Array): { readonly text: string; readonly
     const why = error instanceof SyntaxError ? error.message : "it is not UTF-8";
     // V8 quotes the text around some mistakes, and that may be a secret.
     const said = why.endsWith("is not valid JSON") ? "it has an unexpected character" : why;
-    throw new SkeinError("bad_request", `The body is not JSON: ${said}`);
+    throw new SkeinError("bad_request", `The body is not valid JSON: ${said}`);
   }
 }
 
@@ -144,6 +144,6 @@ export function exactField(bytes: Uint8Array, name: string, value: unknown): str
 /** For plain JSON from a caller. A slot would take a tag for a file or a date. @throws SkeinError `invalid` */
 export function refuseTags(json: string, what: string): void {
   if (!/[{,]"\$skein":/.test(json)) return;
-  const message = `${what} has the key "$skein", which Skein keeps for itself.`;
+  const message = `${what} contains the reserved key "$skein".`;
   throw new SkeinError("invalid", message, { hint: "Rename it." });
 }

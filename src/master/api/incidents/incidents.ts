@@ -34,7 +34,7 @@ export async function handleIncidents(
   const found = incidents.filter((one) => overlaps(one, span)).toReversed();
   const items = found.slice(0, pastLimits.incidentsListed);
   const from = Math.max(wholeSince, found[items.length]?.since ?? 0);
-  const partial = `Incidents before ${sentenceTime(from)} may be missing or incomplete, because there is too much to read.`;
+  const partial = `Incidents before ${sentenceTime(from)} may be missing or incomplete, because there is too much history to scan.`;
   return { items: items.map(incidentView), ...(from > span.since && { partial }) };
 }
 
@@ -43,8 +43,8 @@ export async function handleReport(
   { query, reply }: Call<"report">,
 ): Promise<ReportView> {
   if (query.incident !== undefined && (query.since ?? query.until) !== undefined) {
-    throw new SkeinError("bad_request", "An incident has its own span.", {
-      hint: "Give either the incident, or since and until.",
+    throw new SkeinError("bad_request", "An incident already defines its time range.", {
+      hint: "Specify either an incident, or since and until.",
     });
   }
   const left = untilClosed(reply);
@@ -52,7 +52,7 @@ export async function handleReport(
   const { incidents } = await incidentsAt(context);
   if (query.incident === undefined) {
     const found = incidents.filter((one) => overlaps(one, span));
-    // What had been going on before the span is not its news.
+    // What was already in progress before the span is not its news.
     const ordered = found.toSorted(
       (a, b) => Number(a.since < span.since) - Number(b.since < span.since),
     );
@@ -108,7 +108,7 @@ function findIncident(incidents: readonly Incident[], id: string): Incident {
     incidents.find((one) => one.id === id) ?? incidents.find((one) => one.findings.some(has));
   if (found) return found;
   throw new SkeinError("not_found", `There is no incident ${JSON.stringify(id)}.`, {
-    hint: "`skein incident` lists them, and `skein incident --since 2h` reports on any span.",
+    hint: "`skein incident` lists them, and `skein incident --since 2h` reports on any time range.",
   });
 }
 
@@ -126,7 +126,7 @@ async function spanOf(
   const since = (await wallOf(context, query.since)) ?? until - defaultMs;
   if (since <= until) return { since, until };
   const what = since > now ? "begins in the future" : "ends before it begins";
-  throw new SkeinError("bad_request", `That span ${what}.`, { hint: "Give an earlier beginning." });
+  throw new SkeinError("bad_request", `The time range ${what}.`, { hint: "Specify an earlier start time." });
 }
 
 async function wallOf(

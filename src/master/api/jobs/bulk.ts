@@ -2,7 +2,7 @@
 // checked against the expected count, and then changed one by one. There is no rollback: the response names
 // each failure, and the request can be repeated. For a submitter, the filter matches only its own jobs.
 // That holds for named jobs too, so that a person's "cancel everything" spares the app. The note counts the others.
-// The jobs of services never match, so that a script that cancels everything goes on working beside them.
+// The jobs of services never match, so that a script that cancels everything keeps working beside them.
 
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
@@ -72,7 +72,7 @@ export async function handleCancelJobs(
 function stillComing([newest, ...others]: readonly Match[]): string | undefined {
   if (!newest) return undefined;
   const more = others.length === 0 ? "1 more job was" : `${others.length + 1} more jobs were`;
-  return `${more} submitted meanwhile, the last by ${whom(newest.by)}. Stop that program, and cancel again.`;
+  return `${more} submitted in the meantime, most recently by ${whom(newest.by)}. Stop that program, then cancel again.`;
 }
 
 export async function handleRetryJobs(
@@ -156,20 +156,20 @@ export function joined(...notes: (string | undefined)[]): string | undefined {
 
 function leftToOwners(jobs: number): string | undefined {
   if (jobs === 0) return undefined;
-  const which = jobs === 1 ? "1 job of another name is" : `${jobs} jobs of other names are`;
-  return `${which} left alone, because only an operator's filter reaches those. A submitter can change a named job by its id.`;
+  const which = jobs === 1 ? "1 job submitted by another user was" : `${jobs} jobs submitted by other users were`;
+  return `${which} skipped, because only an operator's filter matches other users' jobs. A submitter can change a named job by its id.`;
 }
 
 function leftAlone({ items: [first], total }: ListPage<JobView>): string | undefined {
   if (!first) return undefined;
-  const which = total === 1 ? `${first.task} is` : `${first.task} and ${total - 1} more are`;
-  return `${which} left alone, because only \`skein service\` changes the versions of services.`;
+  const which = total === 1 ? `${first.task} was` : `${first.task} and ${total - 1} more were`;
+  return `${which} skipped, because only \`skein service\` can change service versions.`;
 }
 
 function checkCount(count: number, expected: number | undefined): void {
   if (expected === undefined || count === expected) return;
-  const message = `${count} jobs match, not ${expected}: nothing was done.`;
-  const hint = `Check which jobs match now, then expect ${count}.`;
+  const message = `${count} jobs match, not ${expected}. Nothing was changed.`;
+  const hint = `Check which jobs match now, then retry with an expected count of ${count}.`;
   throw new SkeinError("count_differs", message, { hint });
 }
 

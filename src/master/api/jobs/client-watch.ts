@@ -82,7 +82,7 @@ export class ClientWatch {
 
   #giveUp(job: number, ifGone: "close" | "cancel"): void {
     const { loop, log } = this.#o.master;
-    log.info("the client of an open job is silent", { job, ifGone });
+    log.info("client of an open job stopped responding", { job, ifGone });
     this.#heard.delete(job);
     const drill = loop.peek(({ jobs }) => jobs.get(job));
     // The workers of a drill that was killed must be forgotten, too.
@@ -94,7 +94,7 @@ export class ClientWatch {
         ? ({ kind: "close", job, parts: null } as const)
         : ({ kind: "cancelJob", job, reason: "clientGone" } as const);
     loop.request(request, 64, (answer) => {
-      if (!answer.ok) log.warn("an open job could not be ended", { job, why: answer.message });
+      if (!answer.ok) log.warn("failed to end an open job", { job, why: answer.message });
     });
   }
 }

@@ -55,7 +55,7 @@ export function requestSubmit(
         if (archived.size === request.archived.size) answered(answer);
         else requestSubmit(context, { ...request, archived }, bytes, answered);
       },
-      () => answered(refuse("stalled", "The job it waits for cannot be looked up. Send it again.")),
+      () => answered(refuse("stalled", "The job it depends on could not be looked up. Retry the request.")),
     );
   });
 }
@@ -85,7 +85,7 @@ function resolved(
     const found = upstreams[i];
     if (!found && gone === "leave out") continue;
     if (!found) {
-      throw new SkeinError("unknown_dependency", `The job it waits for, ${ref}, does not exist.`);
+      throw new SkeinError("unknown_dependency", `The job it depends on, ${ref}, does not exist.`);
     }
     const { id, ended } = found;
     after.push(on ? { job: id, mode, on } : { job: id, mode });
@@ -102,8 +102,8 @@ async function upstream(context: ApiContext, ref: string): Promise<Upstream | un
       number,
       ({ id, ended, spec: { serves } }) => {
         if (!serves) return { id, ended: ended as string };
-        const message = `Job ${ref} is a version of the service ${serves.service}, and never succeeds.`;
-        throw new SkeinError("invalid", message, { hint: "Wait for another job, or for none." });
+        const message = `Job ${ref} is a version of service ${serves.service}, so it never succeeds.`;
+        throw new SkeinError("invalid", message, { hint: "Depend on another job, or remove the dependency." });
       },
       ({ id, state }) => ({ id, ended: state ?? "" }),
     );

@@ -16,14 +16,14 @@ import {
 /** @throws SkeinError `too_large` */
 export function hashLayers(sent: z.output<typeof environmentSchema>): JobEnvironment {
   if (sent.layers.length > limits.layersMax) {
-    const message = `An environment has at most ${limits.layersMax} layers, not ${sent.layers.length}.`;
-    throw new SkeinError("too_large", message, { hint: "Join some of them." });
+    const message = `An environment can have at most ${limits.layersMax} layers, not ${sent.layers.length}.`;
+    throw new SkeinError("too_large", message, { hint: "Merge some of the layers." });
   }
   let before = "";
   const layers = sent.layers.map((layer) => {
     if (layer.files.length > limits.commandFilesMax) {
-      const message = `Layer ${layer.name} has more than ${limits.commandFilesMax} files or folders.`;
-      throw new SkeinError("too_large", message, { hint: "Send their folder, which counts once." });
+      const message = `Layer ${layer.name} has more than ${limits.commandFilesMax} files or directories.`;
+      throw new SkeinError("too_large", message, { hint: "Send their parent directory instead, which counts as one." });
     }
     const files = layer.files.map((one) => [one.name, one.hash, one.encoding, !!one.executable]);
     before = hash("sha256", JSON.stringify([before, files, layer.prepare, sent.revision]));

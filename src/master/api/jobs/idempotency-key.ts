@@ -8,7 +8,7 @@ import { clientKeyPrefix, parseClientKey } from "../../../protocol/headers/own-h
 import { bearerOf, type Bearer } from "../../access/bearer.ts";
 
 const keyCharsMax = 255;
-const reserved = `An Idempotency-Key of your own may not begin with "${clientKeyPrefix}".`;
+const reserved = `A custom Idempotency-Key must not begin with "${clientKeyPrefix}".`;
 
 export interface KeySource {
   readonly request: Pick<FastifyRequest, "headers" | "raw">;
@@ -49,7 +49,7 @@ function headerKey(header: unknown): string | undefined {
   if (header.length > keyCharsMax) {
     throw new SkeinError(
       "bad_request",
-      `An Idempotency-Key has at most ${keyCharsMax} characters.`,
+      `An Idempotency-Key can have at most ${keyCharsMax} characters.`,
     );
   }
   // The draft standard puts the key in quotes.

@@ -31,8 +31,8 @@ export function toPart(lines: Uint8Array, payloads: readonly string[]): PartInpu
   const whole = withLineEnd(lines);
   const cuts = cutLines(whole);
   if (whole.length > limits.partBytesMax || cuts.length > 1) {
-    throw new SkeinError("too_large", `A part has at most ${limits.partBytesMax} bytes.`, {
-      hint: "Cut the inputs into smaller parts, at line ends.",
+    throw new SkeinError("too_large", `A part can have at most ${limits.partBytesMax} bytes.`, {
+      hint: "Split the inputs into smaller parts at line boundaries.",
     });
   }
   return {
@@ -79,7 +79,7 @@ function cutLines(bytes: Uint8Array): Cut[] {
   }
   if (count > 0) cuts.push({ from, to: start, count });
   if (task > limits.tasksPerJobMax) {
-    throw new SkeinError("too_large", `A job has at most ${limits.tasksPerJobMax} tasks.`);
+    throw new SkeinError("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`);
   }
   return cuts;
 }
@@ -96,7 +96,7 @@ function checkLine(bytes: Uint8Array, start: number, end: number, task: number):
     throw new SkeinError("bad_line", `Line ${task + 1} of the inputs is empty.`);
   }
   if (end - start > limits.inlineBytesMax && !listsFiles(bytes.subarray(start, end))) {
-    const message = `Input ${task} has ${end - start} bytes, more than ${limits.inlineBytesMax}.`;
+    const message = `Input ${task} is ${end - start} bytes, which exceeds the limit of ${limits.inlineBytesMax}.`;
     throw new SkeinError("too_large", message, {
       hint: `Store it with PUT /v1/payloads/{hash} and send @{"stored":{"hash":…,"size":…}}.`,
     });

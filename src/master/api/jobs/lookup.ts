@@ -37,7 +37,7 @@ export function ambiguousJob(ref: string, ids: readonly string[]): SkeinError {
     .slice(0, matchesMax - 1)
     .join(", ");
   const more = ids.length >= matchesMax ? " and more" : "";
-  return new SkeinError("ambiguous", `${ref} may be ${shown}${more}.`);
+  return new SkeinError("ambiguous", `${ref} is ambiguous: it matches ${shown}${more}.`);
 }
 
 export function matchesIn(state: State, ref: string): Map<string, number> {
@@ -85,14 +85,14 @@ export function jobIsGone(): SkeinError {
 export async function checkArchived({ master }: ApiContext, job: number): Promise<void> {
   const { lacks } = master.archive;
   if (lacks.length === 0 || (await master.archive.job(job)).length > 0) return;
-  const text = `Job ${job} began in batches that the archive lacks: ${rangesText(lacks)}.`;
+  const text = `Job ${job} was created in batches that are missing from the archive: ${rangesText(lacks)}.`;
   throw new SkeinError("archive_gone", text);
 }
 
 /** Returns the `partial` note for reads from an archive that lacks some batches. */
 export function lackingPart({ lacks }: Pick<Archive, "lacks">): string | undefined {
   if (lacks.length === 0) return undefined;
-  return `This master's archive lacks what was recorded in batches ${rangesText(lacks)}.`;
+  return `This master's archive is missing batches ${rangesText(lacks)}.`;
 }
 
 /** Returns the job's view if it is retired, in which case nothing can change it. */

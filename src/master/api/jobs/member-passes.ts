@@ -24,8 +24,8 @@ export function memberBearers(
     const bearer = token?.pass && passes.known(token.secret, token.pass);
     if (bearer && !bearer.isAborted) return bearer;
     // A final refusal needs the journal's end, which the other members must not wait for.
-    throw new SkeinError("unauthorized", "This master does not know the pass of this member.", {
-      hint: "Send it as the token of a request of its own, whose answer says why.",
+    throw new SkeinError("unauthorized", "This master does not recognize this member's pass.", {
+      hint: "Send it as the token of a separate request to see the reason.",
     });
   }
 }

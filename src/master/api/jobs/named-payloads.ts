@@ -71,9 +71,9 @@ async function makeLasting(master: Master, hashes: readonly string[]): Promise<v
   );
   if (due.length > 0 && !loop.leads) throw notLeading(master);
   if (due.some((hash) => blobs.readers(hash).length === 0 && !copies.has(hash))) {
-    const message = "A file of this request is not in the store yet, and its worker is away.";
+    const message = "A file in this request is not in the store yet, and its worker is unavailable.";
     throw new SkeinError("worker_away", message, {
-      hint: "Start that worker, or put the file again.",
+      hint: "Start that worker, or upload the file again.",
     });
   }
   await Promise.all(due.map((hash) => relay.uploads.secure(hash)));
@@ -103,19 +103,19 @@ function missingError(
   const isCode = code?.kind === "function" && lacks.has(code.bundle);
   if (retryOf !== undefined && !isCode) {
     const message = `${file?.name ?? "An input"} of job ${retryOf} is no longer stored.`;
-    return new SkeinError("payload_missing", message, { fields, hint: "Submit the work again." });
+    return new SkeinError("payload_missing", message, { fields, hint: "Resubmit the work." });
   }
   if (file) {
     const where = blobs.whereabouts(file.hash);
     const isAway = where.workers.length > 0;
     const isLost = isAway || blobs.isNeeded(file.hash);
-    const what = isAway ? "cannot be read now" : "is no longer stored";
-    const why = isLost ? whereText(where) : "Nothing had used it for an hour.";
+    const what = isAway ? "is currently unavailable" : "is no longer stored";
+    const why = isLost ? whereText(where) : "It had not been used for an hour.";
     return new SkeinError("payload_missing", `${file.name} ${what}. ${why}`, {
       fields,
       hint: isLost
-        ? "If you still have the file, put it again."
-        : "Put it again, or keep it under a name.",
+        ? "If you still have the file, upload it again."
+        : "Upload it again, or store it under a name.",
     });
   }
   const others = missing.length > 1 ? ` and ${missing.length - 1} more` : "";

@@ -39,7 +39,7 @@ export async function handleOutcomes(
 ): Promise<RouteResponse<"outcomes">> {
   const { params, query, request, reply } = call;
   const after = query.after === undefined ? start : parsePosition(query.after);
-  if (!after) throw new SkeinError("bad_request", "after: a position is written index.n");
+  if (!after) throw new SkeinError("bad_request", "after: a position must have the form index.n");
   const format = wantsLines(request) ? lineFormat : blockFormat;
   await context.reads.checkReached(after.index);
   const job = await findJob(context, params.job);

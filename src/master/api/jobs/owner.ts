@@ -49,5 +49,5 @@ function mayUseAllNamed({ master }: ApiContext, { pass }: Bearer, use: Use): boo
 
 export function requireOwner(bearer: Bearer, owner: string): void {
   if (owner === bearer.name) return;
-  requireAccess(bearer, { may: may.operate, act: "change a job that somebody else submitted" });
+  requireAccess(bearer, { may: may.operate, act: "change a job submitted by another user" });
 }

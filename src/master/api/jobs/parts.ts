@@ -62,7 +62,7 @@ async function archivedPart(
   }
   const found = await context.master.archive.inputs(job, first, input.count);
   if (Buffer.compare(found.bytes, input.bytes) === 0) return { tasks };
-  throw new SkeinError("part_differs", `Job ${id} has different inputs from task ${first} on.`);
+  throw new SkeinError("part_differs", `Job ${id} has different inputs starting at task ${first}.`);
 }
 
 export async function handleClose(context: ApiContext, call: Call<"close">): Promise<JobView> {

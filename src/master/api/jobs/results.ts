@@ -183,7 +183,7 @@ class ResultLines {
       // Only the leader can tell. The client is redirected, or disconnected if the response has started.
       const away = master.loop.leads ? finder.mayReturn(hash) : notLeading(master);
       if (away) throw away;
-      return this.#gone(task, "it is gone");
+      return this.#gone(task, "it no longer exists");
     }
     for await (const piece of pieces) {
       await this.#flush();

@@ -61,7 +61,7 @@ async function viewIfKept(context: ApiContext, id: string): Promise<JobView | un
 function findRetry(context: ApiContext, id: string, retriedBy: string): Promise<number> {
   return findJob(context, retriedBy).catch((error: unknown) => {
     if (!isNotFound(error)) throw error;
-    const message = `Job ${id} was retried by job ${retriedBy}, which is no longer kept.`;
+    const message = `Job ${id} was retried by job ${retriedBy}, which is no longer retained.`;
     throw new SkeinError("conflict", message, { hint: "Enqueue the work again." });
   });
 }

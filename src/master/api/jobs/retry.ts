@@ -88,9 +88,9 @@ export async function retry(
   );
   if (source.spec.serves) throw toError(refuseVersion(source));
   if (mode.kind === "from" && !source.ended) {
-    const message = `Job ${source.id} has not ended, and --from makes a new job.`;
+    const message = `Job ${source.id} has not finished, and --from creates a new job.`;
     const hint =
-      "Cancel it first, even if it is held. The retry keeps the steps before the one that you name.";
+      "Cancel it first, even if it is held. The retry keeps the steps before the one you specify.";
     throw new SkeinError("conflict", message, { hint });
   }
   const key = request.keyOf(`${source.spec.namespace} retry`, Buffer.from(`retry ${source.id}`));
@@ -98,15 +98,15 @@ export async function retry(
     return seeJob(context, number, jobView, viewOfRow);
   }
   if (!source.ended) {
-    throw new SkeinError("conflict", `Job ${source.id} has not ended.`, {
+    throw new SkeinError("conflict", `Job ${source.id} has not finished.`, {
       // A cancel of the flow would lose the steps that have succeeded.
       hint: source.hasChildren
-        ? "To repeat a held step, retry that step's own job. `skein job list --children --filter asks:true` finds it."
-        : "Wait for it to end, or cancel it first.",
+        ? "To retry a held child, retry the child's own job. Find it with `skein job list --children --filter asks:true`."
+        : "Wait for it to finish, or cancel it first.",
     });
   }
   if (request.again && !isNamed(source)) {
-    const message = `Job ${source.id} is not a named job, so only its failed tasks can run again.`;
+    const message = `Job ${source.id} is not a named job, so only its failed tasks can be retried.`;
     throw new SkeinError("invalid", message, { hint: "Submit a new job." });
   }
   return whenStopped(context.clock, () =>
@@ -117,13 +117,13 @@ export async function retry(
 function modeOf({ fromStart, again, from, later }: RetryRequest): RetryMode {
   const startsOver = fromStart === true || again === true;
   if (from === undefined && later !== undefined) {
-    const hint = "Name the step with --from, or leave out --later.";
-    throw new SkeinError("invalid", "--later has no meaning without --from.", { hint });
+    const hint = "Specify the step with --from, or omit --later.";
+    throw new SkeinError("invalid", "--later requires --from.", { hint });
   }
   if (from === undefined) return { kind: startsOver ? "fromStart" : "resume" };
   if (!startsOver) return { kind: "from", from, later };
   const message = `--from keeps the earlier steps, and ${again ? "--again" : "--from-start"} repeats them.`;
-  throw new SkeinError("invalid", message, { hint: "Leave out one of the two options." });
+  throw new SkeinError("invalid", message, { hint: "Use only one of the two options." });
 }
 
 /** The only task of a named job may run again however it ended. */
@@ -182,7 +182,7 @@ async function tasksToRetry(
 ): Promise<Uint32Array> {
   if (isNamed(source)) {
     if (state !== "succeeded" || again) return Uint32Array.of(0);
-    const hint = `To run it once more from its start: \`skein job retry ${id} --again\`, or the option again.`;
+    const hint = `To rerun it from the beginning, use \`skein job retry ${id} --again\` or the \`again\` option.`;
     throw new SkeinError("conflict", `Job ${id} has succeeded.`, { hint });
   }
   const tasks = await failedTasks(archive, source.number);
@@ -201,8 +201,8 @@ function specOfRetry({ scheduled, ...spec }: JobSpec): JobSpec {
 }
 
 function nameIsTaken({ id, unique }: JobView): SkeinError {
-  const message = `Job ${id} has the same unique name, ${JSON.stringify(unique)}, and has not ended.`;
-  return new SkeinError("conflict", message, { hint: "Wait for it to end, or cancel it first." });
+  const message = `Job ${id} has the same unique name, ${JSON.stringify(unique)}, and has not finished.`;
+  return new SkeinError("conflict", message, { hint: "Wait for it to finish, or cancel it first." });
 }
 
 interface Retried {

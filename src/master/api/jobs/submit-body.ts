@@ -203,7 +203,7 @@ function parseHead(value: unknown, by: string): SubmitHead {
 export function checkWorkingDirectory(code: Code): void {
   if (code.kind !== "command" || !code.files?.length || code.cwd === undefined) return;
   throw new SkeinError("invalid", "A command cannot have both files and a cwd.", {
-    hint: "Leave out the cwd. The files are in the folder in which the command starts.",
+    hint: "Omit the cwd. The files are placed in the command's working directory.",
   });
 }
 

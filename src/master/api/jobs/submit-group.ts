@@ -92,10 +92,10 @@ function readMember(
   { head = {}, lines: text }: { readonly head?: unknown; readonly lines: string },
   by: string,
 ): SubmitBody & Pick<Submission, "bytes"> {
-  if (!base) throw new SkeinError("invalid", "The base of this member is not a place in specs.");
+  if (!base) throw new SkeinError("invalid", "This member's base is not a valid index into specs.");
   const own = isObject(head) ? (head["spec"] ?? {}) : undefined;
   if (!isObject(head) || !isObject(own))
-    throw new SkeinError("invalid", "The head of a member, and its spec, must be objects.");
+    throw new SkeinError("invalid", "A member's head and spec must be objects.");
   const whole = { ...head, spec: { ...base.spec, ...own } };
   const bytes = Buffer.from(`${JSON.stringify(whole)}\n${text}`);
   const lines = bytes.subarray(bytes.indexOf(10) + 1);

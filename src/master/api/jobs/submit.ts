@@ -290,7 +290,7 @@ async function submitError(
   const what = difference(known.spec, spec);
   const message = `The key ${own} already belongs to job ${shortId(known.id)}, submitted ${since} with ${what}.`;
   return new SkeinError(refusal.code, message, {
-    hint: "Use another key.",
+    hint: "Use a different key.",
     job: known.id,
     ...(code.kind === "function" && { bundle: code.bundle }),
     ...(code.kind === "command" && code.files && { files: code.files }),
@@ -298,14 +298,14 @@ async function submitError(
 }
 
 function difference(known: JobSpec, spec: JobSpec): string {
-  if (known.task !== spec.task) return "another task";
+  if (known.task !== spec.task) return "a different task";
   const program = ({ code }: JobSpec) => JSON.stringify({ ...code, files: undefined });
-  if (program(known) !== program(spec)) return "other code";
-  if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "other files";
-  if (environmentHash(known) !== environmentHash(spec)) return "another environment";
+  if (program(known) !== program(spec)) return "different code";
+  if (JSON.stringify(known.code) !== JSON.stringify(spec.code)) return "different files";
+  if (environmentHash(known) !== environmentHash(spec)) return "a different environment";
   const options = (one: JobSpec): unknown =>
     JSON.parse(JSON.stringify({ ...withoutLocal(one), traceparent: undefined, by: undefined }));
-  return isDeepStrictEqual(options(known), options(spec)) ? "other inputs" : "other options";
+  return isDeepStrictEqual(options(known), options(spec)) ? "different inputs" : "different options";
 }
 
 function ago(ms: number): string {

@@ -95,6 +95,6 @@ export async function handleQueueActivity(
   const all = [...new Set(named)];
   const queues = all.slice(0, queuesMax);
   const items = await master.archive.queueActivity({ queues, span: query.span, now: clock.wall() });
-  const left = `Only the first ${queues.length} of ${count(all.length)} queues are shown. Name the others in ?queues=.`;
+  const left = `Only the first ${queues.length} of ${count(all.length)} queues are shown. Request the others in ?queues=.`;
   return { items, partial: queues.length < all.length ? left : null };
 }

@@ -27,8 +27,8 @@ export function encodeCursor({ from, to, after }: LogCursor, of: string): string
 export function decodeCursor(cursor: string, query: string): LogCursor {
   const { of, ...position } = parsed(cursor);
   if (of === query) return position;
-  const words = "This cursor belongs to another query: job, grep, since or stream differ.";
-  throw new SkeinError("bad_request", words, { hint: "Ask without a cursor first." });
+  const words = "This cursor belongs to a different query: job, grep, since or stream differ.";
+  throw new SkeinError("bad_request", words, { hint: "Start without a cursor." });
 }
 
 function parsed(cursor: string): z.output<typeof cursorSchema> {

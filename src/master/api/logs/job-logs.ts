@@ -94,8 +94,8 @@ async function readPage(
 
 function partialOf(silent: readonly string[], missing: readonly string[]): string {
   const words = missing.slice(0, namedMax);
-  if (missing.length > namedMax) words.push(`${missing.length - namedMax} more parts are damaged`);
-  if (silent.length > 0) words.unshift(`no answer from ${silent.join(", ")}`);
+  if (missing.length > namedMax) words.push(`${missing.length - namedMax} more parts are corrupt`);
+  if (silent.length > 0) words.unshift(`no response from ${silent.join(", ")}`);
   return words.join("; ");
 }
 

@@ -69,7 +69,7 @@ export class LogDelivery {
   async begin(response: ResponseEvents): Promise<string | undefined> {
     if (await this.#ownWhole()) return undefined;
     const { from, worker, ran } = this.#o;
-    this.#why = `worker ${ran.worker || "?"}, which ran it, is unknown here`;
+    this.#why = `worker ${ran.worker || "?"}, which ran it, is unknown to this master`;
     if (worker !== undefined) {
       const workerLog = new WorkerLog(this.#context, this.#ask(worker));
       const problem = await workerLog.begun(response);
@@ -112,7 +112,7 @@ export class LogDelivery {
     const { from, ran } = this.#o;
     const lost = ran.printed - this.#shown;
     if (from > 0 || this.#saidMissing || lost <= 0) return;
-    const words = `${lost} of the ${ran.printed} bytes that it printed are lost: a disk was full, or a machine lost power`;
+    const words = `${lost} of the ${ran.printed} bytes of its output were lost: a disk was full, or a machine lost power`;
     await body.write(missing(this.#position, words));
   }
 
@@ -194,7 +194,7 @@ export class LogDelivery {
   #endWords(): string {
     const silent =
       this.#silent.size > 0
-        ? `; no answer from the masters at ${[...this.#silent].join(", ")}`
+        ? `; no response from the masters at ${[...this.#silent].join(", ")}`
         : "";
     return (
       `the last output may be missing: ${this.#why}; ` +
@@ -205,7 +205,7 @@ export class LogDelivery {
 
 function hole(from: number, { offset: to, isAfterGap }: LogBytes): string {
   if (isAfterGap) return droppedWords;
-  return `${to - from} bytes are missing here, from byte ${from}: no master that answers has them`;
+  return `${to - from} bytes are missing at offset ${from}: no reachable master has them`;
 }
 
 function missing(next: number, words: string): Uint8Array {

@@ -73,7 +73,7 @@ export class LogSearch implements LogBody {
     const out: Uint8Array[] = [];
     const position = this.#kept[0]?.end ?? this.#reader.position;
     if (this.#lost > 0) {
-      const words = `[skein] ${this.#lost} earlier lines are left out, because they do not fit into one response.\n`;
+      const words = `[skein] ${this.#lost} earlier lines were omitted, because they do not fit in one response.\n`;
       out.push(encodeLogMissing(position, Buffer.from(words)));
     }
     for (const line of this.#kept.splice(0)) out.push(recordOf(line));

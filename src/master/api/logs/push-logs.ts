@@ -19,11 +19,11 @@ export async function handlePushLogs(
   const share = usage.ownShare ?? usage.share;
   if (share >= limits.refuseLogsAt) {
     const percent = Math.floor(share * 100);
-    const words = `Journal or disk is ${percent} % full: no more logs are accepted.`;
+    const words = `The journal or its disk is ${percent} % full: no more logs are accepted.`;
     throw new SkeinError("overloaded", words, { retryAfter: 30 });
   }
   if (store.waitingBytes > limits.logIntakeBytesMax) {
-    throw new SkeinError("overloaded", "Logs arrive faster than the disk can store them.", {
+    throw new SkeinError("overloaded", "Logs are arriving faster than the disk can store them.", {
       retryAfter: 1,
     });
   }
@@ -46,7 +46,7 @@ async function bodyOf(request: AsyncIterable<unknown>): Promise<Uint8Array> {
   for await (const chunk of request as AsyncIterable<Uint8Array>) {
     bytes += chunk.length;
     if (bytes > limits.logPushBytesMax) {
-      const words = `A body of logs has at most ${limits.logPushBytesMax} bytes.`;
+      const words = `A log request body can have at most ${limits.logPushBytesMax} bytes.`;
       throw new SkeinError("too_large", words);
     }
     chunks.push(chunk);

@@ -35,7 +35,7 @@ export async function handleLogs(
       if (waits) return new SkeinError("worker_away", sentence(why));
       if (wasBehind) {
         const message = "This master is still reading earlier logs from the database.";
-        return new SkeinError("overloaded", message, { hint: "Try again soon.", retryAfter: 1 });
+        return new SkeinError("overloaded", message, { hint: "Retry shortly.", retryAfter: 1 });
       }
       return notThere(context, ran, params.task, why);
     };
@@ -95,7 +95,7 @@ function notThere(
   why: string,
 ): SkeinError {
   if (!master.loop.leads) return notLeading(master);
-  const message = `There is no log of attempt ${attempt} of ${job}/${task}: ${why}.`;
+  const message = `There is no log for attempt ${attempt} of ${job}/${task}: ${why}.`;
   return new SkeinError("not_found", message, { hint: "`skein task get` lists its attempts." });
 }
 

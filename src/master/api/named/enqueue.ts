@@ -88,7 +88,7 @@ export async function enqueueMembers(
   await answerAll(context, sender, [...firsts.values()], term);
   const answers = places.map((place, i) => {
     if (place instanceof SkeinError) return place;
-    const answer = present(place.answer, "the answer for a member");
+    const answer = present(place.answer, "the response for a member");
     const isFirst = place.member === members[i] || answer instanceof SkeinError;
     return isFirst ? answer : { ...answer, created: false };
   });
@@ -160,7 +160,7 @@ async function answerRepeats({ master }: ApiContext, repeats: readonly Wanted[])
     return new Map(repeats.map((wanted, i) => [wanted, jobs[i]]));
   });
   await answerFrom(repeats, finding);
-  const message = "The job with this id went away just now. Send it again.";
+  const message = "The job with this id was just removed. Retry the request.";
   for (const one of repeats) one.answer ??= new SkeinError("stalled", message, { retryAfter: 0 });
 }
 
@@ -250,7 +250,7 @@ function specOf({ master }: ApiContext, { task, policy }: Member, by: string, sp
 function answerOf({ master }: ApiContext, { id }: Wanted, submitted: Submitted): Answer {
   if (!submitted.ok) return toError(submitted);
   const job = master.loop.peek(({ jobs }) => jobs.get(submitted.job));
-  if (!job) return new SkeinError("stalled", "The job went away just now. Send it again.");
+  if (!job) return new SkeinError("stalled", "The job was just removed. Retry the request.");
   const view = { id, jobId: job.id, created: submitted.isNew, state: jobStateOf(job) };
   return submitted.skipped ? { ...view, skipped: true } : view;
 }

@@ -43,8 +43,8 @@ export async function findByCaller(
   const caller = { task: params.task, id: checkCallerId(params.id) };
   const [found] = await findAll(context.master, [caller]);
   if (found) return found;
-  const message = `The task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
-  const hint = "It was never enqueued, or it was deleted, or its retention is over.";
+  const message = `Task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
+  const hint = "It was never enqueued, was deleted, or has passed its retention period.";
   const partial = lackingPart(context.master.archive);
   if (partial === undefined) throw new SkeinError("not_found", message, { hint });
   throw new SkeinError("not_found", message, { hint: `${hint} Or: ${partial}`, partial });
@@ -78,8 +78,8 @@ export async function findArchived<Caller extends CallerRef>(
   // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
   const deleting = await readState(master, deletingNow);
   const rows = await master.archive.callerJobs(asked).catch((cause: unknown) => {
-    throw new SkeinError("stalled", "The archive cannot say whether this id has a job.", {
-      hint: "Send it again. If this lasts, `skein status` says what is wrong with the archive.",
+    throw new SkeinError("stalled", "The archive cannot determine whether a job with this id exists.", {
+      hint: "Retry the request. If the error persists, check the archive with `skein status`.",
       retryAfter: 1,
       cause,
     });

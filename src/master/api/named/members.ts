@@ -74,8 +74,8 @@ export function readMembers(bytes: Uint8Array, wall: number): (Member | SkeinErr
 export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
   const options: unknown = JSON.parse(row.options);
   if (!isObject(options) || ["task", "id", "input"].some((name) => name in options)) {
-    const hint = "Give those three as arguments of the function.";
-    return invalid("The options must be an object without task, id and input.", hint);
+    const hint = "Pass those three as function arguments.";
+    return invalid("The options must be an object without task, id or input.", hint);
   }
   const member = { ...options, task: row.task, id: row.id, input: JSON.parse(row.input) };
   try {
@@ -89,7 +89,7 @@ export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
   } catch (error) {
     if (error instanceof SkeinError) return error;
     // A request would get 500. A row would come back in each round, and block all others.
-    return invalid("The options cannot be read.", "GET /v1/reference shows what each one takes.");
+    return invalid("The options are invalid.", "See GET /v1/reference for the valid values.");
   }
 }
 
@@ -114,11 +114,11 @@ interface Reading {
 /** `exact` is the same member with all digits of its numbers. */
 function readMember(member: unknown, exact: unknown, { wall, policies }: Reading): Member {
   if (!isObject(member) || !isObject(exact)) {
-    throw invalid("A job must be an object.", 'Write one such as {"task": "order", "input": 7}.');
+    throw invalid("A job must be an object.", 'For example: {"task": "order", "input": 7}.');
   }
   if (isDeeper(member, limits.nestingMax + 1)) {
     const message = `The job is nested deeper than ${limits.nestingMax} levels.`;
-    throw invalid(message, "Send the deep part as a string.");
+    throw invalid(message, "Send the deeply nested part as a string.");
   }
   let policy: Record<string, unknown> | undefined;
   let own: Record<string, unknown> | undefined;
@@ -134,8 +134,8 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
   }
   const { task, traceparent } = member;
   if (typeof task !== "string" || !namePattern.test(task)) {
-    const hint = "Give the name from its defineTask: up to 128 letters, digits and _ . : @ # -.";
-    throw invalid(`The task of a job ${task === undefined ? "is missing" : "is no name"}.`, hint);
+    const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
+    throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
   }
   return {
     task,
@@ -163,8 +163,8 @@ function inputOf(input: unknown, isExact: boolean): PartInput {
   const bytes = Buffer.from(line);
   const most = limits.enqueueInputBytesMax;
   if (bytes.length - 1 > most) {
-    const message = `The input has ${bytes.length - 1} bytes as JSON, which is more than ${sizeText(most)}.`;
-    const hint = "Store the data elsewhere, and enqueue its address.";
+    const message = `The input is ${bytes.length - 1} bytes as JSON, which exceeds the limit of ${sizeText(most)}.`;
+    const hint = "Store the data elsewhere, and enqueue a reference to it.";
     throw new SkeinError("too_large", message, { hint });
   }
   refuseTags(line, "The input");
@@ -173,7 +173,7 @@ function inputOf(input: unknown, isExact: boolean): PartInput {
 
 function timeOf({ at = null, delay = null }: Fields, wall: number): number | undefined {
   if (delay === null) return at === null ? undefined : readAt(at, wall);
-  if (at !== null) throw invalid("A job cannot have both at and delay.", "Leave one out.");
+  if (at !== null) throw invalid("A job cannot have both at and delay.", "Omit one of them.");
   const delayMs = parseDuration(delay as Duration, "delay"); // it checks the type
   return delayMs === 0 ? undefined : notTooFar("delay", wall + delayMs, wall);
 }
@@ -184,14 +184,14 @@ export function readAt(at: unknown, wall: number): number {
   if (atWall !== undefined) return notTooFar("at", atWall, wall);
   const shown = JSON.stringify(at).slice(0, 64);
   throw invalid(
-    `at: ${shown} is not a time with a zone.`,
-    'Write one such as "2027-03-01T09:00:00Z" or "2027-03-01T10:00:00+01:00". Without a zone, machines would disagree.',
+    `at: ${shown} is not a timestamp with a time zone.`,
+    'Use a format such as "2027-03-01T09:00:00Z" or "2027-03-01T10:00:00+01:00". Without a time zone, the time is ambiguous.',
   );
 }
 
 function notTooFar(what: string, atWall: number, wall: number): number {
   if (atWall - wall <= limits.enqueueAheadMaxMs) return atWall;
-  throw invalid(`${what} is more than 5 years ahead.`, "Check its unit, or use a schedule.");
+  throw invalid(`${what} is more than 5 years in the future.`, "Check the unit, or use a schedule.");
 }
 
 function policyOf(fields: Fields, known: Reading["policies"]): GivenOptions {
@@ -217,7 +217,7 @@ function specOf(fields: Fields): ReturnType<typeof givenSpec> {
   } catch (cause) {
     if (!(cause instanceof TypeError)) throw cause;
     const names = Object.keys(fields).join(", ");
-    const hint = "GET /v1/reference shows what each option takes.";
+    const hint = "See GET /v1/reference for each option's valid values.";
     throw new SkeinError("invalid", `A value in ${names} has the wrong type.`, { hint, cause });
   }
 }

@@ -84,9 +84,9 @@ async function readStored(
   { hash, size, encoding }: StoredPayload,
 ): Promise<Buffer> {
   if (size > storedBytesMax || encoding !== "json") {
-    const what = encoding === "json" ? `has more than ${sizeText(storedBytesMax)}` : "is not JSON";
+    const what = encoding === "json" ? `is larger than ${sizeText(storedBytesMax)}` : "is not JSON";
     throw new SkeinError("too_large", `The result of job ${job} ${what}.`, {
-      hint: `Read it with \`skein results ${job}\`, or let the task store it and return its address.`,
+      hint: `Read it with \`skein results ${job}\`, or have the task store it elsewhere and return a reference.`,
     });
   }
   if (!master.loop.peek(({ payloads }) => payloads.has(hash))) throw gone(job, "was freed");
@@ -95,7 +95,7 @@ async function readStored(
   const pieces = isKnown && (await finder.open({ hash, size }, AbortSignal.timeout(storedMs)));
   if (!pieces) {
     // Only the leader knows whether a worker with a copy may return.
-    throw (master.loop.leads ? finder.mayReturn(hash) : notLeading(master)) ?? gone(job, "is gone");
+    throw (master.loop.leads ? finder.mayReturn(hash) : notLeading(master)) ?? gone(job, "no longer exists");
   }
   const all: Uint8Array[] = [];
   for await (const piece of pieces) all.push(Buffer.from(piece));
@@ -104,6 +104,6 @@ async function readStored(
 
 function gone(job: string, what: string): SkeinError {
   return new SkeinError("archive_gone", `The result of job ${job} ${what}.`, {
-    hint: `To compute it anew: \`skein job retry ${job} --again\`.`,
+    hint: `To recompute it: \`skein job retry ${job} --again\`.`,
   });
 }

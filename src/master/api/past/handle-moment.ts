@@ -14,7 +14,7 @@ import { waitedFor } from "../tasks/waited.ts";
 export const handleMoment: MomentHandler = async (context, { route, when }, call) => {
   const { master } = context;
   // A worker may read itself as it is now, but the past is for viewers.
-  requireAccess(call.bearer, { may: may.view, act: "look back" });
+  requireAccess(call.bearer, { may: may.view, act: "query past states" });
   // The cast is safe: `call` was validated by the schemas of this route.
   const read = { route, when, params: call.params, query: call.query } as MomentRead;
   const found = await master.past.ask("read", read, untilClosed(call.reply));
@@ -35,14 +35,14 @@ async function missingJob(
   const rows = await archive.job(ref);
   const ended = rows.find(({ number }) => number < nextJob);
   if (ended) {
-    return new SkeinError("not_found", `Job ${ref} had ended before ${time}.`, {
-      hint: `What has ended does not change, so ask without a moment: skein job get ${ref}`,
+    return new SkeinError("not_found", `Job ${ref} had finished before ${time}.`, {
+      hint: `A finished job does not change, so query its current state: skein job get ${ref}`,
     });
   }
   const [later] = rows.toSorted((a, b) => a.number - b.number);
   if (!later) return new SkeinError("not_found", `There was no job ${ref} at ${time}.`);
   const created = new Date(later.created).toISOString();
-  return new SkeinError("not_found", `Job ${ref} was submitted at ${created}, after that moment.`, {
-    hint: "Ask for a later moment.",
+  return new SkeinError("not_found", `Job ${ref} was submitted at ${created}, after the requested time.`, {
+    hint: "Specify a later time.",
   });
 }

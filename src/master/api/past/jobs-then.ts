@@ -32,8 +32,8 @@ export function jobThen(state: State, ref: string): Job {
 }
 
 const leftOut =
-  "This list has the jobs that were unfinished at that moment or had ended recently. " +
-  "Jobs that had ended earlier are in the list without a moment.";
+  "This list contains the jobs that were unfinished at that time or had recently finished. " +
+  "Jobs that finished earlier appear in the current list.";
 
 export function jobsThen(
   state: State,
@@ -44,9 +44,9 @@ export function jobsThen(
   if (query.preview || listing.terms.some(({ field }) => field === "error")) {
     throw new SkeinError(
       "bad_request",
-      "A past moment does not have the inputs and errors of jobs.",
+      "Past states do not include job inputs or errors.",
       {
-        hint: "Leave out the moment, or else `preview` and the filter's term `error`.",
+        hint: "Omit either the point in time, or `preview` and the `error` filter term.",
       },
     );
   }

@@ -23,9 +23,9 @@ import { sentenceTime } from "../../../protocol/past/local-times.ts";
 const recorded: TaskSight = { isRunning: () => false, view: recordedTaskView };
 
 const runningNote =
-  "The past does not show when an attempt began to run, so `running` means `assigned`.";
+  "Past states do not record when an attempt started running, so `running` means `assigned`.";
 const workerNote =
-  "A filter by worker omits the tasks that had ended. To see them, ask without a moment.";
+  "Filtering by worker omits tasks that had finished. To see them, query the current state.";
 
 export function tasksThen(
   state: State,

@@ -32,7 +32,7 @@ export async function replayedBy(
   const { type, name } = found;
   const what =
     type === "error"
-      ? `replays the recorded error of the step ${JSON.stringify(name)} instead of running it again`
+      ? `replays the recorded error of step ${JSON.stringify(name)} instead of running it again`
       : `replays the recorded timeout of ${JSON.stringify(name)} instead of waiting again`;
   return { name, what };
 }

@@ -24,7 +24,7 @@ export async function checkLastRecords(
   task: number,
 ): Promise<void> {
   if (!(await mayLackLast(master, number, task))) return;
-  const message = `Steps of job ${id} may be missing: the archive lacks batches ${rangesText(master.archive.lacks)}.`;
+  const message = `Steps of job ${id} may be missing: the archive is missing batches ${rangesText(master.archive.lacks)}.`;
   throw new SkeinError("archive_gone", message, { hint: fromStartHint });
 }
 
@@ -38,7 +38,7 @@ export async function checkUndoRecords(
   const [row] = await archive.job(number);
   const isOlder = ({ last }: { readonly last: number }) => last < (row?.endedIndex ?? 0);
   if (archive.lacks.every(isOlder)) return;
-  const message = `Job ${id} may have been undone: the archive lacks batches ${rangesText(archive.lacks)}.`;
+  const message = `Job ${id} may have been undone: the archive is missing batches ${rangesText(archive.lacks)}.`;
   throw new SkeinError("archive_gone", message, { hint: fromStartHint });
 }
 

@@ -12,7 +12,7 @@ export function addScheduleMetrics(
   registry.gauge(
     {
       name: "skein_schedules",
-      help: "Schedules: ok, paused, failing (the last run failed), or refused (its runs cannot be submitted). The same on every master that keeps up: use the maximum.",
+      help: "Schedules: ok, paused, failing (the last run failed), or refused (its runs cannot be submitted). Identical on all up-to-date masters; aggregate with max.",
       labels: ["state"],
     },
     () =>
@@ -30,7 +30,7 @@ export function addScheduleMetrics(
   registry.totals(
     {
       name: "skein_schedule_runs_total",
-      help: "The times that came due while this master led: started, or skipped as late, for overlap, or because the run was refused.",
+      help: "Runs that came due while this master was the leader: started, or skipped as late, overlapping or refused.",
       labels: ["outcome"],
     },
     () => samplesOf(planner.totals),
@@ -38,7 +38,7 @@ export function addScheduleMetrics(
   registry.gauge(
     {
       name: "skein_token_left_seconds",
-      help: "The time until the last token of an owner of schedules or services ends. An owner whose token has no end is not listed. The same on every master that keeps up: use the maximum.",
+      help: "Time until the last token of a schedule or service owner expires. Owners with a non-expiring token are not listed. Identical on all up-to-date masters; aggregate with max.",
       labels: ["owner"],
     },
     () => {

@@ -35,7 +35,7 @@ export function toSettings(
   const stored = lines.split("\n").flatMap(storedIn);
   const [input, more] = toParts(Buffer.from(lines), [...new Set([...payloads, ...stored])]);
   if (!input || more) {
-    const message = `The inputs of a schedule have at most ${limits.partBytesMax} bytes.`;
+    const message = `A schedule's inputs can have at most ${limits.partBytesMax} bytes.`;
     throw new SkeinError("too_large", message, { hint: "Schedule a task that submits them." });
   }
   checkSpec(spec, overlap, input.count);
@@ -62,8 +62,8 @@ function boundsOf({ start, end, runs }: Body): Bounds | undefined {
 function specOf({ spec, task, options }: Body): object {
   if (spec && task === undefined && !options) return spec;
   if (!spec && task !== undefined) return { task, code: { kind: "app" }, ...options };
-  const hint = "Give `spec`, or for a task of an app `task` and its `options`.";
-  throw invalid("A schedule needs either a spec or the name of a task.", hint);
+  const hint = "Specify `spec`, or `task` and `options` for a task defined by an app.";
+  throw invalid("A schedule needs either a spec or a task name.", hint);
 }
 
 function timingOf(
@@ -83,26 +83,26 @@ function timingOf(
     return timing;
   }
   if (cron !== undefined || everyMs === undefined) {
-    const hint = 'Give one of them, such as the cron expression "30 2 * * *".';
+    const hint = 'Specify one of them, such as the cron expression "30 2 * * *".';
     throw invalid("A schedule needs either a cron expression or an interval.", hint);
   }
   if (timezone !== undefined) {
     const hint = "For a time of day, use a cron expression.";
-    throw invalid("An interval has no time zone: it counts from when it was set.", hint);
+    throw invalid("An interval cannot have a time zone, because it is measured from when it was set.", hint);
   }
   return intervalOf(everyMs);
 }
 
 function intervalOf(everyMs: number): Timing {
   if (everyMs >= limits.scheduleEveryMinMs) return { kind: "every", everyMs };
-  const message = `An interval of ${everyMs} ms is too short: the shortest is ${limits.scheduleEveryMinMs / 1_000} s.`;
+  const message = `An interval of ${everyMs} ms is too short: the minimum is ${limits.scheduleEveryMinMs / 1_000} s.`;
   throw invalid(message, "For more frequent work, use a loop in a task or in a service.");
 }
 
 function linesOf({ inputs, lines }: Body, bytes: Uint8Array): string {
   if (lines === undefined) return inputs ? inputLines(inputs, bytes) : "null\n";
   if (inputs === undefined) return lines;
-  throw invalid("A schedule has either inputs or lines.", "Leave one of them out.");
+  throw invalid("A schedule cannot have both inputs and lines.", "Omit one of them.");
 }
 
 /** The stored payload that a line refers to. A job's outputs would be gone long before a yearly run. */
@@ -112,26 +112,26 @@ function storedIn(line: string): string[] {
   const stored =
     reference && typeof reference === "object" && "stored" in reference && reference.stored;
   if (stored && hashPattern.test(String(stored.hash))) return [stored.hash];
-  const hint = "Keep the value under a name, and let the task read it with ctx.kept.";
-  throw invalid("The input of a schedule cannot refer to the outputs of a job.", hint);
+  const hint = "Store the value under a name, and read it in the task with ctx.kept.";
+  throw invalid("A schedule's input cannot refer to a job's outputs.", hint);
 }
 
 function checkSpec(spec: JobSpec, overlap: Body["overlap"], tasks: number): void {
   if (overlap === "allow" && spec.unique !== undefined) {
-    const hint = "Leave out the unique name, or choose another overlap.";
-    throw invalid('Jobs with a unique name cannot have the overlap "allow".', hint);
+    const hint = "Omit the unique name, or choose another overlap policy.";
+    throw invalid('Jobs with a unique name cannot use overlap "allow".', hint);
   }
   if (overlap !== "allow" && spec.onFailure === "ask") {
-    const hint = 'Choose the overlap "allow".';
+    const hint = 'Set overlap to "allow".';
     throw invalid("A run with a held task would block the next runs for a week.", hint);
   }
   if (spec.gang && (tasks < 2 || tasks > limits.gangMax)) {
-    const message = `A gang has 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;
-    throw invalid(message, "Give its size with --gang, or with gangSize in a program.");
+    const message = `A gang must have 2 to ${limits.gangMax} tasks, and this schedule has ${tasks}.`;
+    throw invalid(message, "Set its size with --gang, or with gangSize in the SDK.");
   }
   if (Object.keys({ ...spec.labels, schedule: "", scheduled: "" }).length > limits.labelsMax) {
-    const message = `A schedule has at most ${limits.labelsMax - 2} labels, because each run adds two.`;
-    throw invalid(message, "Leave some out.");
+    const message = `A schedule can have at most ${limits.labelsMax - 2} labels, because each run adds two.`;
+    throw invalid(message, "Remove some labels.");
   }
 }
 

@@ -16,8 +16,8 @@ type Change = SetServiceRequest["change"];
 export function toChange(body: Body, clusterToken: string): Change {
   const { code, env, routes, environment, ...rest } = body;
   if (environment && !code) {
-    const hint = "Send the code too. Without either, both stay as they are.";
-    throw new SkeinError("invalid", "An environment is deployed with its code.", { hint });
+    const hint = "Send the code too, or omit both to leave them unchanged.";
+    throw new SkeinError("invalid", "An environment must be deployed together with its code.", { hint });
   }
   if (code) checkCode(code);
   // The variables of a command are secrets too, so they must not reach the journal as part of the code.
@@ -39,8 +39,8 @@ function hashed({ required, ...sent }: NonNullable<Body["environment"]>): Change
 function checkCode(code: Code): void {
   if (code.kind !== "command") return;
   if (code.stdin !== "none" || code.pieces !== undefined || code.fill !== undefined) {
-    throw new SkeinError("invalid", "The command of a service has no input.", {
-      hint: "Leave out stdin, pieces and fill.",
+    throw new SkeinError("invalid", "A service's command cannot have input.", {
+      hint: "Omit stdin, pieces and fill.",
     });
   }
   if (code.argv[0] === "" || code.argv.some((word) => word.includes("\0"))) {
@@ -52,8 +52,8 @@ function checkCode(code: Code): void {
 function sealed(variables: Readonly<Record<string, string | null>>, clusterToken: string) {
   const entries = Object.entries(variables).map(([name, value]) => {
     if (!envNamePattern.test(name) || value?.includes("\0")) {
-      const message = `The variable ${JSON.stringify(name.slice(0, 256))} cannot be given to a process.`;
-      const hint = "A name has only letters, digits and _, and a value has no NUL byte.";
+      const message = `The variable ${JSON.stringify(name.slice(0, 256))} cannot be passed to a process.`;
+      const hint = "A name may contain only letters, digits and _, and a value must not contain a NUL byte.";
       throw new SkeinError("invalid", message, { hint });
     }
     return [name, value === null ? null : seal(clusterToken, name, value)] as const;

@@ -38,10 +38,10 @@ export async function handleGatewayBeat(
   if (bearer.party !== "master" && !master.loop.peek((state) => idsFor(state, bearer.hash)(id))) {
     throw new SkeinError(
       "forbidden",
-      `The token of ${bearer.name} is not good for gateway ${id}.`,
+      `The token of ${bearer.name} is not valid for gateway ${id}.`,
       {
         hint: bearer.shared
-          ? "That id has a token of its own. Start the gateway with another --id."
+          ? "That id has its own token. Start the gateway with another --id."
           : `Start the gateway with --id ${bearer.name}.`,
       },
     );

@@ -11,7 +11,7 @@ type Sources = Pick<Master, "loop" | "services">;
 
 const byLeader = "Reported by the leader, from the start of its term.";
 const leaderOnly = "Not reported by a standby.";
-const sameOnAll = "The same on every master that keeps up: use the maximum.";
+const sameOnAll = "Identical on all up-to-date masters; aggregate with max.";
 
 export function addServiceMetrics(registry: Registry, master: Sources): void {
   addCalls(registry, master);
@@ -33,7 +33,7 @@ export function addServiceMetrics(registry: Registry, master: Sources): void {
   registry.gauge(
     {
       name: "skein_replicas_wanted",
-      help: `The replicas that each service should have now. ${sameOnAll}`,
+      help: `Desired replicas for each service. ${sameOnAll}`,
       labels: ["service"],
     },
     () =>
@@ -43,7 +43,7 @@ export function addServiceMetrics(registry: Registry, master: Sources): void {
       ]),
   );
   registry.gauge(
-    { name: "skein_gateways", help: `Gateways that take calls. ${leaderOnly}` },
+    { name: "skein_gateways", help: `Gateways that are accepting calls. ${leaderOnly}` },
     () => {
       const gateways = master.services.term?.gateways();
       return gateways ? [[gateways.filter((one) => !isSilent(one)).length]] : [];
@@ -56,7 +56,7 @@ function addCalls(registry: Registry, master: Sources): void {
   registry.totals(
     {
       name: "skein_calls_total",
-      help: `Calls that have ended: ok, error (a 5xx of the service), full, down, broken, timeout, or gone (the client left). ${byLeader}`,
+      help: `Completed calls: ok, error (a 5xx from the service), full, down, broken, timeout, or gone (the client disconnected). ${byLeader}`,
       labels: ["service", "outcome"],
     },
     () =>
@@ -79,7 +79,7 @@ function addCalls(registry: Registry, master: Sources): void {
   registry.gauge(
     {
       name: "skein_calls_waiting",
-      help: `Calls that wait in a gateway for a replica. ${leaderOnly}`,
+      help: `Calls queued in a gateway for a replica. ${leaderOnly}`,
       labels: ["service"],
     },
     () => totals().map(([service]) => [master.services.loadOf(service).waiting, service]),

@@ -23,7 +23,7 @@ export function serviceView(master: Parts, state: State, service: Service): Serv
   return { ...recordedService(state, service), calls, ...(exposed.length > 0 && { exposed }) };
 }
 
-/** Replicas that are leaving do not count, or the deploy that mends this would still warn. */
+/** Replicas that are leaving do not count, or the deploy that fixes this would still warn. */
 export function exposedOf({ sessions }: Parts, state: State, service: Service) {
   return replicasOf(state, service)
     .filter(takesCalls)

@@ -20,7 +20,7 @@ export async function handleAttemptSteps(
   context: ApiContext,
   { bearer, body, query, reply }: Call<"attemptSteps">,
 ): Promise<RouteResponse<"attemptSteps">> {
-  const { job, task, attempt } = present(bearer.pass, "the pass that the route demands");
+  const { job, task, attempt } = present(bearer.pass, "the pass required by the route");
   const name = { job, task, attempt };
   const { after } = body;
   if (!context.master.loop.leads) throw notLeading(context.master);

@@ -45,22 +45,22 @@ async function afterEnd(
   const hasHole = records.some(({ n }, i) => n !== i + 1);
   const mayLack = hasHole || (await mayLackLast(master, job, task));
   if (!mayLack && !(await mayHaveLivedInGap(master, row))) return "late";
-  const message = `Job ${row.id} has ended, and may have got this event: the archive lacks batches ${rangesText(archive.lacks)}.`;
+  const message = `Job ${row.id} has finished, and may have received this event: the archive is missing batches ${rangesText(archive.lacks)}.`;
   const hint =
-    "Let a master with a whole archive lead, and send it again: `skein master step-down`.";
+    "Hand over to a master with a complete archive, then resend the event: `skein master step-down`.";
   throw new SkeinError("archive_gone", message, { hint });
 }
 
 function jsonOf(body: Uint8Array, value: unknown = true): string {
   if (value === null) {
-    throw new SkeinError("invalid", "The value of an event cannot be null.", {
-      hint: "ctx.waitFor returns null for a timeout. Leave the value out, and it is true.",
+    throw new SkeinError("invalid", "An event's value cannot be null.", {
+      hint: "ctx.waitFor returns null on timeout. If you omit the value, it defaults to true.",
     });
   }
   const json = exactField(body, "value", value);
   refuseTags(json, "The event");
   const bytes = Buffer.byteLength(json);
   if (bytes <= limits.jobEventBytesMax) return json;
-  const message = `The event has ${sizeText(bytes)}, more than ${sizeText(limits.jobEventBytesMax)}.`;
-  throw new SkeinError("too_large", message, { hint: "Send an id, and let a step load the data." });
+  const message = `The event is ${sizeText(bytes)}, which exceeds the limit of ${sizeText(limits.jobEventBytesMax)}.`;
+  throw new SkeinError("too_large", message, { hint: "Send an id instead, and load the data in a step." });
 }

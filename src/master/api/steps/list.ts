@@ -48,7 +48,7 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
     else if (type === "failed" || type === "exhausted") {
       Object.assign(item, { ended: at, failures: (item.failures ?? 0) + 1 }, endOf(record));
     } else {
-      // A step that succeeds after failed tries ends anew.
+      // A step that succeeds after failed tries ends again.
       const ended = type === "value" && item.state === "failed" ? at : (item.ended ?? at);
       delete item.error;
       Object.assign(item, { ended }, endOf(record));

@@ -17,7 +17,7 @@ export async function handleUndoWork(
   { master }: ApiContext,
   call: Call<"undoWork">,
 ): Promise<RouteResponse<"undoWork">> {
-  const pass = present(call.bearer.pass, "the pass that the route demands");
+  const pass = present(call.bearer.pass, "the pass required by the route");
   call.reply.header("cache-control", "no-store");
   const { number, task, origin, count, code } = await readState(master, (state) => {
     const own = runningJob(state, pass);

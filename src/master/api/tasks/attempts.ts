@@ -132,7 +132,7 @@ async function livePage(master: Master, of: Of, listing: Listing): Promise<LiveP
 function* assignedOf(state: State, of: Of, fromTask: number): Iterable<[job: Job, task: number]> {
   if ("job" in of) {
     const job = state.jobs.get(of.job);
-    // The members of a gang that have ended are not in the archive while their round goes on.
+    // The members of a gang that have ended are not in the archive while their round continues.
     if (job?.gang?.ends.length) {
       for (let task = fromTask; task < job.tasks.count; task++) yield [job, task];
     } else if (job) for (const task of assignedFrom(job.tasks, fromTask)) yield [job, task];

@@ -30,7 +30,7 @@ export function readSearch(query: ListQuery, wall: number): Listing {
       "bad_request",
       "filter: a search across all jobs needs a state or a worker.",
       {
-        hint: "Write filter=state:failed or filter=worker:w1. Listing the tasks of one job needs no filter.",
+        hint: "Use filter=state:failed or filter=worker:w1. Listing the tasks of one job needs no filter.",
         fields: [{ pointer: "/filter", detail: "state or worker is missing" }],
       },
     );
@@ -46,9 +46,9 @@ export function foundPage(sight: TaskSight, state: State, listing: Listing): Lis
   const { items, nextCursor } = itemsIn(sight, state, jobs, filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
-    said.push("Ended tasks are shown only for jobs that are not yet retired.");
+    said.push("Finished tasks are shown only for jobs that are not yet retired.");
   } else if (filter.leavesOutEnded) {
-    said.push("A search by worker omits ended tasks. To see them, list the tasks of one job.");
+    said.push("A search by worker omits finished tasks. To see them, list the tasks of one job.");
   }
   let total = 0;
   let left = liveScanMax;

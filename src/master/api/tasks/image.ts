@@ -47,7 +47,7 @@ export async function handleTaskImage(
   await checkArchived(context, job);
   const { outcome } = await context.master.archive.task(job, params.task);
   if (!outcome) {
-    const message = `Task ${params.job}/${params.task} has not ended, or does not exist.`;
+    const message = `Task ${params.job}/${params.task} has not finished, or does not exist.`;
     throw new SkeinError("not_found", message, { hint: `See \`skein task list ${params.job}\`.` });
   }
   const read: Read = (hash, length) =>
@@ -109,6 +109,6 @@ function typeOf(bytes: Buffer): string | undefined {
 
 function checkSize(what: string, size: number, max: number): void {
   if (size <= max) return;
-  const message = `The ${what} has ${sizeText(size)}, and the limit for a preview is ${sizeText(max)}.`;
+  const message = `The ${what} is ${sizeText(size)}, which exceeds the preview limit of ${sizeText(max)}.`;
   throw new SkeinError("too_large", message, { hint: "Download it with `skein data get`." });
 }

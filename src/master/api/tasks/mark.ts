@@ -34,8 +34,8 @@ function valueOf(body: Call<"markTask">["body"], bytes: Uint8Array): Uint8Array 
   }
   const json = Buffer.from(exactField(bytes, "result", body.result ?? null));
   if (json.length <= limits.inlineBytesMax) return json;
-  const message = `A result that is given by hand may have ${sizeText(limits.inlineBytesMax)}, and this one has ${sizeText(json.length)}.`;
+  const message = `A manually set result is limited to ${sizeText(limits.inlineBytesMax)}, but this one is ${sizeText(json.length)}.`;
   throw new SkeinError("too_large", message, {
-    hint: "Give a shorter one, such as an address of the data.",
+    hint: "Use a smaller value, such as a reference to the data.",
   });
 }

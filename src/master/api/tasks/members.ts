@@ -1,4 +1,4 @@
-// The attempts of a gang's members that have ended while their round goes on. The archive gets them only when
+// The attempts of a gang's members that have ended while their round continues. The archive gets them only when
 // the round is over, so until then they are read from the state.
 
 import { endOfMember, isSuccess } from "../../../core/gangs/ends.ts";

@@ -22,7 +22,7 @@ export async function handleRetryTask(
   }
   throw new SkeinError("conflict", `Task ${view.name} is not held for a retry.`, {
     hint: over
-      ? "It has ended. `skein job retry` makes a new job of the tasks that did not succeed."
+      ? "It has finished. `skein job retry` creates a new job from the tasks that did not succeed."
       : `A task is held only after its last attempt has failed, and only with \`onFailure: "hold"\`.`,
   });
 }

@@ -93,7 +93,7 @@ export function logFile(job: string, task: number, attempt: number): string {
 
 export function noSuchTask(job: string, task: number): SkeinError {
   return new SkeinError("not_found", `There is no task ${taskName(job, task)}.`, {
-    hint: "Tasks are numbered from 0; `skein job get` says how many there are.",
+    hint: "Tasks are numbered from 0; `skein job get` shows how many there are.",
   });
 }
 

@@ -10,7 +10,7 @@ export async function handleWaits(
   context: ApiContext,
   { bearer, params }: Call<"waits">,
 ): Promise<RouteResponse<"waits">> {
-  const pass = present(bearer.pass, "the pass that the route demands");
+  const pass = present(bearer.pass, "the pass required by the route");
   const child = await findJob(context, params.job);
   const { asleep } = await propose(context.master, { kind: "wait", ...pass, child });
   return { asleep };

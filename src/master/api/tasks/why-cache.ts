@@ -8,22 +8,22 @@ import type { WhyView } from "../../../protocol/views.ts";
 
 const misses: Record<CacheMiss["why"], (job: string) => string> = {
   input: () => "the cache had no result for this input",
-  code: (job) => `job ${job} had the same input with other code, sent files or settings`,
+  code: (job) => `job ${job} had the same input but different code, uploaded files or settings`,
   age: (job) => `the result of job ${job} was older than --cache-age allows`,
-  asked: () => "its job asked for new results with --cache-age 0",
-  files: (job) => `the files of the result of job ${job} were lost, freed or out of reach`,
-  unanswered: () => "its worker got no answer from the cache in time",
+  asked: () => "its job requested fresh results with --cache-age 0",
+  files: (job) => `the result files of job ${job} were lost, freed or unreachable`,
+  unanswered: () => "the cache did not respond to its worker in time",
 };
 
-const unseen = "which the cache cannot see. Put what the task needs into its input";
+const unseen = "which the cache cannot see. Pass everything the task needs in its input";
 const obstacles: Record<UnstoredReason, string> = {
   kept: `its process used ctx.kept, ${unseen}`,
   task: `its function read ctx.task, ${unseen}`,
   labels: `its function read ctx.labels, ${unseen}`,
   stepKey: `its function called ctx.stepKey, ${unseen}`,
   skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
-  stdout: "its stdout was more than 4 KiB or was not text. Write that to a file in $SKEIN_OUT",
-  stopped: "it was told to stop while it ran, so it may not have finished its work",
+  stdout: "its stdout was larger than 4 KiB or was not text. Write the output to a file in $SKEIN_OUT",
+  stopped: "it was asked to stop while running, so it may not have finished its work",
 };
 
 export function withCache(view: WhyView, facts: readonly AttemptFacts[]): WhyView {
@@ -31,7 +31,7 @@ export function withCache(view: WhyView, facts: readonly AttemptFacts[]): WhyVie
   const texts = [
     origin &&
       `It reused the result that task ${shortId(origin.job)}/${origin.task} computed at ${sentenceTime(origin.wall)}.`,
-    miss && `It ran, because ${misses[miss.why](shortId(miss.job ?? ""))}.`,
+    miss && `It ran because ${misses[miss.why](shortId(miss.job ?? ""))}.`,
     unstored && `Its result is not cached, because ${obstacles[unstored]}.`,
   ];
   const reasons = texts.flatMap((text) => (text ? { rule: "cache", text, workers: [] } : []));

@@ -36,7 +36,7 @@ export function fetchReasons(master: Master, found: TaskInState): Reason[] {
   }
   // A worker does not say to which of its tasks a blob belongs.
   const error = master.blobs.term?.replication.errorFor(workerOf(job.tasks, task));
-  const text = `Large results of its worker wait for the store. ${error?.message}`;
+  const text = `Its worker's large results are waiting for the store. ${error?.message}`;
   return error ? [...reasons, { rule: "store", text, workers: [] }] : reasons;
 }
 
@@ -47,7 +47,7 @@ export function fetchText(
   const done = `${sizeText(bytes)} of ${sizeText(size)}`;
   const shown = from.length > 3 ? [...from.slice(0, 2), `${from.length - 2} others`] : from;
   const peers = shown.join(", ").replace(/, (?=[^,]*$)/, " and ");
-  return `It fetches ${name}: ${done}${peers === "" ? "" : `, from ${peers}`}.`;
+  return `It is fetching ${name}: ${done}${peers === "" ? "" : `, from ${peers}`}.`;
 }
 
 /** Says why a worker cannot get this input. */
@@ -55,7 +55,7 @@ export function absentText(master: Master, found: TaskInState, hash: string): st
   const { blobs } = master;
   const keptAs = () => [...found.state.names.values()].find((one) => one.payloads.includes(hash));
   const name = inputName(found, hash) ?? keptAs()?.name ?? `the file ${hash.slice(0, 8)}`;
-  const waits = `It waits for ${name}.`;
+  const waits = `It is waiting for ${name}.`;
   const fault = master.relay.finder.storeFault(hash);
   if (fault !== undefined && !isReadable(master, hash)) return `${waits} ${fault}`;
   if (!blobs.isReady) return waits;
@@ -79,14 +79,14 @@ export function roomText(
   fetchers: readonly HolderFacts[],
 ): string {
   const [best] = fetchers.toSorted((a, b) => b.room.bytes - a.room.bytes);
-  const has = `It has ${sizeText(size)}`;
+  const has = `It is ${sizeText(size)}`;
   if (!best || best.room.bytes >= size) {
-    return `${has}, and ${last.id} has room for ${sizeText(last.room.bytes)}.`;
+    return `${has}, and ${last.id} has ${sizeText(last.room.bytes)} free.`;
   }
-  const most = `The most room is on ${best.id}: ${sizeText(best.room.bytes)}.`;
+  const most = `The most free space is on ${best.id}: ${sizeText(best.room.bytes)}.`;
   const todo =
-    "Make room with `skein data rm JOB`, add a worker with a larger disk or --data-max, or cancel the job.";
-  return `${has}, which fits on no worker that may run the task. ${most} ${todo}`;
+    "Free space with `skein data rm JOB`, add a worker with a larger disk or --data-max, or cancel the job.";
+  return `${has}, which does not fit on any eligible worker. ${most} ${todo}`;
 }
 
 function isReadable({ blobs, payloads, relay, store }: Master, hash: string): boolean {
@@ -103,9 +103,9 @@ function inputName({ state, job, task }: TaskInState, hash: string): string | un
   const line = Buffer.from(inputLine(job, task));
   const files = [...filesIn(line), ...sentFiles(job.spec)];
   const name = files.find((file) => file.hash === hash)?.name;
-  if (name === ".") return "its folder";
+  if (name === ".") return "its directory";
   // The line of a stored input lists its files without their names.
-  if (name === hash) return "a file of its input";
+  if (name === hash) return "one of its input files";
   if (name !== undefined) return name.slice(0, 200).replace(/\p{C}/gu, "?");
   if (line.includes(hash)) return "its input";
   const made = after.find(({ job: id }) =>

@@ -33,7 +33,7 @@ export async function withUndo(
 }
 
 function undoText({ job, state, waitsFor }: UndoView): string {
-  if (job === null) return `Its undo has not started. It waits for ${waitsFor}.`;
+  if (job === null) return `Its undo has not started. It is waiting for ${waitsFor}.`;
   if (state === "succeeded") return `Its undo, job ${job}, has succeeded.`;
   const how =
     state === "failed" ? "has failed" : state === "cancelled" ? "was cancelled" : `is ${state}`;

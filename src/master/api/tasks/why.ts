@@ -190,7 +190,7 @@ function retired(id: string, task: number, record: TaskRecord): WhyView {
 }
 
 function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): WhyView {
-  const verdict = `It has ended: ${endText(outcome)}.`;
+  const verdict = `It has finished: ${endText(outcome)}.`;
   const reasons = [{ rule: "ended", text: verdict, workers: [] }];
   const { state } = outcomeReason(outcome.code);
   return { task, state, verdict, reasons, line: null, forecast: null, change: [], attempts };
@@ -200,7 +200,7 @@ function ended(task: string, outcome: Outcome, attempts: WhyView["attempts"]): W
 function journalReason(master: Master, { state }: Live): Reason | undefined {
   if (state !== "ready" && state !== "assigned") return undefined;
   const advice = adviceOnEngine(master);
-  const away = advice && `Nothing is started or recorded: ${advice}`;
+  const away = advice && `No work is being started or recorded: ${advice}`;
   const text = away ?? (state === "ready" ? whyNoRoom(master) : undefined);
   return text === undefined ? undefined : { rule: "journal", text, workers: [] };
 }
@@ -224,12 +224,12 @@ export function toStep(change: Change): WhyView["change"][number] {
       };
     case "runningMax":
       return {
-        text: `Let queue "${change.queue}" run ${plural(change.to, "task")} at once.`,
+        text: `Allow queue "${change.queue}" to run ${plural(change.to, "task")} concurrently.`,
         command: `skein queue set ${change.queue} --running-max ${change.to}`,
       };
     case "undrain":
       return {
-        text: `Let worker ${change.worker} take work again.`,
+        text: `Allow worker ${change.worker} to accept work again.`,
         command: `skein worker drain ${change.worker} --undo`,
       };
     case "label":
@@ -239,17 +239,17 @@ export function toStep(change: Change): WhyView["change"][number] {
       };
     case "slotsMax":
       return {
-        text: `Restart worker ${change.worker} with a limit of ${change.to} processes, if it has the memory for them, or start another worker.`,
+        text: `Restart worker ${change.worker} with a limit of ${change.to} processes, if it has enough memory, or start another worker.`,
         command: `skein worker --id ${change.worker} --slots-max ${change.to}`,
       };
     case "parentWorkers":
       return {
-        text: `Start ${change.count === 1 ? "another worker" : `${change.count} more workers`}. A flow that waits for days needs no process if it submits its next step with a delay, and returns.`,
+        text: `Start ${change.count === 1 ? "another worker" : `${change.count} more workers`}. A flow that waits for days needs no process if it submits its next job with a delay and returns.`,
         command: `skein worker${amountOptions(change.amounts)}${labelOptions(change.labels)}`,
       };
     case "worker": {
       const { amounts, labels, task } = change;
-      const [has, app] = task ? [`, whose app has the task ${task}`, " --app FILE"] : ["", ""];
+      const [has, app] = task ? [`, whose app defines task ${task}`, " --app FILE"] : ["", ""];
       return {
         text: `Start another worker with at least ${needWords(amounts, labels)}${has}.`,
         command: `skein worker${app}${amountOptions(amounts)}${labelOptions(labels)}`,
@@ -344,16 +344,16 @@ function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }:
   if (code === endReasons.workerLost.code) {
     const why = message === undefined ? "" : `: ${firstLine(message)}`;
     const mind = charged
-      ? "It may have been running, so this death is counted"
+      ? "It may have been running, so this counts against the task"
       : "It was not running";
     return `${reason}${why}. ${mind}; the task was rescheduled.`;
   }
   const why = message === undefined ? "" : `: ${firstLine(message)}`;
   if (!charged) return `${reason}${why}. This does not count as a failure.`;
   const of = tries === undefined || failures > tries ? "" : ` of ${tries}`;
-  // A failure for good is an outcome, unless the job has `ask`.
+  // A permanent failure is an outcome, unless the job has `ask`.
   const asked = (mayAsk && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
-  const then = asked ? "it asked what to do" : `it ${isLast ? "will be" : "was"} tried again`;
+  const then = asked ? "it was held for a manual retry" : `it ${isLast ? "will be" : "was"} retried`;
   return `${reason}${why}. Failure ${failures}${of}; ${then}.`;
 }
 

@@ -40,8 +40,8 @@ export async function handleJoin(
 /** Names go into the journal and into messages, so a token that was pasted as a name is refused. */
 export function checkNoSecret({ token }: Master, name: string): void {
   if (!name.startsWith(tokenPrefix) && hashOf("sha256", name) !== hashOf("sha256", token)) return;
-  throw new SkeinError("invalid", "A token was given where a name belongs.", {
-    hint: "Give a name, such as ana. `skein token list` shows the names of tokens.",
+  throw new SkeinError("invalid", "A token was passed where a name was expected.", {
+    hint: "Specify a name, such as ana. `skein token list` shows the token names.",
   });
 }
 
@@ -53,7 +53,7 @@ export function secretsOf({
   token,
 }: Master): NonNullable<JoinedView["master"]> {
   if (journal.engine === "sqlite") {
-    const message = `The journal is a file on ${hostname()}, so no other machine can lead.`;
+    const message = `The journal is a file on ${hostname()}, so no other machine can become the leader.`;
     const hint = "Move it to etcd with `skein journal move`: see docs/etcd.md.";
     throw new SkeinError("conflict", message, { hint });
   }
@@ -63,7 +63,7 @@ export function secretsOf({
     });
   }
   if (tls) return { token, key: tls.key, certificate: tls.certificate, journalUrl };
-  throw new SkeinError("conflict", "This master does not listen for other machines.", {
+  throw new SkeinError("conflict", "This master is not listening for other machines.", {
     hint: "Start it with --listen.",
   });
 }

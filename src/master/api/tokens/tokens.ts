@@ -29,13 +29,13 @@ export async function handleMakeToken(
 ): Promise<TokenView> {
   const { role, name = "", invitation } = body;
   if (!invitation || role !== "worker") {
-    const act = invitation ? "invite people and masters" : "make a token";
+    const act = invitation ? "invite users and masters" : "create a token";
     requireAccess(bearer, { may: may.administer, act });
   }
   // A token would outlive the session that made it.
   if (!request.headers.authorization) {
     const hint = "Run `skein invite` or `skein token create`.";
-    throw new SkeinError("forbidden", "A browser session cannot make tokens.", { hint });
+    throw new SkeinError("forbidden", "A browser session cannot create tokens.", { hint });
   }
   checkNoSecret(master, name);
   // The admin should learn now that no master can join, and not on the other machine.
@@ -55,8 +55,8 @@ export async function handleLeave(
 ): Promise<RouteResponse<"leave">> {
   const { name, hash } = bearer;
   if (bearer.shared) {
-    throw new SkeinError("forbidden", "This token is shared, so one worker cannot end it.", {
-      hint: `Stop the worker. An admin ends the token for all with \`skein token revoke ${name}\`.`,
+    throw new SkeinError("forbidden", "This token is shared, so a single worker cannot revoke it.", {
+      hint: `Stop the worker. An admin can revoke the token for all workers with \`skein token revoke ${name}\`.`,
     });
   }
   context.requests.spare(reply.raw);
@@ -71,7 +71,7 @@ export async function handleEndTokens(
 ): Promise<EndedTokensView> {
   const { master, clock } = context;
   if (name === bearer.name) context.requests.spare(reply.raw);
-  else requireAccess(bearer, { may: may.administer, act: "revoke the tokens of another name" });
+  else requireAccess(bearer, { may: may.administer, act: "revoke another user's tokens" });
   checkNoSecret(master, name);
   const bytes = 256 + 70 * master.loop.peek((state) => tokensNamed(state, name).length);
   await propose(master, { kind: "endTokens", actor: bearer, name }, bytes).catch(

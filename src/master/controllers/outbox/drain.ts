@@ -89,7 +89,7 @@ export class OutboxDrain {
     } catch (error) {
       this.#cleanTerm = 0;
       const isNews = this.#failure === undefined && loop.leads && !this.#isStopped;
-      if (isNews) log.warn("the outbox could not be drained", { error });
+      if (isNews) log.warn("failed to drain the outbox", { error });
       this.#failure = error instanceof Error ? error.message : String(error);
       return afterFailureMs;
     }

@@ -30,35 +30,35 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): Poo
   const bad = (text: string) => ({ text, helps: false });
   if (!fits(state, job, pool.shape)) return isServed ? pool.warnings(members).map(bad) : [];
   if (!isServed)
-    return [bad(`Pool ${name} adds no machines: its \`skein autoscale\` has stopped.`)];
+    return [bad(`Pool ${name} is not adding machines: its \`skein autoscale\` has stopped.`)];
   const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
   if (failsToBuild(job, { up }))
-    return [bad(`Pool ${name} adds no machines for it while its builds fail.`)];
+    return [bad(`Pool ${name} is not adding machines for it, because its environment builds are failing.`)];
   const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
   if (room !== undefined && room < job.tasks.count) {
     const most = plural(beat.max, "machine");
-    return [bad(`Pool ${name} adds no machines for it: its maximum of ${most} is not enough.`)];
+    return [bad(`Pool ${name} is not adding machines for it: its maximum of ${most} is not enough.`)];
   }
   const news = beat.trouble ? [bad(troubleText(name, beat.trouble))] : [];
   const coming = pool.coming(members).map((machine) => machineName(name, machine));
   if (coming.length > 0) {
     const what = `${plural(coming.length, "machine")} (${listed(coming)})`;
-    const text = `Pool ${name} has asked for ${what}, which ${coming.length === 1 ? "has" : "have"} not joined yet.`;
+    const text = `Pool ${name} has requested ${what}, which ${coming.length === 1 ? "has" : "have"} not joined yet.`;
     return [...news, { text, helps: true }];
   }
   if (news.length > 0) return news;
   if (members.length >= beat.max) {
     return [
-      `Pool ${name} has its maximum of ${plural(beat.max, "machine")}.`,
+      `Pool ${name} has reached its maximum of ${plural(beat.max, "machine")}.`,
       ...keptText(members),
     ].map(bad);
   }
-  return [{ text: `Pool ${name} adds machines if the work keeps waiting.`, helps: true }];
+  return [{ text: `Pool ${name} will add machines if the work keeps waiting.`, helps: true }];
 }
 
 function troubleText(pool: string, { kind, machine }: NonNullable<PoolBeat["trouble"]>): string {
   const name = machineName(pool, machine);
   return kind === "join"
-    ? `Pool ${pool} asked for ${name}, but it did not join, so it is removed and another is asked for.`
-    : `Pool ${pool} could not ${kind} ${name}: the output of \`skein autoscale\` says why.`;
+    ? `Pool ${pool} requested ${name}, but it did not join, so it is being replaced.`
+    : `Pool ${pool} failed to ${kind} ${name}: see the output of \`skein autoscale\`.`;
 }

@@ -136,7 +136,7 @@ export class Pool {
       .filter(({ isForeign }) => isForeign)
       .map(({ worker }) => worker.info.id);
     return [
-      ...foreign.map((id) => `${id} joined without --pool ${this.name}, so it is never removed.`),
+      ...foreign.map((id) => `${id} joined without --pool ${this.name}, so it will never be removed.`),
       ...keptText(members),
       ...(this.#newest?.warning ?? []),
     ];
@@ -155,7 +155,7 @@ export class Pool {
         .filter(([name, value]) => labels[name] !== value)
         .map(([name, value]) => `the label ${name}=${value}`),
     ];
-    const text = `${id} joined without ${lacks.join(" and ")}, so the pool does not grow for work that needs it.`;
+    const text = `${id} joined without ${lacks.join(" and ")}, so the pool will not scale up for work that needs it.`;
     this.#newest = { time: worker.registeredTime, warning: lacks.length > 0 ? [text] : [] };
   }
 
@@ -172,9 +172,9 @@ export function keptText(members: readonly PoolMember[]): string[] {
   const ids = members.flatMap(({ isKept, worker }) => (isKept ? worker.info.id : []));
   if (ids.length === 0) return [];
   const [are, they, them] = ids.length === 1 ? ["is", "it", "it"] : ["are", "they", "them"];
-  const kept = `${listed(ids)} ${are} not removed, because ${they} may have the last copy of data that is needed.`;
+  const kept = `${listed(ids)} ${are} not removed, because ${they} may have the last copy of data that is still in use.`;
   return [
-    `${kept} Start ${them} again, or give that data up: skein worker remove ${ids.join(" ")} --force`,
+    `${kept} Restart ${them}, or discard that data: skein worker remove ${ids.join(" ")} --force`,
   ];
 }
 

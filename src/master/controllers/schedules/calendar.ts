@@ -57,15 +57,15 @@ export function checkCron(timing: CronTiming, wall: number): void {
   if (doubt) throw new SkeinError("invalid", doubt.what, { hint: doubt.hint });
   const text = JSON.stringify(cron);
   const hint = /\/(?:[6-9]\d|\d{3})/.test(cron)
-    ? "A step counts within one hour or day. For a longer one, give an interval: --every 90m"
-    : 'Write minute, hour, day, month and day of the week: "30 2 * * MON-FRI".';
+    ? "A step value applies within one hour or day. For a longer period, use an interval: --every 90m"
+    : 'Specify minute, hour, day, month and day of the week: "30 2 * * MON-FRI".';
   const problem = cronProblem(timing);
   if (problem !== undefined) {
-    throw new SkeinError("invalid", `${text} is not a cron expression: ${problem}.`, { hint });
+    throw new SkeinError("invalid", `${text} is not a valid cron expression: ${problem}.`, { hint });
   }
   if (calendar.after(timing, wall) > 0) return;
-  throw new SkeinError("invalid", `${text} never falls due.`, {
-    hint: "Check its day and its month. L means the last day of any month.",
+  throw new SkeinError("invalid", `${text} never matches any date.`, {
+    hint: "Check the day and month fields. L means the last day of any month.",
   });
 }
 
@@ -77,15 +77,15 @@ export function warningOf({ cron, timezone }: CronTiming): string | undefined {
 
 function cronProblem(timing: CronTiming): string | undefined {
   const cron = spelledOut(timing.cron);
-  if (/[^ -~]/.test(cron)) return "it has a character that is not printable ASCII";
+  if (/[^ -~]/.test(cron)) return "it contains a character that is not printable ASCII";
   // Croner would read this as the date of a single run.
-  if (cron.includes(":")) return "it has a colon";
+  if (cron.includes(":")) return "it contains a colon";
   const verdict = croner().Cron.validate(cron, optionsOf(timing));
   if (verdict.valid) return undefined;
   const field = fieldWords[verdict.field ?? ""];
   const value = verdict.value ?? "";
   if (field && /^\w+$/.test(value)) return `${value} is not ${field}`;
   if (field) return `${value} is not a valid list, range or step for ${field}`;
-  if (cron.startsWith("@")) return "the names are @hourly, @daily, @weekly, @monthly and @yearly";
-  return `it needs 5 fields, or 6 with seconds first, and has ${cron.split(" ").length}`;
+  if (cron.startsWith("@")) return "the valid names are @hourly, @daily, @weekly, @monthly and @yearly";
+  return `it needs 5 fields, or 6 with seconds first, but has ${cron.split(" ").length}`;
 }

@@ -32,7 +32,7 @@ export function readCronLine(line: string, timezone: string | undefined): Timing
     /^(?:(?:CRON_)?TZ=(\S+) )?(.*?)(?: (UTC|[A-Z][a-z]+\/[A-Z][a-z][\w/-]+))?$/.exec(line) ?? [];
   const zones = [...new Set([before, after, timezone].filter((zone) => zone !== undefined))];
   if (zones.length > 1)
-    throw invalid(line, `has two time zones: ${zones.join(" and ")}`, "Give one.");
+    throw invalid(line, `has two time zones: ${zones.join(" and ")}`, "Specify only one.");
   const [, every] = /^@every (.+)$/i.exec(text) ?? /^rate\((.+)\)$/.exec(text) ?? [];
   if (every !== undefined) return { kind: "every", everyMs: parseDuration(every, "@every") };
   checkNotJenkins(text);
@@ -52,7 +52,7 @@ function checkNotJenkins(text: string): void {
   });
   if (fixed === text) return;
   const hint = `Choose the time yourself, such as ${JSON.stringify(fixed)}.`;
-  throw invalid(text, "has the H of Jenkins, which stands for a time that Jenkins chooses", hint);
+  throw invalid(text, "uses Jenkins's H syntax, which lets Jenkins choose the time", hint);
 }
 
 const systemdWords: Readonly<Record<string, string>> = {
@@ -94,12 +94,12 @@ function withoutYear(text: string): string {
   if (!numbersWeekdays(words[5] ?? "")) return line;
   throw invalid(
     text,
-    "numbers the days of the week, and 1 is Sunday for Quartz, but Monday for cron",
+    "uses numeric days of the week, where 1 means Sunday in Quartz but Monday in cron",
     nameThem,
   );
 }
 
-const nameThem = "Write their names, such as MON-FRI.";
+const nameThem = "Use day names, such as MON-FRI.";
 
 function numbersWeekdays(field: string): boolean {
   return /(?:^|[,+-])\d/.test(field);
@@ -162,10 +162,10 @@ export function cronDoubt(cron: string): Doubt | undefined {
   const text = JSON.stringify(cron);
   const both = withBothDays(cron);
   if (both !== cron) {
-    const what = `${text} runs if either day field matches, while cron would need both.`;
+    const what = `${text} runs if either day field matches, whereas cron requires both to match.`;
     return {
       what,
-      hint: `Write "${both}" for both, or a range in place of the * for either.`,
+      hint: `Use "${both}" to require both, or replace the * with a range to match either.`,
       refuses: true,
     };
   }
@@ -174,11 +174,11 @@ export function cronDoubt(cron: string): Doubt | undefined {
     const what = `${text} ends with a year, as on AWS, but Skein reads the first of six fields as seconds.`;
     return {
       what,
-      hint: `Leave out the year: "${words.slice(0, 5).join(" ")}". ${nameThem}`,
+      hint: `Omit the year: "${words.slice(0, 5).join(" ")}". ${nameThem}`,
       refuses: true,
     };
   }
   if (words[3] !== "?" || !numbersWeekdays(words[5] ?? "")) return undefined;
-  const what = `In ${text}, the day of the week 1 is Monday, as for cron. For Quartz it would be Sunday.`;
+  const what = `In ${text}, day of the week 1 means Monday, as in cron. In Quartz it means Sunday.`;
   return { what, hint: nameThem, refuses: false };
 }

@@ -24,7 +24,7 @@ const meant: Readonly<Record<string, string>> = {
 /** Only newer versions of Node accept an offset such as +02:00, and the next leader may run an older one. */
 export function checkZoneExists(name: string): void {
   if (name === "UTC" || /^[a-z]/i.test(zoneOf(name) ?? "")) return;
-  const message = `There is no time zone ${JSON.stringify(name)}.`;
+  const message = `Unknown time zone ${JSON.stringify(name)}.`;
   throw new SkeinError("invalid", message, { hint: hintFor(name) });
 }
 
@@ -32,11 +32,11 @@ export function checkZoneExists(name: string): void {
 export function zoneDoubt(name: string): Doubt | undefined {
   const [, sign, hours] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(name) ?? [];
   if (sign !== undefined) {
-    const what = `${name} is ${hours} h ${sign === "+" ? "behind" : "ahead of"} UTC, against what its sign suggests.`;
+    const what = `${name} is ${hours} h ${sign === "+" ? "behind" : "ahead of"} UTC, the opposite of what its sign suggests.`;
     return { what, hint: hintFor(name), refuses: false };
   }
   if (!/^[a-z]{3}$/i.test(name) || /^(?:UTC|UCT|GMT|PRC|RO[CK])$/i.test(name)) return undefined;
-  const what = `The time zone "${name}" is an abbreviation, which Node reads as ${zoneOf(name) ?? "none"}.`;
+  const what = `The time zone "${name}" is an abbreviation, which Node interprets as ${zoneOf(name) ?? "none"}.`;
   return { what, hint: hintFor(name), refuses: true };
 }
 

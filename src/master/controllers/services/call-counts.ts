@@ -21,7 +21,7 @@ export function plus(a: CallCounts, b: CallCounts): CallCounts {
   return combined(a, b, (x, y) => x + y);
 }
 
-/** What was counted after `before`. Counters that have fallen began anew, as those of a removed service do. */
+/** What was counted after `before`. Counters that have fallen were reset, as those of a removed service do. */
 export function since(now: CallCounts, before: CallCounts): CallCounts {
   if (endedIn(now) < endedIn(before) || now.busyMs < before.busyMs) return now;
   return combined(now, before, (x, y) => Math.max(0, x - y));

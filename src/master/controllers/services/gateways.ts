@@ -129,8 +129,8 @@ export function isSilent({ silentMs }: { readonly silentMs: number }): boolean {
 }
 
 function tooMany() {
-  return refuse("overloaded", `The leader already knows ${limits.gatewaysMax} gateways.`, {
-    hint: "Stop a gateway. One that was killed is forgotten after a minute.",
+  return refuse("overloaded", `The leader has reached its limit of ${limits.gatewaysMax} gateways.`, {
+    hint: "Stop a gateway. A killed gateway is removed after a minute.",
     retryAfter: 10,
   });
 }

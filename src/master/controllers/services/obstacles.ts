@@ -44,10 +44,10 @@ export function explained(
 export function missingGateway({ services }: Pick<Master, "services">): Obstacle | undefined {
   if (!services.term?.lacksGateway) return undefined;
   const step = {
-    text: "Start a gateway, unless one runs and is cut off.",
+    text: "Start a gateway, or check the network if one is already running.",
     command: "skein gateway",
   };
-  return { text: "The leader hears from no gateway, so calls may not reach any service.", step };
+  return { text: "No gateway is connected to the leader, so calls may not reach any service.", step };
 }
 
 /** Looks at the version whose settings the next deploy keeps. */
@@ -63,9 +63,9 @@ export function lostSecrets(
   if (lost.length === 0) return undefined;
   const flags = lost.map((variable) => ` --env ${variable}`).join("");
   return {
-    text: `No replica of ${name} can start until you set ${listed(lost)} again: a restore or a new key has replaced the key that sealed ${lost.length === 1 ? "its value" : "their values"}.`,
+    text: `No replica of ${name} can start until you set ${listed(lost)} again: a restore or key rotation has replaced the key that encrypted ${lost.length === 1 ? "its value" : "their values"}.`,
     step: {
-      text: "Set the values again, here from your own environment.",
+      text: "Set the values again. This command reads them from your environment.",
       command: `skein service set ${name}${flags}`,
     },
   };

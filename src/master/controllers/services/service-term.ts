@@ -118,7 +118,7 @@ export class ServiceTerm {
   #learn(gateway: Gateway, before: Heard["beat"] | undefined): void {
     const { id, beat } = gateway;
     const isNews = beat.state !== before?.state;
-    if (isNews) this.#ports.log.info(`a gateway is ${beat.state}`, { gateway: id });
+    if (isNews) this.#ports.log.info(`gateway is ${beat.state}`, { gateway: id });
     this.traffic.count(gateway, before);
     this.#reportIdle();
     this.#keepTicking();
@@ -215,7 +215,7 @@ export class ServiceTerm {
     this.#cancelTick = this.#ports.clock.after(tickMs, () => {
       this.#cancelTick = undefined;
       for (const { id } of this.#gateways.forgetSilent()) {
-        this.#ports.log.warn("a silent gateway is forgotten", { gateway: id });
+        this.#ports.log.warn("removed an unresponsive gateway", { gateway: id });
       }
       this.traffic.tick(this.#table.readyCounts());
       this.#reportIdle();

@@ -52,7 +52,7 @@ export class Enrolment {
         if (holder.problem === undefined) {
           const todo = "Open its port, or start it with --advertise ADDRESS or --data-max 0.";
           const what = { worker: id, why: found.message, todo };
-          ports.log.warn("a worker keeps no blobs, because its port cannot be reached", what);
+          ports.log.warn("worker will not store blobs because its port is unreachable", what);
         }
         holder.problem = found.message;
         this.#locations.after(againMs, () =>

@@ -32,11 +32,11 @@ export async function probePort(port: OfferedPort, ports: ProbePorts): Promise<E
       const said = await ports.ping({ address, ...(pin !== undefined && { pin }) });
       if (said === `${id} ${incarnation}`) return address;
     }
-    throw new Error(`it does not answer at ${addresses.join(" or ")}`);
+    throw new Error(`it does not respond at ${addresses.join(" or ")}`);
   };
   const ownHost = ports.ownHost();
   if (pin === undefined && (!isLocal || ownHost !== undefined)) {
-    throw new Error("it listens only on its own machine");
+    throw new Error("it listens only on loopback");
   }
   if (advertise === undefined) {
     const address = await firstAnswer([isLocal ? "127.0.0.1" : from], offer.port);
@@ -49,7 +49,7 @@ export async function probePort(port: OfferedPort, ports: ProbePorts): Promise<E
     if (isIn(loopback, host)) return isLocal;
     return pin !== undefined && (host === from || !isIn(special, host));
   });
-  if (allowed.length === 0) throw new Error(`other workers may not be sent to ${told.host}`);
+  if (allowed.length === 0) throw new Error(`other workers are not allowed to connect to ${told.host}`);
   return { address: await firstAnswer(allowed.slice(0, 2), told.port) };
 }
 

@@ -29,7 +29,7 @@ interface Wait {
  * itself. A worker may need 2 s to dial again, but a dead one must not hold up results until it is lost.
  */
 const listsMs = 5_000;
-/** After this many failures of the store, an uploader is told why. A result goes on waiting. */
+/** After this many failures of the store, an uploader is told why. A result keeps waiting. */
 const uploadTries = 3;
 
 export class Replication {
@@ -137,7 +137,7 @@ export class Replication {
     if (!this.#orders.canImprove(wish)) return membership.isReady || copies.length >= wanted;
     wait.failingSince ??= now;
     if (now - wait.failingSince < limits.storePatienceMs) return false;
-    ports.log.warn("a blob stays on one machine, because every copy of it has failed", { hash });
+    ports.log.warn("failed to replicate a blob; it remains on one machine", { hash });
     return true;
   }
 

@@ -100,7 +100,7 @@ export class Storing {
       locations.uploading.delete(hash);
       if (error) {
         if (this.#failures.size === 0)
-          log.warn("a blob waits for the store", { hash, why: error.message });
+          log.warn("blob is waiting for the store", { hash, why: error.message });
         const times = (this.#failures.get(hash)?.times ?? 0) + 1;
         const ms = Math.min(restMs.first * 2 ** (times - 1), restMs.most + size / restBytesPerMs);
         this.#failures.set(hash, { error, times, until: clock.now() + ms });

@@ -1,4 +1,4 @@
-// Reads a blob from whoever has it. If a source fails, the next one goes on at the same byte.
+// Reads a blob from whoever has it. If a source fails, the next one continues at the same byte.
 //
 // Wrong bytes never end as a complete download: the last piece of a whole blob is held back until the hash is
 // right. A range has no hash, so it relies on the worker, which checks each chunk before it sends it.
@@ -45,8 +45,8 @@ export async function* download(
     if (left === 0 && hasher.digest("hex") !== hash) {
       if (senders.size === 1) for (const sender of senders.values()) await sender.damaged?.();
       const who = [...senders.keys()].join(" or ");
-      throw new SkeinError("worker_away", `The copy of payload ${hash} on ${who} is damaged.`, {
-        hint: "Try again. The next download uses another copy, if there is one.",
+      throw new SkeinError("worker_away", `The copy of payload ${hash} on ${who} is corrupt.`, {
+        hint: "Retry. The next download will use another copy, if there is one.",
       });
     }
     yield piece;

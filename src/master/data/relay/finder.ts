@@ -70,9 +70,9 @@ export class Finder {
 
   #away(hash: string): SkeinError {
     const { blobs, loop } = this.#parts;
-    if (!loop.leads) return new SkeinError("not_leading", "This master does not lead.");
+    if (!loop.leads) return new SkeinError("not_leading", "This master is not the leader.");
     const where = this.storeFault(hash) ?? whereText(blobs.whereabouts(hash));
-    return new SkeinError("worker_away", `Payload ${hash} cannot be read now. ${where}`);
+    return new SkeinError("worker_away", `Payload ${hash} is currently unavailable. ${where}`);
   }
 
   /** Says why the store does not send a payload that it has, and what to do. */
@@ -165,6 +165,6 @@ function until(signal: AbortSignal, read: PayloadRead | undefined): Readable | u
 }
 
 export function notListedYet(): SkeinError {
-  const message = "The leader is new, and a worker has not said yet which data it has.";
+  const message = "The leader was just elected, and a worker has not yet reported which data it has.";
   return new SkeinError("worker_away", message, { retryAfter: 1 });
 }

@@ -87,7 +87,7 @@ export class Relay {
       }
       await this.#spread(blob);
     } catch (error) {
-      log.warn("the masters could not take a copy of a blob", {
+      log.warn("failed to copy a blob to the masters", {
         hash,
         why: asError(error).message,
       });
@@ -120,7 +120,7 @@ export class Relay {
       } catch (error) {
         const why = asError(error).message;
         if (why !== trouble)
-          this.#options.log.warn("blobs on this disk cannot be checked", { why });
+          this.#options.log.warn("failed to verify the blobs on this disk", { why });
         trouble = why;
       }
       // The wait rejects only when the master stops.

@@ -81,7 +81,7 @@ export class Uploads {
     blobs.touch(hash);
     for await (const _ of body) if (body.bytes > size) break;
     if (body.bytes !== size) {
-      const message = `The bytes sent are not payload ${hash}: it has ${size} bytes.`;
+      const message = `The uploaded data does not match payload ${hash}, which is ${size} bytes.`;
       throw new SkeinError("payload_differs", message);
     }
     await this.secure(hash);
@@ -121,18 +121,18 @@ export class Uploads {
         if (body.error) throw body.error;
         const code = cause instanceof SkeinError ? cause.code : undefined;
         if (code === "payload_differs") throw cause;
-        const message = `Worker ${peer.id} did not store the upload: ${asError(cause).message}`;
+        const message = `Worker ${peer.id} failed to store the upload: ${asError(cause).message}`;
         if (code !== "no_room") failure = new SkeinError("worker_away", message, { hint: again });
         if (body.isBegun) break;
       }
     }
-    return failure ?? this.#noRoom(size === undefined ? "all of this stream" : sizeText(size));
+    return failure ?? this.#noRoom(size === undefined ? "this entire stream" : sizeText(size));
   }
 
   #noRoom(what: string): SkeinError {
     const most = this.#parts.blobs.mostRoom();
-    const room = most ? ` The most room is on ${most.id}: ${sizeText(most.bytes)}.` : "";
-    return new SkeinError("no_room", `No worker has room for ${what}.${room}`);
+    const room = most ? ` The most free space is on ${most.id}: ${sizeText(most.bytes)}.` : "";
+    return new SkeinError("no_room", `No worker has enough space for ${what}.${room}`);
   }
 
   /** Waits until a blob that the cluster has is as safe as it must be. */
@@ -142,23 +142,23 @@ export class Uploads {
       blobs.secure({ hash }, (is, error) => resolve(error ?? is)),
     );
     if (end === true) return;
-    if (!loop.leads) throw new SkeinError("not_leading", "This master no longer leads.");
+    if (!loop.leads) throw new SkeinError("not_leading", "This master is no longer the leader.");
     if (end instanceof Error) {
       // Workers of every version repeat an upload after this code for as long as it takes.
       const hint = end instanceof StoreUnavailable ? end.todo : again;
       throw new SkeinError("worker_away", `The data is not stored yet. ${end.message}`, { hint });
     }
-    const message = "The worker that had the upload was lost before there was a second copy.";
+    const message = "The worker that received the upload was lost before a second copy was made.";
     throw new SkeinError("worker_away", message, { hint: again });
   }
 }
 
-const again = "Send it again.";
+const again = "Retry the request.";
 
 function checkSize(size: number): void {
   if (size <= limits.payloadBytesMax) return;
-  throw new SkeinError("too_large", `A payload has at most ${limits.payloadBytesMax} bytes.`, {
-    hint: "Only workers keep larger files. Start one without --data-max 0.",
+  throw new SkeinError("too_large", `A payload can have at most ${limits.payloadBytesMax} bytes.`, {
+    hint: "Only workers can store larger files. Start one without --data-max 0.",
   });
 }
 

@@ -6,11 +6,11 @@ import type { Whereabouts } from "../blobs/blobs.ts";
 /** Says where the copies of a blob are, when none of them can be read. */
 export function whereText({ workers, awayMs }: Whereabouts): string {
   if (workers.length === 0) return "No worker is known to have a copy.";
-  const start = `Start ${anyOf(workers)} again.`;
+  const start = `Restart ${anyOf(workers)}.`;
   if (awayMs === undefined) return `No connected worker has a copy. ${start}`;
   const isOne = workers.length === 1;
   const where = `${isOne ? "The only copy is" : "The copies are"} on ${listed(workers)}`;
-  if (awayMs === 0) return `${where}, which ${isOne ? "does" : "do"} not send it.`;
+  if (awayMs === 0) return `${where}, which ${isOne ? "is" : "are"} not serving it.`;
   return `${where}, which ${isOne ? "was" : "were"} lost ${lasting(awayMs)} ago. ${start}`;
 }
 

@@ -89,7 +89,7 @@ export function namedByBlock({ bytes, payloads }: ReportedBlock): readonly strin
 }
 
 function missing(hash: string): Refusal {
-  return refuse("payload_missing", `The payload ${hash} is not stored here.`);
+  return refuse("payload_missing", `Payload ${hash} is not stored on this master.`);
 }
 
 /** What each turn has freed with its first `seen` effects. A turn may admit a thousand submits. */

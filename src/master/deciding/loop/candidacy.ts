@@ -93,7 +93,7 @@ export class Candidacy {
         if (this.#ports.clock.now() - this.#since > limits.leaseMs) this.#ports.stuck();
       }
       if (result.kind === "refused") {
-        this.#ports.log.warn("the journal does not take the election", { why: result.why });
+        this.#ports.log.warn("failed to write the election to the journal", { why: result.why });
         if (this.#batch === batch && !this.#unsure) this.#batch = null;
       }
       // Follow the batch at that index. If there is none, retry.

@@ -148,9 +148,9 @@ export class Inbox {
 /** Sends a caller to the leader, by address if it is known. */
 export function redirect(leader: string | undefined): Refusal {
   const more = leader === undefined || leader === "" ? {} : { leader };
-  return refuse("not_leading", "Another master leads.", more);
+  return refuse("not_leading", "Another master is the leader.", more);
 }
 
 function nobodyLeads(): Refusal {
-  return refuse("stalled", "No master leads at the moment.", { retryAfter: 1 });
+  return refuse("stalled", "There is currently no leader.", { retryAfter: 1 });
 }

@@ -236,16 +236,16 @@ export class LeaderTurns {
 
   /** Fails the request whose decision threw. The rest of the turn is decided again after the rebuild. */
   #decisionFailed(error: unknown, at: Waiting | undefined, taken: readonly Waiting[]): void {
-    this.#ports.log.error("a decision failed", { error, request: at?.request.kind });
+    this.#ports.log.error("failed to process a request", { error, request: at?.request.kind });
     if (at === undefined) {
       this.#owner.halt(asError(error));
       return;
     }
     this.#inbox.putBack(taken.filter((waiting) => waiting !== at));
     at.done(
-      refuse("internal", "The master could not decide this request; its log has the reason."),
+      refuse("internal", "The master failed to process this request. See its log for details."),
     );
-    this.#owner.rebuild("a decision failed");
+    this.#owner.rebuild("failed to process a request");
   }
 
   // ── a batch ────────────────────────────────────────────────────────────────────────────
@@ -267,12 +267,12 @@ export class LeaderTurns {
       durable: () => this.#durable(flight),
       refused: (code, why) => this.#refused(flight, code, why),
       deposed: (term) =>
-        this.#lostTerm(flight, `another leads in term ${term}`, redirect(undefined)),
-      overrun: () => this.#lostTerm(flight, `batch ${batch.index} is trimmed`, unknownOutcome()),
+        this.#lostTerm(flight, `another master is the leader in term ${term}`, redirect(undefined)),
+      overrun: () => this.#lostTerm(flight, `batch ${batch.index} was trimmed`, unknownOutcome()),
       forked: (found) => {
-        const what = `index ${found.index} holds another batch of term ${found.term}`;
+        const what = `index ${found.index} contains a different batch from term ${found.term}`;
         this.#owner.halt(
-          new Error(`the journal is forked: ${what}; keep all files and ask for help`),
+          new Error(`the journal has forked: ${what}; preserve all files and report this`),
         );
       },
       unknown: () => this.#giveUpWaiting(flight),
@@ -307,7 +307,7 @@ export class LeaderTurns {
 
   /** Another master leads. The batch is lost, and so is the state that contains it. */
   #lostTerm(flight: Flight, why: string, answer: Refusal): void {
-    this.#ports.log.warn("this master leads no more, it follows", { why });
+    this.#ports.log.warn("lost leadership; now a standby", { why });
     this.depose();
     flight.resigns?.(false);
     for (const { done } of flight.waiting) done(answer);
@@ -337,7 +337,7 @@ export class LeaderTurns {
     flight.resigns?.(false);
     const results = flight.waiting.filter(({ request }) => request.kind === "report");
     const rest = flight.waiting.filter(({ request }) => request.kind !== "report");
-    this.#owner.rebuild(`the journal refused batch ${flight.batch.index}: ${why}`);
+    this.#owner.rebuild(`the journal rejected batch ${flight.batch.index}: ${why}`);
     // Results are never refused (J7). They wait and are retried.
     this.#inbox.putBack(results);
     for (const { done } of rest) done(answer);
@@ -367,13 +367,13 @@ export class LeaderTurns {
 }
 
 function unknownOutcome(): Refusal {
-  return refuse("outcome_unknown", "The journal has not said whether this was stored.");
+  return refuse("outcome_unknown", "The journal has not confirmed whether this was stored.");
 }
 
 function journalRefusal(code: string, why: string): Refusal {
   if (code === "no_space") {
-    return refuse("journal_full", `The journal takes nothing more: ${why}`, { retryAfter: 10 });
+    return refuse("journal_full", `The journal is not accepting writes: ${why}`, { retryAfter: 10 });
   }
-  if (code === "forbidden") return refuse("stalled", `The journal may not be written: ${why}`);
-  return refuse("too_large", `The journal refused the batch: ${why}`);
+  if (code === "forbidden") return refuse("stalled", `The journal is not writable: ${why}`);
+  return refuse("too_large", `The journal rejected the batch: ${why}`);
 }

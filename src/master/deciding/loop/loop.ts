@@ -217,7 +217,7 @@ export class Loop {
     this.#candidacy.followed(index);
     this.#ports.perform({ index, wall, effects, recalls: [], bytes, elected: false });
     if (effects.some(({ kind }) => kind === "elected")) this.#sendElsewhere();
-    if (this.#machine.differs) this.#rebuild("the journal's digest is not this state's");
+    if (this.#machine.differs) this.#rebuild("state digest does not match the journal");
   }
 
   /** Called at the journal's head. This master starts to lead if the last `elected` is its own. */

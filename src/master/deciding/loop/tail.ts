@@ -121,7 +121,7 @@ export class JournalTail {
 
   #answered(): void {
     this.#answeredAt = this.#ports.clock.now();
-    if (this.#failing) this.#ports.log.info("the journal can be read again");
+    if (this.#failing) this.#ports.log.info("journal is readable again");
     this.#failing = false;
   }
 
@@ -131,7 +131,7 @@ export class JournalTail {
       else this.#ports.halt(error);
     } else if (!this.#failing) {
       this.#failing = true;
-      this.#ports.log.warn("the journal cannot be read; trying again", { error: error.message });
+      this.#ports.log.warn("failed to read the journal; retrying", { error: error.message });
     }
   }
 }

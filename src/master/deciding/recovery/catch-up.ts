@@ -52,7 +52,7 @@ export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
   if (trimmed === 0) return nothing;
   if ((await newestSnapshot(options)) >= trimmed) return nothing;
   if (options.addresses().length === 0) return lacking(options, trimmed, ["the state"]);
-  log.info("this master is new to its journal: it copies from another one", { trimmed });
+  log.info("new master; copying data from another master", { trimmed });
   const lacks: string[] = [];
   const download = await PeerDownload.open(join(dir, "incoming"));
   try {
@@ -80,12 +80,12 @@ export async function copySnapshot(options: CatchUpOptions): Promise<void> {
   } finally {
     await download.close();
   }
-  throw new Error(`no other master gave a snapshot at ${trimmed} or later`);
+  throw new Error(`no other master provided a snapshot at ${trimmed} or later`);
 }
 
 function lacking({ log }: CatchUpOptions, trimmed: number, lacks: readonly string[]): CaughtUp {
   for (const what of lacks) {
-    log.warn("a new master could not copy what it needs", { what, before: trimmed + 1 });
+    log.warn("failed to copy the data that a new master needs", { what, before: trimmed + 1 });
   }
   return { needed: true, lacks };
 }
@@ -112,7 +112,7 @@ async function fromAny(
         return true;
       } catch (error) {
         const why = asError(error).message;
-        log.warn("a copy from another master failed", { what, from: address, why });
+        log.warn("failed to copy from another master", { what, from: address, why });
       }
     }
     if (performance.now() >= until) return false;
@@ -137,7 +137,7 @@ async function takeSnapshot(
     throw new Error(`its snapshot belongs to journal ${snapshot.journalId}`);
   }
   if (snapshot.index < trimmed) {
-    throw new Error(`its snapshot is at ${snapshot.index}, the journal begins after ${trimmed}`);
+    throw new Error(`its snapshot is at ${snapshot.index}, but the journal begins after ${trimmed}`);
   }
   decodeSnapshot(snapshot); // throws if it is damaged
   await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));

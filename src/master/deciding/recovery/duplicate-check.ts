@@ -95,21 +95,21 @@ async function isOurs(position: JournalPosition, options: DuplicateCheckOptions)
 }
 
 function goesOnElsewhere({ master, address }: Answering, index: number): SkeinError {
-  const what = `Master ${master.id} at ${address} (process ${master.pid}) works for this cluster`;
-  const why = `its newest batch, ${index}, is not in the journal here`;
-  const message = `${what}, and ${why}: this data directory is a copy of that master's, or an older backup, or one of the two was given up for lost.`;
+  const what = `Master ${master.id} at ${address} (process ${master.pid}) is already serving this cluster`;
+  const why = `its newest batch, ${index}, is not in the local journal`;
+  const message = `${what}, and ${why}: this data directory is a copy of that master's or an older backup, or one of the two masters was presumed lost.`;
   const hint =
-    "Stop that master first if this directory is to take its place. For a second cluster with the same jobs use `skein backup` and `skein restore`.";
+    "To replace that master with this directory, stop it first. To create a second cluster with the same jobs, use `skein backup` and `skein restore`.";
   return new SkeinError("conflict", message, { hint });
 }
 
 function sameId({ master, address }: Answering): SkeinError {
-  const where = `at ${address}, process ${master.pid}, with a data directory of its own`;
+  const where = `at ${address}, process ${master.pid}, with its own data directory`;
   return new SkeinError(
     "conflict",
-    `Another master ${master.id} works for this cluster: ${where}.`,
+    `Another master with the id ${master.id} is already serving this cluster: ${where}.`,
     {
-      hint: "Give this one another --id, or stop that one first.",
+      hint: "Start this master with a different --id, or stop the other one first.",
     },
   );
 }

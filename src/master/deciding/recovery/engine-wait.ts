@@ -25,14 +25,14 @@ export async function onceEngineAnswers<T>(
     signal?.throwIfAborted();
     try {
       const answer = await attempt();
-      if (saidAt > -Infinity) log.info("the journal is available; this master continues");
+      if (saidAt > -Infinity) log.info("journal is available; resuming startup");
       return answer;
     } catch (error) {
       if (!(error instanceof EngineUnavailable)) throw error;
       const now = performance.now();
       if (now - saidAt >= sayMs) {
         saidAt = now;
-        log.warn("the journal does not answer yet: this master waits for it", {
+        log.warn("waiting for the journal to become available", {
           why: error.message,
         });
       }

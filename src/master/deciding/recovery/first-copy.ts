@@ -18,13 +18,13 @@ const roundMs = 1_000;
 /** A URL with a loopback address or a local name may lead to another etcd from this machine. */
 export function checkJournal(joined: JoinedMaster, found: string, dataDir: string): void {
   if (found === joined.journalId) return;
-  const message = `This master has joined journal ${joined.journalId}, but from here etcd holds journal ${found}.`;
+  const message = `This master joined journal ${joined.journalId}, but the etcd it connects to contains journal ${found}.`;
   throw new SkeinError("data_unusable", message, {
-    hint: `Make the URL in ${journalFile(dataDir)} name the etcd that the other masters use.`,
+    hint: `Point the URL in ${journalFile(dataDir)} at the etcd that the other masters use.`,
   });
 }
 
-/** Like `catchUp`, but refuses to go on without the state or the archive. */
+/** Like `catchUp`, but refuses to continue without the state or the archive. */
 export async function copyFiles(options: CatchUpOptions): Promise<void> {
   const { dir, addresses } = options;
   // The snapshot of an interrupted try would make `catchUp` skip the archive.
@@ -35,7 +35,7 @@ export async function copyFiles(options: CatchUpOptions): Promise<void> {
   if (lacks.length === 0) return;
   const message = `This master could not copy ${lacks.join(" and ")} from ${addresses().join(", ")}.`;
   throw new SkeinError("unreachable", message, {
-    hint: "Check that a master runs there and that this disk has room. Then run `skein join`: it needs no new invitation.",
+    hint: "Check that a master is running there and that this disk has free space. Then run `skein join`, which does not need a new invitation.",
   });
 }
 

@@ -44,7 +44,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
   const state = loaded ?? createState(journal.journalId);
   if (state.index < trimmed) {
     throw new JournalHalt("trimmed", {
-      what: `the journal begins at batch ${trimmed + 1}, the newest usable snapshot is at ${state.index}`,
+      what: `the journal begins at batch ${trimmed + 1}, but the newest usable snapshot is at ${state.index}`,
       why: "the batches between them are no longer available",
       todo: "restore a newer snapshot into the data directory, or restore from a backup",
     });
@@ -53,11 +53,11 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
   // Batches that were trimmed before the archive got them are gone. The archive records the gap (A6).
   if (archive.added < from) {
     const [first, last] = [archive.added + 1, from];
-    log.warn("the archive lacks what was recorded before the snapshot", { first, last });
+    log.warn("the archive is missing data from before the snapshot", { first, last });
     archive.skipTo(from);
   }
   const witness = new DigestWitness((difference) => {
-    log.error("the journal's digest is not what folding it gives", { ...difference });
+    log.error("replayed state does not match the journal's digest", { ...difference });
   });
   const freed: string[] = [];
   let hash = zeroHash;
@@ -80,7 +80,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
     }
   }
   await payloads?.delete(freed.filter((hash) => !state.payloads.has(hash)));
-  log.info("state is at the head of the journal", {
+  log.info("caught up with the journal", {
     index: state.index,
     term: state.term,
     jobs: state.jobs.size,
@@ -97,9 +97,9 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
 
 function contradicted({ index, own, recorded }: Difference): JournalHalt {
   return new JournalHalt("corrupt", {
-    what: `the state before batch ${index} has digest ${own}, the journal says ${recorded}`,
-    why: "replaying must give the same state everywhere",
-    todo: "keep all files and report this; do not delete the journal",
+    what: `the state before batch ${index} has digest ${own}, but the journal records ${recorded}`,
+    why: "replay must produce the same state on every master",
+    todo: "preserve all files and report this; do not delete the journal",
   });
 }
 
@@ -107,8 +107,8 @@ function contradicted({ index, own, recorded }: Difference): JournalHalt {
 function checkHead(head: number, what: string, index: number): void {
   if (head >= index) return;
   throw new JournalHalt("head_went_back", {
-    what: `the journal ends at batch ${head}, the ${what} ${index}`,
-    why: "the journal has lost what was acknowledged",
-    todo: "put back the newest copy of the journal, or start over from a backup with `skein restore`",
+    what: `the journal ends at batch ${head}, but the ${what} ${index}`,
+    why: "the journal has lost acknowledged writes",
+    todo: "restore the newest copy of the journal, or start over from a backup with `skein restore`",
   });
 }

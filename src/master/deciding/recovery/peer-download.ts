@@ -48,7 +48,7 @@ export class PeerDownload {
     if (answer.status !== 200 && !goesOn) {
       drop(answer);
       await this.#forget(path);
-      throw new Error(`${path} was answered with ${answer.status}`);
+      throw new Error(`${path} returned status ${answer.status}`);
     }
     if (!goesOn) await this.#forget(path);
     const file = before && goesOn ? before.file : join(this.#dir, String(++this.#count));

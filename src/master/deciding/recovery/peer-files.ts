@@ -55,7 +55,7 @@ export class PeerFiles {
     const { archive } = this.#options;
     if (!archive.copyTo) throw new SkeinError("not_found", "This master's archive has no file.");
     if (this.#copying) {
-      const words = "The archive is being copied for another master.";
+      const words = "The archive is already being copied to another master.";
       throw new SkeinError("overloaded", words, { retryAfter: 5 });
     }
     this.#copying = true;

@@ -82,7 +82,7 @@ async function goBack(
   await moveAside(join(dir, "history"), join(aside, "history"), isKeptLater);
   await history.cutAfter(common, join(aside, "history"));
   const words =
-    "the journal is not the one that this master followed: continuing from the last batch that both have";
+    "journal has diverged from this master's history; resuming from the last common batch";
   log.warn(words, { last: common, had, aside });
   return archive;
 }
@@ -120,14 +120,14 @@ async function giveBack({ journal, log }: ReconcileOptions, history: OwnHistory)
       const there = await journal.read(batch.index);
       if (!there)
         throw new EngineUnavailable(
-          `the journal gave conflicting answers about batch ${batch.index}`,
+          `the journal returned conflicting results for batch ${batch.index}`,
         );
       if (there.hash !== batch.hash) break;
     }
     head = headOf(batch);
   }
   if (head.index === before.index) return;
-  const words = "the journal had lost batches that this master has: they were appended again";
+  const words = "re-appended batches that the journal had lost";
   log.warn(words, { first: before.index + 1, last: head.index });
 }
 
@@ -144,9 +144,9 @@ function encodedOf({ encoded, ...batch }: StoredBatch): EncodedBatch {
 
 function notTaken(first: number, last: number, why: string): JournalHalt {
   return new JournalHalt("head_went_back", {
-    what: `the journal has lost batches ${first} to ${last}, which this master has, and does not take them back`,
+    what: `the journal has lost batches ${first} to ${last}, which this master has, and they could not be appended again`,
     why,
-    todo: "Make room for it, then start this master again",
+    todo: "Free space for the journal, then restart this master",
   });
 }
 

@@ -32,7 +32,7 @@ export function encodeEntries(entries: readonly Entry[], format = entriesFormat)
 export function decodeEntries(bytes: Uint8Array, format: number): readonly Entry[] {
   if (format !== 1 && format !== entriesFormat) {
     throw new Error(
-      `entries of format ${format} are unknown here (this master knows ${entriesFormat})`,
+      `unknown entry format ${format} (this master supports ${entriesFormat})`,
     );
   }
   // The batch's hash was verified, and `canRead` checks each entry before it is applied.

@@ -20,7 +20,7 @@ const digested: ReadonlySet<Request["kind"]> = new Set([
 export function checkTexts(state: State, request: Request): Refusal | undefined {
   if (state.featureLevel >= safetyLevel || !digested.has(request.kind)) return undefined;
   if (!hasText(request, isFragile)) return undefined;
-  return checkLevel(state, safetyLevel, "a long text with half an emoji or a byte order mark");
+  return checkLevel(state, safetyLevel, "a long string with a lone surrogate or a byte order mark");
 }
 
 /**

@@ -29,7 +29,7 @@ export function foldBatch(
     throw new JournalHalt("gap", {
       what: `batch ${batch.index} does not follow batch ${state.index}`,
       why: "batches are missing between them",
-      todo: "keep all files; restore the journal from a backup",
+      todo: "preserve all files; restore the journal from a backup",
     });
   }
   if (batch.term < state.term) return openBatch(state, { ...batch, term: state.term });
@@ -94,7 +94,7 @@ export class DigestWitness {
 function newerVersion(index: number, { kind, v }: Pick<Entry, "kind" | "v">): JournalHalt {
   return new JournalHalt("newer_version", {
     what: `batch ${index} has an entry ${kind} of version ${v}`,
-    why: "a newer Skein wrote it, and skipping it would make this master's state diverge",
-    todo: "Run this master with the version that the others run; its files are sound",
+    why: "a newer version of Skein wrote it, and skipping it would make this master's state diverge",
+    todo: "Upgrade this master to the version that the others run; its files are intact",
   });
 }

@@ -185,13 +185,13 @@ export class StateMachine {
 
   #checkDigests(): DigestCheck {
     const differs = (index: number, own: string, recorded: string) => {
-      this.#log.error("a digest differs", { index, own, recorded });
+      this.#log.error("state digest mismatch", { index, own, recorded });
       if (this.#doubts > 0 && this.#foldedIn === this.#term) this.#doubts = index;
       else this.#differs = true;
     };
     return createDigestCheck(differs, this.#memory, () => {
       if (this.#doubts > 0)
-        this.#log.info("the journal's digest is this state's: no doubt is left");
+        this.#log.info("state digest verified");
       this.#doubts = 0;
     });
   }

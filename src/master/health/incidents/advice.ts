@@ -36,7 +36,7 @@ export interface Now {
 
 /** The engines whose journal is not on a master's disk. */
 const servers: Readonly<Record<string, { readonly name: string; readonly outage: string }>> = {
-  etcd: { name: "etcd", outage: "had no majority" },
+  etcd: { name: "etcd", outage: "lost quorum" },
   postgres: { name: "PostgreSQL", outage: "restarted, failed over, had a full disk" },
 };
 
@@ -45,15 +45,15 @@ export function say(text: string, command: string | null = null): Advice {
 }
 
 export function lookAtMachine(ids: readonly string[]): string {
-  return `Look in the system log of ${listed(ids)} for swapping, sleep, overload or a network failure. Probably one of these caused the silence.`;
+  return `Check the system log on ${listed(ids)} for swapping, sleep, overload or a network failure. One of these probably caused the outage.`;
 }
 
 export function aboutSlowJournal({ about }: Finding, { journal }: Now): Advice[] {
   const who = listed(about);
   const server = servers[journal.engine];
   const text = server
-    ? `Check the disks of ${server.name}, which holds the journal, and the network from ${who} to ${server.name}. Probably one of them was slow.`
-    : `Look for what else writes to the disk of ${who} that holds the journal's SQLite file. Probably that disk was busy.`;
+    ? `Check the disks of ${server.name}, which holds the journal, and the network from ${who} to ${server.name}. One of them was probably slow.`
+    : `Check what else writes to the journal's disk on ${who}. That disk was probably busy.`;
   return [say(text)];
 }
 
@@ -61,7 +61,7 @@ export function aboutSlowJournal({ about }: Finding, { journal }: Now): Advice[]
 export function aboutSpace(finding: Finding, { own, journal, freeBytes }: Now): string {
   const { about } = finding;
   if (journal.engine === "etcd" && factsOf(finding, "DiskFull").isJournal) {
-    return `Raise etcd's quota with --quota-backend-bytes, until the journal takes less than ${pastLimits.diskFullShare * 100} % of it.`;
+    return `Raise etcd's quota with --quota-backend-bytes until the journal uses less than ${pastLimits.diskFullShare * 100} % of it.`;
   }
   const forJournal = servers[journal.engine]
     ? 0
@@ -69,17 +69,17 @@ export function aboutSpace(finding: Finding, { own, journal, freeBytes }: Now): 
   const needed = Math.max(limits.diskReserveBytes, forJournal);
   const isShort = freeBytes !== undefined && freeBytes < needed && about.includes(own);
   const more = isShort ? `, which is ${sizeText(needed - freeBytes)} more than ${own} has now` : "";
-  return `Free space on the disk with the data directory of ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
+  return `Free space on the data directory's disk on ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
 }
 
 export function stepDown({ about }: Finding, { masters, leader }: Now): Advice[] {
   const canHandOver = masters.size > 1 && about.length === 1 && about[0] === leader;
-  return canHandOver ? [say("Let another master lead meanwhile.", "skein master step-down")] : [];
+  return canHandOver ? [say("Hand over to another master in the meantime.", "skein master step-down")] : [];
 }
 
 export function stillSilent({ about }: Finding, { workers }: Now): Advice[] {
   const isAnySilent = about.some((id) => workers.get(id) === "suspect");
-  return isAnySilent ? [say("See which workers are still silent.", "skein worker list")] : [];
+  return isAnySilent ? [say("See which workers are still unresponsive.", "skein worker list")] : [];
 }
 
 export function aboutLeader(finding: Finding, now: Now): Advice[] {
@@ -97,15 +97,15 @@ export function aboutLeader(finding: Finding, now: Now): Advice[] {
   if (fate === "journal") {
     const server = servers[now.journal.engine];
     const text = server
-      ? `Read the logs of ${server.name}, which holds the journal. Probably it ${server.outage}, or was out of reach.`
-      : `Look in the system log of ${old} for errors of the disk with the journal's SQLite file. Probably that disk hung.`;
+      ? `Check the logs of ${server.name}, which holds the journal. It probably ${server.outage}, or was unreachable.`
+      : `Check the system log on ${old} for errors on the journal's disk. That disk probably hung.`;
     return [say(text)];
   }
   const from = sentenceTime(since - 60_000)
     .replace("T", " ")
     .replace("Z", " UTC");
   const log = say(
-    `Read the log of ${old} for the reason. \`skein up\` prints it. With systemd, on its machine:`,
+    `Check ${old}'s log for the cause. \`skein up\` prints it. With systemd, run this on its machine:`,
     `journalctl -u skein-master --since "${from}"`,
   );
   const isAway = back === null && !now.masters.has(old);
@@ -114,7 +114,7 @@ export function aboutLeader(finding: Finding, now: Now): Advice[] {
     fate === "all"
       ? [
           say(
-            "Look for a machine, a power supply or a script that the masters share. Probably it ended them all.",
+            "Look for a machine, a power supply or a script that the masters share. It probably took them all down.",
           ),
         ]
       : [];
@@ -135,16 +135,16 @@ function startAgain(ids: readonly string[], { own, leader, masters }: Now): Advi
   if (ids.length === 0) return [];
   const risk =
     own === leader && masters.size === 1
-      ? `No master stands by now, so the cluster stops if ${own} fails. `
+      ? `There is currently no standby, so the cluster will stop if ${own} fails. `
       : "";
-  const text = `${risk}Start ${listed(ids)} again. To see who runs:`;
+  const text = `${risk}Restart ${listed(ids)}. To list the running masters:`;
   return [say(text, "skein master list")];
 }
 
 export function removal(ids: readonly string[], now: Now): Advice[] {
   const lost = ids.filter((id) => now.workers.get(id) === "lost");
   if (lost.length === 0) return [];
-  const text = `Start ${listed(lost)} again. If ${lost.length === 1 ? "it is" : "they are"} gone for good:`;
+  const text = `Restart ${listed(lost)}. If ${lost.length === 1 ? "it is" : "they are"} permanently gone:`;
   return [say(text, `skein worker remove ${lost.slice(0, 20).join(" ")}`)];
 }
 
@@ -152,8 +152,8 @@ export function lossText({ about, fate }: Finding): string {
   const who = listed(about);
   if (fate === "silent") return lookAtMachine(about);
   if (fate !== "died")
-    return `See whether you can reach the machine of ${who}. Probably it is off or hangs, or its network failed.`;
-  return `Read the log of ${who}. If the log ends without an error, the process was killed, perhaps for lack of memory.`;
+    return `Check whether the machine running ${who} is reachable. It is probably powered off, hung or disconnected.`;
+  return `Check the log of ${who}. If the log ends without an error, the process was killed, possibly because it ran out of memory.`;
 }
 
 export function aboutFailing(
@@ -167,20 +167,20 @@ export function aboutFailing(
   // The errors of several suspects are counted together.
   const isOnly = facts?.ends.every(({ worker, failed }) => worker === id || failed === 0);
   const error = isOnly ? facts?.blamed.errors[0]?.message : undefined;
-  const what = error === undefined ? "its errors" : `its commonest error, ${JSON.stringify(error)}`;
-  const look = say(`Look on the machine of ${id} for the cause of ${what}.`);
+  const what = error === undefined ? "its errors" : `its most common error, ${JSON.stringify(error)}`;
+  const look = say(`Check ${id}'s machine for the cause of ${what}.`);
   if (state === "draining" || state === "drained") {
     return [
       look,
-      say(`${id} takes no work now. When it is repaired:`, `skein worker uncordon ${id}`),
+      say(`${id} is not accepting work. Once it is fixed:`, `skein worker uncordon ${id}`),
     ];
   }
   if (state === "lost") return [look];
   if (!goesOn(finding))
-    return [say(`${look.text} The failures have stopped, so ${id} needs no cordon now.`)];
+    return [say(`${look.text} The failures have stopped, so ${id} does not need to be cordoned.`)];
   const text = isLonely(finding)
-    ? `Cordon ${id}. If the task then works, it was ${id}.`
-    : `Keep tasks away from ${id}.`;
+    ? `Cordon ${id}. If the task then succeeds, ${id} was the cause.`
+    : `Stop assigning tasks to ${id}.`;
   return [say(text, `skein worker cordon ${id}`), look];
 }
 
@@ -193,24 +193,24 @@ export function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefin
   const job = firstFailingJob(finding);
   const { deploy } = factsOf(finding, "TaskFailing");
   if (deploy !== undefined) {
-    const text = `Probably ${deploy} is at fault. Deploy a fix, or the version that worked.`;
+    const text = `The likely cause is ${deploy}. Deploy a fix, or roll back to the last working version.`;
     return [say(text, "skein app list")];
   }
   if (!hasNewCode(finding)) {
     const text =
-      "Check the task's inputs, and what it needs from outside. Probably one of them has changed.";
+      "Check the task's inputs and external dependencies. One of them has probably changed.";
     const failed = facts?.blamed.jobs.find(({ task }) => finding.about.includes(task));
     const shown = failed?.id.slice(0, 8) ?? job;
     return [say(text, shown === undefined ? null : `skein why ${shown}`)];
   }
-  const probably = "Probably the new code is at fault.";
-  const submit = "submit the failed work again with the old code or with a fix.";
+  const probably = "The new code is the likely cause.";
+  const submit = "resubmit the failed work with the old code or a fix.";
   return job !== undefined && now.jobs.get(job) === "unfinished"
     ? [say(`${probably} Cancel the job, and ${submit}`, `skein job cancel ${job}`)]
     : [say(`${probably} A retry would run the same code, so ${submit}`)];
 }
 
-/** Retries of the jobs that the incident made fail. A retry has the same code, so it cannot mend a bad deploy. */
+/** Retries of the jobs that the incident made fail. A retry has the same code, so it cannot fix a bad deploy. */
 export function retries(
   findings: readonly Finding[],
   now: Now,
@@ -238,7 +238,7 @@ export function retries(
   const runs = unfinished.length === 1 ? "it has" : "they have";
   return [
     ...retry(stillFails ? "When the failures have stopped, retry" : "Retry", ended),
-    ...retry(`When ${runs} ended, retry`, unfinished),
+    ...retry(`When ${runs} finished, retry`, unfinished),
     ...(left > 0 ? [say(rest, "skein job list --filter state:failed")] : []),
   ];
 }

@@ -96,12 +96,12 @@ function ofRows(rows: readonly TimelineRow[]): Change[] {
 }
 
 function ofCode({ wall, task, job, by, isCommand }: NewCode): Change {
-  const whose = by === "" || by === ownTokenName ? "" : ` of ${by}`;
-  const what = isCommand ? "another command" : "new code";
+  const whose = by === "" || by === ownTokenName ? "" : ` from ${by}`;
+  const what = isCommand ? "a new command" : "new code";
   return {
     wall,
     about: [task],
-    text: `Job ${shortId(job)}${whose} brought ${what} for task ${task}.`,
+    text: `Job ${shortId(job)}${whose} introduced ${what} for task ${task}.`,
   };
 }
 
@@ -109,7 +109,7 @@ function ofVersion({ wall, worker, version, was, others }: NewVersion): Change {
   const came =
     was === null
       ? `joined with version ${version}`
-      : `came back with version ${version} instead of ${was}`;
+      : `rejoined with version ${version} instead of ${was}`;
   const rest = others.length === 0 ? "" : ` Other workers have ${listed(others)}.`;
   return { wall, about: [worker], text: `Worker ${worker} ${came}.${rest}` };
 }

@@ -94,7 +94,7 @@ const now: Partial<Now> = {
   journal: { engine: "etcd", bytes: 2e9 },
 };
 
-/** The reports while the trouble goes on, and after its end. */
+/** The reports while the trouble continues, and after its end. */
 async function reports({ name, about }: Case, said: Partial<Case>) {
   const story = new Story().at(110).trouble(name, about, { ...said, since: 100 });
   const open = await reportOn(story, now);

@@ -9,7 +9,7 @@ import type { ErrorCount, FailedJob, Failures } from "../../past/incident-facts.
 export interface Failure {
   readonly code: number;
   readonly error: Uint8Array | null;
-  /** The task has failed for good. */
+  /** The task has failed permanently. */
   readonly isLast: boolean;
 }
 

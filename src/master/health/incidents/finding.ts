@@ -12,7 +12,7 @@ export interface Finding {
   readonly about: readonly string[];
   readonly text: string;
   readonly since: number;
-  /** Null while it goes on. */
+  /** Null while it continues. */
   readonly until: number | null;
   /** When it was last seen, if it has stopped and its end is not recorded yet. */
   readonly stopped?: number | undefined;
@@ -66,7 +66,7 @@ export function isLonely(finding: Finding): boolean {
   return finding.about.length === 1 && factsOf(finding, "WorkerFailing").isCompared === false;
 }
 
-/** Makes `others` a part of `root`, which then goes on as long as any of them. */
+/** Makes `others` a part of `root`, which then continues as long as any of them. */
 export function absorb(root: Finding, others: readonly Finding[]): Finding {
   const all = [root, ...others];
   return {
@@ -86,7 +86,7 @@ export function endOf(findings: readonly Finding[]): number | null {
   return end === Infinity ? null : end;
 }
 
-/** When the last of them stopped, or undefined if one goes on. */
+/** When the last of them stopped, or undefined if one continues. */
 export function stopOf(findings: readonly Finding[]): number | undefined {
   const end = Math.max(...findings.map(({ until, stopped }) => until ?? stopped ?? Infinity));
   return end === Infinity ? undefined : end;

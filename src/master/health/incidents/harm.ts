@@ -18,7 +18,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
     const were = attemptsLost === 1 ? "was" : "were";
     const where = listed(lost.map(([worker]) => worker));
     harm.push(
-      `${plural(attemptsLost, "attempt")} ${were} lost on ${where}, and had to start again.`,
+      `${plural(attemptsLost, "attempt")} ${were} lost on ${where}, and had to restart.`,
     );
   }
   const hasBlamed = blamed.attempts + blamed.tasks > 0;
@@ -28,7 +28,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
   }
   if (findings.some(({ kind }) => !kind.startsWith("Leader"))) harm.push(...slowdown(facts));
   if (others.attempts + others.tasks > 0) {
-    const apart = hasBlamed ? "Apart from that, " : "In the same time, ";
+    const apart = hasBlamed ? "Apart from that, " : "During the same period, ";
     harm.push(
       findings.length > 0 || hasBlamed ? apart + failuresText(others) : failuresText(others),
     );
@@ -48,15 +48,15 @@ function withoutStandby(finding: Finding): string[] {
   if (finding.noStandby !== "meanwhile") return [];
   const away = listed(finding.about);
   return goesOn(finding)
-    ? [`No master has stood by since ${away} went away.`]
+    ? [`There has been no standby since ${away} went down.`]
     : [
-        `No master stood by while ${away} was away. One more failure would have stopped the cluster.`,
+        `There was no standby while ${away} was down. One more failure would have stopped the cluster.`,
       ];
 }
 
 function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
   const failed = attempts === 0 ? "" : `${plural(attempts, "attempt")} failed. `;
-  if (tasks === 0) return `${failed}No task failed for good.`;
+  if (tasks === 0) return `${failed}No task failed permanently.`;
   const shown = jobs.slice(0, jobsNamed);
   const names = [...new Set(shown.map(({ task }) => task))]
     .map((task) => {
@@ -65,8 +65,8 @@ function failuresText({ attempts, tasks, jobs, jobCount }: Failures): string {
     })
     .join("; ");
   const whose = jobCount === 1 ? `job ${names}` : plural(jobCount, "job");
-  const most = jobCount === 1 ? "" : `${jobCount > shown.length ? ", among them" : ":"} ${names}`;
-  return `${failed}${plural(tasks, "task")} of ${whose} failed for good${most}.`;
+  const most = jobCount === 1 ? "" : `${jobCount > shown.length ? ", including" : ":"} ${names}`;
+  return `${failed}${plural(tasks, "task")} of ${whose} failed permanently${most}.`;
 }
 
 /** A cluster that has finished its work is not slow, so only the time with a backlog counts. */
@@ -76,7 +76,7 @@ function slowdown({ backlog: { ms, succeeded }, paceBefore }: SpanFacts): string
   if (pace > paceBefore / 2) return [];
   const [now, before] = [pace, paceBefore].map((one) => plural(Math.round(one * 60), "task"));
   return [
-    `While work waited for ${took(ms)}, ${now} a minute succeeded. Before, ${before} a minute did.`,
+    `While work was backed up for ${took(ms)}, throughput was ${now} per minute, compared with ${before} per minute before.`,
   ];
 }
 

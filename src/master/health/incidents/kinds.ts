@@ -35,7 +35,7 @@ interface Kind {
   readonly blocksTasks?: true;
   /** What to do even when it is over, such as the search for its cause. */
   readonly advice?: (finding: Finding, now: Now, counts: SpanFacts | undefined) => Advice[];
-  /** What to do only while it goes on. */
+  /** What to do only while it continues. */
   readonly remedy?: (finding: Finding, now: Now) => Advice[];
 }
 
@@ -53,19 +53,19 @@ const masters = (about: readonly string[]) => named("Master", about);
 const table: Readonly<Record<KindName, Kind>> = {
   FolderDeleted: {
     sentence: (about, was) => `${masters(about)} ${was} running with a deleted folder`,
-    unexplained: (who) => `the folder of ${who} was deleted`,
+    unexplained: (who) => `${who}'s directory was deleted`,
   },
   DiskFull: {
-    sentence: (about, was) => `${masters(about)} ${was} short of disk space`,
+    sentence: (about, was) => `${masters(about)} ${was} low on disk space`,
     blocksTasks: true,
     remedy: (finding, now) => [
-      say(`${aboutSpace(finding, now)} Results are kept, and work then resumes by itself.`),
+      say(`${aboutSpace(finding, now)} Results are retained, and work will resume automatically.`),
     ],
   },
   DatabaseFull: {
-    sentence: (_, was) => `The database ${was} too full for submits`,
+    sentence: (_, was) => `The database ${was} too full to accept submits`,
     blocksTasks: true,
-    remedy: () => [say(`${roomNow} Results are kept, and work then resumes by itself.`)],
+    remedy: () => [say(`${roomNow} Results are retained, and work will resume automatically.`)],
   },
   DatabaseFilling: {
     sentence: (_, was) => `The database ${was} filling up`,
@@ -75,7 +75,7 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `${masters(about)} ${was} unable to write to the archive`,
     blocksTasks: true,
     remedy: (finding, now) => [
-      say(`Free or repair the disk of ${listed(finding.about)}. The master tries again by itself.`),
+      say(`Free space on or repair the disk of ${listed(finding.about)}. The master retries automatically.`),
       ...stepDown(finding, now),
     ],
   },
@@ -83,7 +83,7 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (_, was) => `The store ${was} failing, and large values had to wait`,
     remedy: () => [
       say(
-        "Mend the database or the bucket. What waits is then stored. To see the error:",
+        "Fix the database or the bucket. Pending values will then be stored. To see the error:",
         "skein status",
       ),
     ],
@@ -91,86 +91,86 @@ const table: Readonly<Record<KindName, Kind>> = {
   BucketShared: {
     sentence: (_, was) => `The bucket ${was} shared with a copy of this cluster`,
     remedy: () => [
-      say("Stop the cluster that runs on the copy. Deletions resume after the bucket's grace."),
+      say("Stop the cluster that is running on the copy. Deletions resume after the bucket's grace period."),
     ],
   },
   ResultsWait: {
     sentence: (_, was) => `No master ${was} able to store the results of some tasks`,
-    remedy: () => [say("Free space on the disks of the masters. The results are then stored.")],
+    remedy: () => [say("Free space on the masters' disks. The results will then be stored.")],
   },
   IdsForgotten: {
     sentence: (about, was) =>
       `${masters(about)} ${was} leading without the ids of some earlier jobs`,
     remedy: () => [
       say(
-        "Let a master with a whole archive lead, or restore the archive from a backup.",
+        "Hand over to a master with a complete archive, or restore the archive from a backup.",
         "skein master step-down",
       ),
     ],
   },
   RetentionCut: {
-    sentence: (_, was) => `The archive ${was} too small to keep jobs for a day`,
+    sentence: (_, was) => `The archive ${was} too small to retain jobs for a day`,
     remedy: () => [
       say(
-        "Start the masters with a larger `--archive`, or let busy queues keep their jobs for a shorter time.",
+        "Start the masters with a larger `--archive`, or shorten the retention of busy queues.",
         "skein queue list",
       ),
     ],
   },
   ClusterCheckpointFailing: {
-    sentence: (_, was) => `The leader ${was} unable to make a cluster checkpoint`,
+    sentence: (_, was) => `The leader ${was} unable to create a cluster checkpoint`,
     remedy: () => [say("Check the leader's disk and the store.", "skein status")],
   },
   JournalEngine: {
-    sentence: (about, was) => `${masters(about)} ${was} warned by the journal's engine`,
+    sentence: (about, was) => `${masters(about)} ${was} reporting journal engine warnings`,
   },
   LeaderLost: {
     unexplained: (who, { fate }) =>
-      fate === "all" ? "all masters were down" : `${who} ${fate === "died" ? "died" : "went away"}`,
+      fate === "all" ? "all masters were down" : `${who} ${fate === "died" ? "died" : "went down"}`,
     advice: aboutLeader,
   },
   LeaderSilent: {
     unexplained: (who, { fate }) =>
-      fate === "journal" ? "no master could write" : `${who} fell silent`,
+      fate === "journal" ? "no master could write to the journal" : `${who} stopped responding`,
     advice: aboutLeader,
   },
   WorkersSilent: {
-    unexplained: () => "the workers fell silent",
+    unexplained: () => "the workers stopped responding",
     blocksTasks: true,
     advice: ({ about }, now) => [
       say(
-        "Check the network and the power where these workers are. Probably one of the two failed.",
+        "Check the network and power at these workers' location. One of the two probably failed.",
       ),
       ...removal(about, now),
     ],
     remedy: stillSilent,
   },
   WorkerLost: {
-    unexplained: (who, { fate }) => (fate === "died" ? `${who} ended` : `${who} fell silent`),
+    unexplained: (who, { fate }) => (fate === "died" ? `${who} exited` : `${who} stopped responding`),
     advice: (finding, now) => [...removal(finding.about, now), say(lossText(finding))],
   },
   WorkerAiling: {
-    sentence: (about, was) => `${workers(about)} ${was} unable to start anything`,
+    sentence: (about, was) => `${workers(about)} ${was} unable to start tasks`,
     remedy: ({ about }) =>
       about.slice(0, 3).map((id) => {
-        const text = `Log in to the machine of ${id}, and mend what keeps it from starting tasks. To see its reason:`;
+        const text = `Log in to ${id}'s machine and fix what prevents it from starting tasks. To see the reason:`;
         return say(text, `skein worker get ${id}`);
       }),
   },
   WorkerSilent: {
-    sentence: (about, was) => `${workers(about)} ${was} silent`,
-    unexplained: (who) => `${who} fell silent`,
+    sentence: (about, was) => `${workers(about)} ${was} unresponsive`,
+    unexplained: (who) => `${who} stopped responding`,
     advice: ({ about }) => [say(lookAtMachine(about))],
     remedy: stillSilent,
   },
   DataUnreadable: {
     sentence: (_, was) => `Some stored data ${was} unreadable`,
     remedy: () => [
-      say("Keep the disks of the workers that are away. To see which to start:", "skein status"),
+      say("Do not discard the disks of the unavailable workers. To see which ones to start:", "skein status"),
     ],
   },
   WorkerFailing: {
-    sentence: (about, was) => `${workers(about)} ${was} failing tasks that other workers finish`,
+    sentence: (about, was) => `${workers(about)} ${was} failing tasks that succeed on other workers`,
     unexplained: (who) => `tasks failed on ${who}`,
     advice: (finding, now, counts) =>
       finding.about.flatMap((id) => aboutFailing(id, finding, now, counts)),
@@ -182,77 +182,77 @@ const table: Readonly<Record<KindName, Kind>> = {
   QueuePaused: {
     blocksTasks: true,
     remedy: ({ about }, { pausedQueues }) => {
-      const text = "Resume the queue, if the reason for the pause has passed.";
+      const text = "Resume the queue if it no longer needs to be paused.";
       const paused = about.filter((queue) => pausedQueues.has(queue));
       return paused.map((queue) => say(text, `skein queue resume ${queue}`));
     },
   },
   MasterAway: {
-    sentence: (about, was) => `${masters(about)} ${was} away`,
-    unexplained: (who) => `${who} went away`,
+    sentence: (about, was) => `${masters(about)} ${was} down`,
+    unexplained: (who) => `${who} went down`,
     advice: aboutAbsence,
   },
   JournalSlow: {
     sentence: (about, was) => `${masters(about)} ${was} waiting for a slow journal`,
-    unexplained: (who) => `the journal of ${who} was slow`,
+    unexplained: (who) => `${who}'s journal was slow`,
     advice: aboutSlowJournal,
   },
   EventLoopLag: {
     sentence: (about, was) => `${masters(about)} ${was} slow to respond`,
-    unexplained: (who) => `${who} responded late`,
+    unexplained: (who) => `${who} was slow to respond`,
     advice: ({ about }) => [
       say(
-        `Check the load and the memory of the machine of ${listed(about)}. Probably it was too busy, or it swapped.`,
+        `Check the load and memory on ${listed(about)}. The machine was probably overloaded or swapping.`,
       ),
     ],
     remedy: stepDown,
   },
   ClockSkew: {
-    sentence: (about, was) => `${masters(about)} ${was} running with a wrong clock`,
-    remedy: () => [say("Run NTP on the machine of every master.")],
+    sentence: (about, was) => `${masters(about)} ${was} running with a skewed clock`,
+    remedy: () => [say("Run NTP on every master's machine.")],
   },
   NoWorker: {
-    sentence: (_, was) => `No worker ${was} there for the tasks that waited`,
+    sentence: (_, was) => `No worker ${was} available for the waiting tasks`,
     blocksTasks: true,
     remedy: ({ hint }, now) =>
       [...now.workers.values()].includes("active")
         ? []
-        : [say("Give the tasks a worker.", hint ?? "skein worker")],
+        : [say("Add a worker for the tasks.", hint ?? "skein worker")],
   },
   NothingFits: {
-    sentence: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that fits it`,
+    sentence: (about, was) => `Task ${listed(about)} ${was} waiting for a worker that can run it`,
     remedy: ({ about }, { remedies }) => about.flatMap((task) => remedies.get(task) ?? []),
   },
   ServiceShort: {
     sentence: (about, was) => `Service ${listed(about)} ${was} short of replicas`,
     remedy: ({ about }) =>
-      about.map((service) => say("Ask why replicas are missing.", `skein why ${service}`)),
+      about.map((service) => say("Find out why replicas are missing.", `skein why ${service}`)),
   },
   NoGateway: {
-    sentence: (_, was) => `No gateway ${was} in touch with the leader`,
-    unexplained: () => "no gateway was in touch",
+    sentence: (_, was) => `No gateway ${was} connected to the leader`,
+    unexplained: () => "no gateway was connected",
     remedy: () => [say("Start a gateway.", "skein gateway")],
   },
   TokenEnding: {
-    sentence: (about, was) => `The last token of ${listed(about)} ${was} near or past its end`,
-    remedy: ({ about, hint }) => [say(`Make a new token for ${listed(about)}.`, hint)],
+    sentence: (about, was) => `The last token of ${listed(about)} ${was} expired or about to expire`,
+    remedy: ({ about, hint }) => [say(`Create a new token for ${listed(about)}.`, hint)],
   },
   ScheduleStopped: {
-    sentence: (about, was) => `Schedule ${listed(about)} ${was} unable to make its runs`,
-    remedy: ({ hint }) => [say("Let the schedule make its runs again.", hint)],
+    sentence: (about, was) => `Schedule ${listed(about)} ${was} unable to start its runs`,
+    remedy: ({ hint }) => [say("Fix the schedule so that it can run again.", hint)],
   },
   OutboxWaits: {
     sentence: (_, was) => `The outbox ${was} holding rows that did not become jobs`,
     remedy: () => [
-      say("Deploy the missing task, or repair or delete the refused rows.", "skein status"),
+      say("Deploy the missing task, or repair or delete the rejected rows.", "skein status"),
     ],
   },
   HookStopped: {
-    sentence: (about, was) => `Hook ${listed(about)} ${was} unable to do its work`,
-    remedy: ({ hint }) => [say("Let the hook work again.", hint)],
+    sentence: (about, was) => `Hook ${listed(about)} ${was} unable to run`,
+    remedy: ({ hint }) => [say("Fix the hook so that it can run again.", hint)],
   },
   TasksHeld: {
-    sentence: (_, was) => `The cluster ${was} refusing the calls of running tasks`,
+    sentence: (_, was) => `The cluster ${was} rejecting calls from running tasks`,
   },
 };
 
@@ -275,5 +275,5 @@ export function adviceFor(finding: Finding, now: Now, counts: SpanFacts | undefi
 }
 
 function lookAgain({ hint }: Finding): Advice[] {
-  return [say("Check whether the problem continues.", hint ?? "skein status")];
+  return [say("Check whether the problem persists.", hint ?? "skein status")];
 }

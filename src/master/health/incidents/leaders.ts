@@ -152,7 +152,7 @@ export function stallAsSilence(finding: Finding): Finding {
   if (!isStall(kind)) return finding;
   const end = until ?? recorded;
   const isJournal = kind === "JournalStalled";
-  const what = isJournal ? "could not write to the journal" : "stood still";
+  const what = isJournal ? "could not write to the journal" : "stalled";
   const text = `Leader ${about.join()} ${what} for ${took(end - since)} from ${sentenceTime(since)}, so no work was accepted or started.`;
   const fate = isJournal ? "journal" : "silent";
   return { ...finding, kind: "LeaderSilent", text, began: [since, end], fate, back: end };
@@ -225,7 +225,7 @@ interface Facts {
   readonly back: number | null;
 }
 
-/** Makes a leader's echoes a part of it. An absence was noted while nobody knew its fate, so it is told anew. */
+/** Makes a leader's echoes a part of it. An absence was noted while nobody knew its fate, so it is reworded. */
 export function withEchoes(leader: Finding, echoes: readonly Finding[]): Finding {
   const absences = echoes.filter(({ kind }) => kind === "MasterAway");
   const [old = ""] = leader.about;
@@ -234,7 +234,7 @@ export function withEchoes(leader: Finding, echoes: readonly Finding[]): Finding
     if (one.kind !== "MasterAway") return one;
     const until = stopOf([one]);
     const to = until === undefined ? "" : ` to ${sentenceTime(until)}`;
-    return { ...one, proof: [`${old} was out of touch from ${sentenceTime(one.since)}${to}.`] };
+    return { ...one, proof: [`${old} was unreachable from ${sentenceTime(one.since)}${to}.`] };
   };
   // Only a return shows that a process stayed alive. One that was elected again has said so already.
   const isBack = leader.fate === "silent" && leader.wasReplaced;
@@ -248,26 +248,26 @@ export function withEchoes(leader: Finding, echoes: readonly Finding[]): Finding
 
 function aloneText({ old, last, elected, gap }: Facts): string {
   if (gap === null) {
-    return `Master ${old} started again at ${sentenceTime(elected)}. It had died, unless its version was older than 0.6.0.`;
+    return `Master ${old} restarted at ${sentenceTime(elected)}. It had crashed, unless its version was older than 0.6.0.`;
   }
-  const between = `${sentenceTime(last)}, its last batch, and ${sentenceTime(elected)}`;
-  return `Master ${old} died some time between ${between}, when it was back. No other master stood by.`;
+  const between = `its last batch at ${sentenceTime(last)} and its restart at ${sentenceTime(elected)}`;
+  return `Master ${old} died between ${between}. There was no standby.`;
 }
 
 function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
   const at = sentenceTime(last);
   const after = gap === null ? "" : ` after ${took(gap)}`;
-  const leads = old === next ? "It was elected again" : `${next} took over`;
+  const leads = old === next ? "It was re-elected" : `${next} took over`;
   const returned = back === null ? "has not come back" : `came back at ${sentenceTime(back)}`;
   switch (fate) {
     case "died":
       return `Leader ${old} died at ${at}. ${leads}${after}.${old === next ? "" : ` ${old} ${returned}.`}`;
     case "gone":
-      return `Leader ${old} has been gone since ${at}: it died or was cut off. ${leads}${after}.`;
+      return `Leader ${old} has been down since ${at}: it died or became unreachable. ${leads}${after}.`;
     case "silent":
-      return `Leader ${old} fell silent at ${at}, but its process stayed alive. ${leads}${after}.`;
+      return `Leader ${old} stopped responding at ${at}, but its process stayed alive. ${leads}${after}.`;
     case "all":
-      return `All masters were down from ${at}, when ${old} led. ${next} started again and led${after}.`;
+      return `All masters were down from ${at}, when ${old} was the leader. ${next} restarted and became the leader${after}.`;
     case "journal":
       return `No master wrote to the journal for ${took(gap ?? 0)} from ${at}, although leader ${old} stayed alive. ${leads}.`;
     default:
@@ -283,5 +283,5 @@ function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
       : `${old} neither handed over nor shut down cleanly. ${next} was elected at ${at}.`;
   if (fate === "silent" || fate === "journal") return `${election} ${old} was not restarted.`;
   if (back !== null) return `${election} ${old} came back as a new process.`;
-  return fate === "died" ? `${election} Only a closed port causes so fast an election.` : election;
+  return fate === "died" ? `${election} Only a closed port triggers an election this quickly.` : election;
 }

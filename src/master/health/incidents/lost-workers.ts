@@ -91,14 +91,14 @@ function lossText(
   losses: number,
 ): string {
   const isOne = about.length === 1;
-  const times = losses > about.length ? ` ${losses} times, last` : "";
+  const times = losses > about.length ? ` ${losses} times, most recently` : "";
   const lost = `${named("Worker", about)} ${isOne ? "was" : "were"} lost${times}`;
   const [it, its] = isOne ? ["It", "its process"] : ["They", "their processes"];
   const whys: Partial<Record<Fate, string>> = {
-    died: `${its} ended`,
-    silent: `${it.toLowerCase()} fell silent, but ${its} stayed alive`,
+    died: `${its} exited`,
+    silent: `${it.toLowerCase()} stopped responding, but ${its} stayed alive`,
   };
-  const why = whys[fate] ?? `${it.toLowerCase()} stopped answering`;
+  const why = whys[fate] ?? `${it.toLowerCase()} stopped responding`;
   const notBack = isOne ? "It has not come back" : "Not all of them are back";
   const end = back === null ? notBack : `${it} came back at ${sentenceTime(back)}`;
   return `${lost} at ${sentenceTime(recorded)}: ${why}. ${end}.`;

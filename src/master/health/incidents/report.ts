@@ -127,10 +127,10 @@ function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined
   if (!facts) return quiet;
   const { submitted, succeeded, blamed, others, waitingMax } = facts;
   const failed = blamed.tasks + others.tasks;
-  const waited = waitingMax === 0 ? "" : ` Up to ${plural(waitingMax, "task")} waited at once.`;
+  const waited = waitingMax === 0 ? "" : ` Up to ${plural(waitingMax, "task")} waited at the same time.`;
   if (submitted + succeeded + failed === 0)
-    return `${quiet} No job was submitted, and no task ended.${waited}`;
-  const came = `${plural(submitted, "job")} came, ${plural(succeeded, "task")} succeeded`;
+    return `${quiet} No job was submitted, and no task finished.${waited}`;
+  const came = `${plural(submitted, "job")} submitted, ${plural(succeeded, "task")} succeeded`;
   return `${quiet} ${came}, and ${failed === 0 ? "none" : count(failed)} failed.${waited}`;
 }
 
@@ -168,9 +168,9 @@ function shown(changes: readonly Change[], findings: readonly Finding[]): Report
 function missing({ since, facts, findings }: ReportSources): string[] {
   const more = findings.length - findingsMax;
   const said =
-    more > 0 ? [`${plural(more, "more finding")} would not fit. Ask for a shorter span.`] : [];
+    more > 0 ? [`${plural(more, "more finding")} omitted. Specify a shorter time range.`] : [];
   if (typeof facts === "string") {
-    return [...said, `Harm, errors, new code and versions were not counted. ${facts}`];
+    return [...said, `Impact, errors, code changes and versions were not analyzed. ${facts}`];
   }
   if (facts.since > since) {
     said.push(
@@ -178,9 +178,9 @@ function missing({ since, facts, findings }: ReportSources): string[] {
     );
   }
   if (facts.cut) {
-    const why = facts.cut === "gap" ? "the history has a gap there" : "counting took too long";
+    const why = facts.cut === "gap" ? "the history has a gap at that point" : "counting took too long";
     said.push(
-      `Nothing after ${sentenceTime(facts.until)} is counted, because ${why}. Ask again from a later time.`,
+      `Nothing after ${sentenceTime(facts.until)} is counted, because ${why}. Retry with a later start time.`,
     );
   }
   return said;

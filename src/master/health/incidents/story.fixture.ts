@@ -38,7 +38,7 @@ export class Story {
     for (const id of standbys) this.joined(id);
   }
 
-  /** Goes on to this many seconds after noon. */
+  /** Advances to this many seconds after noon. */
   at(seconds: number): this {
     this.#wall = noon + seconds * 1_000;
     return this;

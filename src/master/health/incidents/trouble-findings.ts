@@ -29,7 +29,7 @@ export function troublesIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): 
     const since = Date.parse(trouble.since);
     const silences = trouble.name === "WorkersSilent" && !begun ? silentAt(rows, since) : [];
     const first = Math.min(since, ...silences.map(({ wall }) => wall));
-    const noted = trouble.until === null ? `At ${sentenceTime(row.wall)}` : "While it went on,";
+    const noted = trouble.until === null ? `At ${sentenceTime(row.wall)}` : "During the incident,";
     const recorded = {
       kind: trouble.name,
       said: trouble.text,
@@ -48,7 +48,7 @@ export function troublesIn(rows: readonly TimelineRow[], stoppedAt: StoppedAt): 
       text: "",
       until: trouble.until === null ? null : Date.parse(trouble.until),
       stopped: trouble.until === null ? stoppedAt(trouble) : undefined,
-      proof: [`${noted} the master noted: ${trouble.text}`],
+      proof: [`${noted} the master reported: ${trouble.text}`],
       ...(factsOf(recorded, "MasterAway").leavesNoStandby && { noStandby: "meanwhile" }),
     };
     findings.set(key, finding);
@@ -90,12 +90,12 @@ function sentenceOf(finding: Finding): string {
   const { kind, about, said = "", since, fate } = finding;
   const until = finding.until ?? finding.stopped ?? null;
   if (fate === "gone")
-    return `${named("Master", about)} stayed away for so long that the cluster stopped waiting.`;
+    return `${named("Master", about)} was down for so long that the cluster stopped waiting for it.`;
   const isMany = about.length > 1;
   const lasted = until === null ? "" : ` for ${took(until - since)}`;
   // These say more than the sentence of a kind could: where the workers are, which job it was, and who paused.
   if (kind === "WorkersSilent" || kind === "TaskFailing" || isLonely(finding)) {
-    return lasted ? `${retold(finding, true)} This went on${lasted}.` : retold(finding, false);
+    return lasted ? `${retold(finding, true)} This continued${lasted}.` : retold(finding, false);
   }
   if (kind === "QueuePaused" && lasted) return `${retold(finding, true)} Tasks waited${lasted}.`;
   const hasOwnWords = until === null && !isMany && kind !== "WorkerFailing";

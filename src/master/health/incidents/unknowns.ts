@@ -24,7 +24,7 @@ export function unknownsOf(
     const what = kindOf(finding).unexplained?.(listed(finding.about), finding);
     if (what === undefined || isExplained(finding, findings.slice(0, i))) return [];
     return hasErrors && finding.kind.endsWith("Failing")
-      ? [`Only the errors can tell why ${what}.`]
+      ? [`Only the errors can explain why ${what}.`]
       : [`Nothing in the history explains why ${what}.`];
   });
   const isLate = now.own !== now.leader && findings.some(goesOn);
@@ -32,7 +32,7 @@ export function unknownsOf(
     ...[...new Set(unexplained)].slice(0, unexplainedMax),
     ...unrecorded(findings),
     ...(isLate
-      ? [`${now.own} does not lead, so it learns a minute late that something has stopped.`]
+      ? [`${now.own} is not the leader, so it learns that a problem has ended a minute late.`]
       : []),
   ];
 }
@@ -55,14 +55,14 @@ function unrecorded(findings: readonly Finding[]): string[] {
     one.kind === "DatabaseFull" ||
     (factsOf(one, "DiskFull").refusesSubmits ?? factsOf(one, "ArchiveTrouble").refusesSubmits);
   const isLeaderless = findings.some(({ kind }) => kind.startsWith("Leader"));
-  const whether = "Only your programs' logs show whether one was sent.";
+  const whether = "Only your programs' logs can show whether any were sent.";
   return [
     ...(findings.some(refuses)
-      ? [`The master refused any submit in that time, and kept no count. ${whether}`]
+      ? [`The master rejected all submits during that time, and did not count them. ${whether}`]
       : []),
-    ...(isLeaderless ? [`While no master led, any submit had to wait or failed. ${whether}`] : []),
+    ...(isLeaderless ? [`While there was no leader, submits were delayed or failed. ${whether}`] : []),
     ...(findings.some(({ kind }) => kind === "ServiceShort")
-      ? ["Calls of services that failed are not recorded."]
+      ? ["Failed service calls are not recorded."]
       : []),
   ];
 }

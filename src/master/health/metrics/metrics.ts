@@ -35,7 +35,7 @@ export class Metrics {
   readonly queues = new BoundedNames(limits.queuesShownMax);
   readonly #ended = this.registry.counter({
     name: "skein_tasks_total",
-    help: `Tasks that have ended, by queue and outcome. ${byLeader} ${byQueue}`,
+    help: `Finished tasks, by queue and outcome. ${byLeader} ${byQueue}`,
     labels: ["queue", "outcome"],
   });
   readonly #wait = this.registry.histogram(
@@ -49,7 +49,7 @@ export class Metrics {
   readonly #run = this.registry.histogram(
     {
       name: "skein_task_run_seconds",
-      help: `Run time of attempts that were their task's outcome, by the worker's clock; large blocks are estimated from a sample of sixteen. ${byLeader}`,
+      help: `Run time of attempts that decided their task's outcome, measured by the worker; large blocks are estimated from a sample of sixteen. ${byLeader}`,
     },
     longBounds,
   );
@@ -62,22 +62,22 @@ export class Metrics {
   );
   readonly #retries = this.registry.counter({
     name: "skein_task_retries_total",
-    help: `Attempts that ended without being their task's outcome, by reason. ${byLeader}`,
+    help: `Attempts that ended without deciding their task's outcome, by reason. ${byLeader}`,
     labels: ["reason"],
   });
   readonly #enqueued = this.registry.counter({
     name: "skein_enqueued_total",
-    help: `Jobs in requests to enqueue, by outcome: created, repeated or refused. ${byLeader}`,
+    help: `Jobs in enqueue requests, by outcome: created, repeated or refused. ${byLeader}`,
     labels: ["outcome"],
   });
   readonly #idLookups = this.registry.counter({
     name: "skein_caller_id_lookups_total",
-    help: "Callers' ids that this master has looked up in its archive, because the job had retired or the filter of ids could not rule that out.",
+    help: "Caller-assigned ids that this master looked up in its archive, because the job was retired or the id filter could not rule that out.",
   });
   readonly #append = this.registry.histogram(
     {
       name: "skein_journal_append_seconds",
-      help: "Time that the journal's engine takes to append a batch, including the fsync.",
+      help: "Time taken by the journal engine to append a batch, including the fsync.",
     },
     shortBounds,
   );
@@ -93,7 +93,7 @@ export class Metrics {
   readonly #requests: Histogram = this.registry.histogram(
     {
       name: "skein_http_request_duration_seconds",
-      help: "Duration of admitted requests, from their headers to the end of the response, including streams and waits.",
+      help: "Duration of accepted requests, from their headers to the end of the response, including streams and waits.",
       labels: ["route", "method", "code"],
     },
     shortBounds,
@@ -106,7 +106,7 @@ export class Metrics {
   readonly #lag = this.registry.histogram(
     {
       name: "skein_event_loop_lag_seconds",
-      help: `How late a timer of ${lagMs} ms fires, which is how long a request waits for this process.`,
+      help: `Event loop lag, measured as the delay of a ${lagMs} ms timer.`,
     },
     shortBounds,
   );

@@ -1,6 +1,6 @@
 // Tells from single waits, such as those for appends, whether something has been slow for a while. One long wait, as
 // after a laptop's sleep, and a burst of a few seconds are not enough. A busy machine often waits a little too long,
-// so that must go on for minutes.
+// so that must continue for minutes.
 
 import { pastLimits } from "../../../protocol/past/past-limits.ts";
 
@@ -75,7 +75,7 @@ export class Slowness {
     }
   }
 
-  /** The spell that is going on, once it has lasted long enough to matter. */
+  /** The spell that is in progress, once it has lasted long enough to matter. */
   get spell(): Readonly<SlowSpell> | undefined {
     return this.#spell?.hasLasted ? this.#spell : undefined;
   }

@@ -145,16 +145,16 @@ function ofOwnProcess(master: Master, { index }: State): Problem[] {
 
 function standsBy(master: Master): string {
   const leader = freshLeader(master);
-  if (leader) return `Stands by: ${leader.id} at ${leader.addresses[0] ?? "?"} leads.`;
-  const nobody = "No master is known to lead: no work is accepted or started.";
+  if (leader) return `Standby: the leader is ${leader.id} at ${leader.addresses[0] ?? "?"}.`;
+  const nobody = "There is no known leader: no work is being accepted or started.";
   return `${nobody} ${adviceOnEngine(master) ?? ""}`.trim();
 }
 
 /** The gap never closes by itself, so it would be a trouble without an end. */
 function ofLacking({ archive }: Master): Problem[] {
   if (archive.lacks.length === 0) return [];
-  const lost = `The archive lacks batches ${rangesText(archive.lacks)}`;
-  return [bad(`${lost}: results recorded there are gone. Restore it from a backup.`)];
+  const lost = `The archive is missing batches ${rangesText(archive.lacks)}`;
+  return [bad(`${lost}: results recorded in them are lost. Restore it from a backup.`)];
 }
 
 /** Reports values that the masters cannot store. */
@@ -164,13 +164,13 @@ function ofResults({ sessions, copies }: Master, state: State): Problem[] {
     const job = state.jobs.get(number);
     if (!job) return [];
     const name = `${shortId(job.id)}/${task}`;
-    const text = `Task ${name} (${job.spec.task}) ran, and its result waits: ${why}.`;
+    const text = `Task ${name} (${job.spec.task}) finished, but its result is waiting to be stored: ${why}.`;
     return [bad(text, `skein why ${name}`, `/jobs/${job.id}/${task}`)];
   });
   const alone = copies.waitingInVain;
   if (alone > 0) {
-    const what = alone === 1 ? "1 large value waits" : `${alone} large values wait`;
-    const text = `${what} for a second master, and no standby accepts a copy. Check their disks.`;
+    const what = alone === 1 ? "1 large value is waiting" : `${alone} large values are waiting`;
+    const text = `${what} to be replicated, but no standby is accepting copies. Check their disks.`;
     problems.unshift(bad(text, "skein master list", "/masters"));
   }
   return problems.map((problem) => asTrouble(problem, { name: "ResultsWait", about: "" }));

@@ -1,5 +1,5 @@
 // The one rule that says whether a worker is to blame for failures. of-failures.ts applies it to the streaks that
-// are going on, which makes a trouble. worker-ends.ts applies it to the last hour, which makes a worker's `fault`.
+// are in progress, which makes a trouble. worker-ends.ts applies it to the last hour, which makes a worker's `fault`.
 
 export interface Ends {
   succeeded: number;

@@ -1,4 +1,4 @@
-// Lets the calls of running tasks wait for what an operator can mend: a full disk, or an owner without a token
+// Lets the calls of running tasks wait for what an operator can fix: a full disk, or an owner without a token
 // (D12). Such a refusal is not the task's fault, and a task that failed of it would lose its saves.
 //
 // - The refusal stays what it is, and only gains `waits`. So an older client fails as it always has.
@@ -44,7 +44,7 @@ export class HeldTasks {
   reason(state: State, job: number, task: number): string | undefined {
     const held = this.#held.get(`${job}/${task}`);
     if (!held || !this.#waits(state, held)) return undefined;
-    return `It runs, and its call to the cluster waits. ${held.why}`;
+    return `It is running, but its call to the cluster is blocked. ${held.why}`;
   }
 
   problems(state: State): Problem[] {
@@ -54,7 +54,7 @@ export class HeldTasks {
     if (!job) return [];
     const name = `${shortId(job.id)}/${first.task}`;
     const more = this.#held.size > 1 ? ` and ${this.#held.size - 1} more` : "";
-    const text = `The cluster refuses the calls of task ${name} (${job.spec.task})${more} for now. ${first.why}`;
+    const text = `The cluster is temporarily rejecting calls from task ${name} (${job.spec.task})${more}. ${first.why}`;
     const problem = bad(text, `skein why ${name}`, `/jobs/${job.id}/${first.task}`);
     return [asTrouble(problem, { name: "TasksHeld", about: "" })];
   }

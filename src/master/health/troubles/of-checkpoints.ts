@@ -7,7 +7,7 @@ export function ofCheckpoints(
 ): Problem[] {
   if (!failure) return [];
   const why = `${failure.message.replace(/\.$/, "")}. ${failure.todo ?? failure.hint ?? ""}`;
-  const text = `No cluster checkpoint can be made, so the journal is not trimmed: ${why}`.trim();
+  const text = `Cluster checkpoints are failing, so the journal cannot be trimmed: ${why}`.trim();
   const problem = patient(warn(text, null, "/masters"));
   return [asTrouble(problem, { name: "ClusterCheckpointFailing", about: "" })];
 }

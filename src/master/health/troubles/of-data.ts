@@ -21,7 +21,7 @@ export function blobProblems({ blobs }: { readonly blobs: Known }, state: State)
   if (closed[0] && summary.blobs > 0) {
     const who = listed(closed.map(({ id }) => id));
     const why = closed[0].problem?.replace(/\.$/, "");
-    const text = `The large data of ${who} passes through the leader: ${why}. Open the port, or use --advertise or --data-max 0.`;
+    const text = `Large data for ${who} is relayed through the leader: ${why}. Open the port, or use --advertise or --data-max 0.`;
     problems.push(warn(text, null, "/data"));
   }
   return problems;
@@ -39,11 +39,11 @@ export function unreadableBlobs({ blobs }: { readonly blobs: Known }): Problem[]
   const holders = missingHashes.map((hash) => blobs.whereabouts(hash).workers);
   const away = [...new Set(holders.flat())].toSorted();
   const isAnyEnough = holders.every(({ length }) => length === 0 || length === away.length);
-  const what = `${share(missing, summary)} no copy that can be read`;
+  const what = `${share(missing, summary)} no readable copy`;
   const who = isAnyEnough ? anyOf(away) : listed(away);
   const problem =
     away.length > 0
-      ? bad(`${what}. Start ${who} again.`, `skein worker get ${away[0]}`, "/data")
+      ? bad(`${what}. Restart ${who}.`, `skein worker get ${away[0]}`, "/data")
       : bad(`${what}, and no worker is known to have one.`, "skein data list", "/data");
   const patienceMs = pastLimits.troubleReturnMs;
   return [asTrouble(problem, { name: "DataUnreadable", about: "", patienceMs, size: missing })];
@@ -60,25 +60,25 @@ function ofLost(blobs: Known, { missingHashes }: BlobSummary, state: State): Pro
   const user =
     name === undefined ? job && `job ${shortId(job)}` : `the name ${JSON.stringify(name)}`;
   if (!user) return [];
-  const text = `Data of ${user} is missing. If no machine or backup can bring it back, remove it with \`skein data rm\`.`;
+  const text = `Data for ${user} is missing. If it cannot be recovered from a machine or backup, remove it with \`skein data rm\`.`;
   return [warn(text, null, "/data")];
 }
 
 function ofFull(blobs: Known, state: State): Problem {
   const jobs = largestJobs(state, blobs.facts, 3);
   const named = jobs.map(({ id, bytes }) => `${shortId(id)} (${sizeText(bytes)})`).join(", ");
-  const most = named === "" ? "" : ` The jobs that take the most room: ${named}.`;
+  const most = named === "" ? "" : ` Jobs using the most space: ${named}.`;
   const ended = jobs.find((job) => job.ended);
   const hint = ended ? `skein data rm ${shortId(ended.id)}` : "skein data list";
-  return warn(`The workers have little room left for data.${most}`, hint, "/data");
+  return warn(`The workers are running out of space for data.${most}`, hint, "/data");
 }
 
 function ofSingle(blobs: Known, summary: BlobSummary): Problem {
   const isRepaired =
     summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
   const hasTaker = summary.workers.some(({ standing }) => standing === "active");
-  const lack = hasTaker ? "no second machine has room" : "no worker takes copies now";
-  const why = isRepaired ? "second copies are being made" : lack;
+  const lack = hasTaker ? "no other machine has enough space" : "no worker is accepting copies";
+  const why = isRepaired ? "replication is in progress" : lack;
   const text = `${share(summary.single, summary)} only one copy: ${why}.`;
   return warn(text, null, "/data");
 }

@@ -12,7 +12,7 @@ const hourMs = 3_600_000;
 export const roomNow =
   "Delete jobs with `skein job delete`, remove named data, or start the masters with a higher `--database-max`.";
 export const roomChoices =
-  "Start the masters with a bucket (`--store`), a higher `--database-max` or a smaller `--archive`, or give busy queues a `--keep`.";
+  "Start the masters with a bucket (`--store`), a higher `--database-max` or a smaller `--archive`, or set `--keep` on busy queues.";
 
 export function ofDatabase(room: RoomFacts | undefined): Problem[] {
   if (!room) return [];
@@ -25,8 +25,8 @@ export function ofDatabase(room: RoomFacts | undefined): Problem[] {
   if (hours > 24 && room.bytes / room.bytesMax <= pastLimits.diskFullShare) return [];
   const when =
     hours > 24
-      ? `At ${limits.refuseSubmitsAt * 100} %, submits will be refused.`
-      : `At the present rate, submits will be refused within ${plural(hours, "hour")}.`;
+      ? `At ${limits.refuseSubmitsAt * 100} %, submits will be rejected.`
+      : `At the current rate, submits will be rejected within ${plural(hours, "hour")}.`;
   const problem = warn(`${taken(room)}. ${when} ${roomChoices}`, null, "/masters");
   return [asTrouble(problem, { name: "DatabaseFilling", about: "", size: room.bytes })];
 }
@@ -34,10 +34,10 @@ export function ofDatabase(room: RoomFacts | undefined): Problem[] {
 /** Undefined while the database has room for submits. */
 export function fullDatabase(room: RoomFacts | undefined) {
   if (!room || room.bytes / room.bytesMax < limits.refuseSubmitsAt) return undefined;
-  const stopped = room.bytes / room.bytesMax >= limits.stopDispatchAt ? " and no task starts" : "";
+  const stopped = room.bytes / room.bytesMax >= limits.stopDispatchAt ? " and no tasks start" : "";
   const late = room.leavingBytes - room.bytesMax * limits.databaseLeavingShare;
   const soon = late > 0 ? ` Deleted data will free ${sizeText(late)} within two hours.` : "";
-  return { text: `${taken(room)}, so submits are refused${stopped}.${soon}`, todo: roomNow };
+  return { text: `${taken(room)}, so submits are rejected${stopped}.${soon}`, todo: roomNow };
 }
 
 /** Says why no task or step starts, if the journal lacks room (J7). */
@@ -47,9 +47,9 @@ export function whyNoRoom({ usage, database }: Master): string | undefined {
   const full = fullDatabase(database?.room.facts);
   if (full) return `${full.text} ${full.todo}`;
   const percent = Math.min(100, Math.round(share * 100));
-  return `Nothing is started: the journal or its disk is ${percent} % full. Free space.`;
+  return `No tasks can start: the journal or its disk is ${percent} % full. Free up space.`;
 }
 
 function taken({ bytes, bytesMax }: RoomFacts): string {
-  return `Skein takes ${Math.floor((100 * bytes) / bytesMax)} % of its ${sizeText(bytesMax)} in the database`;
+  return `Skein is using ${Math.floor((100 * bytes) / bytesMax)} % of its ${sizeText(bytesMax)} in the database`;
 }

@@ -172,7 +172,7 @@ function workerProblem({ info: { id } }: Worker, all: readonly Charge[], now: nu
   const tasks = { taskNames: listed(all.map(({ task }) => task)), taskCount: all.length };
   const facts = { isCompared: compared.length > 0, ...tasks, failed: own.failed };
   const text = facts.isCompared
-    ? `Worker ${id} is failing tasks that other workers finish. It failed ${ratioText(own)} attempts. ` +
+    ? `Worker ${id} is failing tasks that succeed on other workers. It failed ${ratioText(own)} attempts. ` +
       `Other workers failed ${ratioText(sum(compared.map(({ elsewhere }) => elsewhere)))} of the same tasks.`
     : lonelyWorkerText(id, facts);
   const problem = warn(text, `skein worker cordon ${id}`, placeOf([id]));

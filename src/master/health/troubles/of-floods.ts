@@ -42,9 +42,9 @@ function floodOf(state: State, queue: Queue, wall: number): Problem | undefined 
   const [by, count] = busiest(waiting);
   const filter = `${isTerm("queue", name)} ${isTerm("by", by)}`;
   const who = count === waiting.length ? "all" : String(count);
-  const came = `${unseen > 0 ? "at least " : ""}${waiting.length} of its waiting jobs came in the last ${lasting(Math.max(1_000, wall - firstCame))}`;
+  const came = `${unseen > 0 ? "at least " : ""}${waiting.length} of its waiting jobs were submitted in the last ${lasting(Math.max(1_000, wall - firstCame))}`;
   return warn(
-    `Queue "${name}" fills fast: ${came}, ${who} from ${whom(by)}. If that is a mistake, stop the program and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
+    `Queue "${name}" is filling up quickly: ${came}, ${who} from ${whom(by)}. If that is a mistake, stop the program and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
     null,
     "/queues",
   );

@@ -1,5 +1,5 @@
 // Finds that the leader's archive has a gap, in which it has lost the ids that callers gave (I2). The gap never
-// closes, so the trouble lasts for the first hour of such a leader. `skein status` goes on naming the gap.
+// closes, so the trouble lasts for the first hour of such a leader. `skein status` keeps reporting the gap.
 
 import type { State } from "../../../core/state.ts";
 import type { IndexRange } from "../../storage/archive/archive.ts";
@@ -16,8 +16,8 @@ export function ofIds(
   if (lacks.length === 0 || definitions.size === 0) return [];
   if (!leader || time - leader.electedAt > toldMs) return [];
   const text =
-    `The archive of the leader ${leader.id} lacks batches ${rangesText(lacks)}. ` +
-    "An enqueue with the id of a job from then runs it a second time.";
+    `The archive of leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
+    "Enqueuing the id of a job from that period will run it again.";
   const problem = warn(text, "skein master step-down", "/masters");
   return [asTrouble(problem, { name: "IdsForgotten", about: leader.id })];
 }

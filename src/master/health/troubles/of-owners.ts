@@ -51,12 +51,12 @@ function whyStopped(schedule: Schedule, cover: Cover | undefined): Problem | und
   const refused = skipped?.kind === "refused" ? skipped : undefined;
   if (!cover) {
     const { by } = settings.spec;
-    const what = refused ? "could not make its last run" : "cannot make its next run";
+    const what = refused ? "could not start its last run" : "cannot start its next run";
     return stop(`${what}. ${ownerGone(by)}`, `skein token create ${by}`);
   }
   // New settings or a new token may be the cure. The alarm must not ring until a monthly run has proved that.
   if (!refused || Math.max(setWall, cover.madeWall) > refused.wall) return undefined;
-  return stop(`could not make its last run. ${refused.why}`, `skein schedule run ${name}`);
+  return stop(`could not start its last run. ${refused.why}`, `skein schedule run ${name}`);
 }
 
 export function ofSchedules(state: State, wall: number): Problem[] {
@@ -109,8 +109,8 @@ export function ofTokens(state: State, wall: number): Problem[] {
     .map(({ name, untilWall, users }) => {
       const text =
         untilWall === 0
-          ? `No token of ${name} may submit, so ${listed(users)} cannot call the cluster.`
-          : `The last token of ${name} ends at ${sentenceTime(untilWall)}. It is needed by ${listed(users)}.`;
+          ? `${name} has no token that can submit jobs, so ${listed(users)} cannot call the cluster.`
+          : `${name}'s last token expires at ${sentenceTime(untilWall)}. It is needed by ${listed(users)}.`;
       const problem = warn(text, `skein token create ${name}`);
       return asTrouble(problem, { name: "TokenEnding", about: name });
     });

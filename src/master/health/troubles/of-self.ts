@@ -35,7 +35,7 @@ export function ofSelf(facts: SelfFacts): Problem[] {
   const deleted = folderTrouble === undefined ? [] : [bad(folderTrouble, null, link)];
   return [
     ...deleted.map((problem) => {
-      const text = `Master ${id} has lost its folder. ${problem.text}`;
+      const text = `Master ${id} has lost its directory. ${problem.text}`;
       return asTrouble(problem, { name: "FolderDeleted", about: id, text });
     }),
     ...ofDisk(facts),
@@ -56,12 +56,12 @@ function ofDisk({ id, leads, share, space, archive }: SelfFacts): Problem[] {
   const full = `${what} is ${percent(isDisk ? diskShare : share)} % full${consequence(share)}.`;
   const sizes = isDisk ? sizesText(space) : "";
   const text = `${full}${sizes}`;
-  const stopped = share >= limits.stopDispatchAt ? ", and nothing is started" : "";
-  const refuses = `The journal or its disk is ${percent(share)} % full: submits are refused${stopped}.`;
+  const stopped = share >= limits.stopDispatchAt ? ", and no tasks start" : "";
+  const refuses = `The journal or its disk is ${percent(share)} % full: submits are rejected${stopped}.`;
   const problem =
     share >= limits.refuseSubmitsAt
-      ? bad(`${refuses}${sizes} Free space.`, null, link)
-      : (hasNoReserve ? bad : warn)(`${text} Free space.`, null, link);
+      ? bad(`${refuses}${sizes} Free up space.`, null, link)
+      : (hasNoReserve ? bad : warn)(`${text} Free up space.`, null, link);
   if (isArchive && !hasNoReserve) return share >= limits.refuseSubmitsAt ? [problem] : [];
   // All masters share the journal, so the leader speaks for them.
   const isShared = !isArchive && share > pastLimits.diskFullShare;
@@ -82,7 +82,7 @@ function percent(share: number): number {
 function sizesText(space: Space | undefined): string {
   if (space?.ownBytes === undefined) return "";
   const others = Math.max(0, space.usedBytes - space.ownBytes);
-  return ` Skein takes ${sizeText(space.ownBytes)}, others ${sizeText(others)}.`;
+  return ` Skein uses ${sizeText(space.ownBytes)}, and other files use ${sizeText(others)}.`;
 }
 
 function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
@@ -96,7 +96,7 @@ function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
   const behind = index - archive.watermark;
   const isQueued = archiveShare(archive) > pastLimits.diskFullShare;
   if (archiveLevel(behind) === "ok" && !isQueued) return [];
-  const queued = `${sizeText(archive.queuedBytes)} wait for its disk`;
+  const queued = `${sizeText(archive.queuedBytes)} is waiting to be written`;
   const text = `The archive of ${id} is ${count(behind)} batches behind, and ${queued}.`;
   const patienceMs = pastLimits.troubleReturnMs;
   return [asTrouble(patient(warn(text, null, link)), { ...trouble, patienceMs, size: behind })];
@@ -120,7 +120,7 @@ function ofSpeed({ id, now, lag, slowAppends }: SelfFacts): Problem[] {
   const usualMs = Math.round(times === 0 ? longestMs : totalMs / times);
   const usual = times === 0 ? "" : `about ${count(usualMs)} ms, and `;
   const text = lag
-    ? `Master ${id} responds late: its event loop lags by ${usual}${longest}.`
+    ? `Master ${id} is slow to respond: its event loop lags by ${usual}${longest}.`
     : `The journal of ${id} is slow: appends take ${usual}${longest}.`;
   const ages = { firstMs: now - firstAt, lastMs: now - lastAt };
   const name = lag ? "EventLoopLag" : "JournalSlow";

@@ -21,14 +21,14 @@ export function ofStandbys(
 ): Problem[] {
   const here = new Set([leader?.id, ...live.map(({ id }) => id)]);
   const away = [...masters.keys()].filter((id) => !here.has(id));
-  const left = here.size === 1 ? "No other master stands by" : `${here.size} masters are left`;
+  const left = here.size === 1 ? "No other master stands by" : `${here.size} masters remain`;
   const absences = away.map((about) => {
     const excuse = excuseOf(about);
     const facts = { wasStopped: excuse === "stopped", leavesNoStandby: here.size === 1 };
     // The leader cannot tell a master that died from one that hangs or is cut off.
     const what = facts.wasStopped
       ? "was stopped, and has not come back"
-      : "is away: the leader does not hear from it";
+      : "is down: the leader cannot reach it";
     const problem = warn(`Master ${about} ${what}. ${left}.`, "skein master list", link);
     const patienceMs = excuse ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
     return asTrouble(patient(problem), { name: "MasterAway", about, facts, patienceMs });
@@ -51,14 +51,14 @@ function ofClocks(leader: string, live: readonly Standby[]): Problem[] {
   const offsets = off.map(({ clockMs }) => clockMs);
   const spreadMs = Math.max(...offsets) - Math.min(...offsets);
   if (off.length >= 2 && off.length === live.length && clockLevel(spreadMs) === "ok") {
-    return [skew(leader, -(offsets[0] ?? 0), "those of the other masters")];
+    return [skew(leader, -(offsets[0] ?? 0), "the other masters' clocks")];
   }
-  return off.map(({ id, clockMs }) => skew(id, clockMs, `that of ${leader}`));
+  return off.map(({ id, clockMs }) => skew(id, clockMs, `${leader}'s clock`));
 }
 
 function skew(about: string, ms: number, other: string): Problem {
   const side = ms > 0 ? "ahead of" : "behind";
   const rounded = Math.round(Math.abs(ms) / 1_000) * 1_000;
-  const text = `The clock of ${about} is ${lasting(rounded)} ${side} ${other}. Set all clocks by NTP.`;
+  const text = `${about}'s clock is ${lasting(rounded)} ${side} ${other}. Synchronize all clocks with NTP.`;
   return asTrouble(patient(warn(text, null, link)), { name: "ClockSkew", about });
 }

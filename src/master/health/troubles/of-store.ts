@@ -4,22 +4,22 @@ import { iso } from "../../../lib/clock.ts";
 import type { StoreFacts } from "../../storage/store/store.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 
-const does = { away: "does not answer", refused: "refuses requests", full: "is full" };
+const does = { away: "is not responding", refused: "is rejecting requests", full: "is full" };
 
 export function ofStore({ places, sharedUntil }: StoreFacts): Problem[] {
   const problems: Problem[] = [];
   const failures = places.flatMap(({ place, failure }) => {
     if (!failure) return [];
     const why = failure.message.endsWith(".") ? failure.message : `${failure.message}.`;
-    return `The ${place} ${does[failure.kind]}, so large values wait. ${why} ${failure.todo}`;
+    return `The ${place} ${does[failure.kind]}, so large values cannot be stored yet. ${why} ${failure.todo}`;
   });
   if (failures.length > 0) {
     problems.push(asTrouble(bad(failures.join(" ")), { name: "StoreFailing", about: "" }));
   }
   if (sharedUntil !== undefined) {
     const text =
-      `A copy of this cluster's journal has used the same bucket, so nothing there is deleted before ${iso(sharedUntil)}. ` +
-      "Stop the copy. After a restore of the database, this is expected.";
+      `A copy of this cluster's journal has used the same bucket, so nothing in it will be deleted before ${iso(sharedUntil)}. ` +
+      "Stop the copy. This is expected after a database restore.";
     problems.push(asTrouble(warn(text), { name: "BucketShared", about: "" }));
   }
   return problems;

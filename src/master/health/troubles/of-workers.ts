@@ -29,13 +29,13 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   }
   const silent = idsOf("suspect");
   if (silent.length > 0) {
-    const text = `${beingWorkers(silent)} silent${braked === undefined ? " for a few seconds" : ""}.`;
+    const text = `${beingWorkers(silent)} not responding${braked === undefined ? " for a few seconds" : ""}.`;
     const troubles = silences(state, silent, braked !== undefined);
     problems.push({ ...warn(text, null, placeOf(silent)), troubles });
   }
   const lost = idsOf("lost");
   if (lost.length > 0) {
-    const text = `${beingWorkers(lost)} lost: unfinished tasks restart elsewhere.`;
+    const text = `${beingWorkers(lost)} lost: unfinished tasks will restart elsewhere.`;
     const spare = workers.filter((one) => one.state === "lost" && !mayHoldData(state, one));
     const ids = spare.slice(0, 5).map(({ info }) => info.id);
     const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
@@ -52,8 +52,8 @@ function ofNone(state: State, resting: readonly string[], isScaled: boolean): Pr
   const text = `No worker is active, and ${wait}. Start one: "skein worker".`;
   let problem: Problem = { level, text, hint: "skein worker", link: "/workers" };
   if (resting.length > 0) {
-    const takes = resting.length === 1 ? "takes" : "take";
-    const none = `No worker takes work: ${listed(resting)} ${takes} nothing new`;
+    const are = resting.length === 1 ? "is" : "are";
+    const none = `No worker is accepting work: ${listed(resting)} ${are} draining or drained`;
     const hint = `skein worker uncordon ${resting.slice(0, 5).join(" ")}`;
     const said = waiting === 0 ? `${none}.` : `${none}, and ${wait}.`;
     problem = { level, text: said, hint, link: placeOf(resting) };
@@ -79,12 +79,12 @@ function silences(state: State, silent: readonly string[], isBraked: boolean): S
   const hint = "skein worker list";
   if (!isBraked && silent.length < limits.brakeWorkersMin) {
     return silent.map((about) => {
-      const text = `Worker ${about} is silent, and gets no new work.`;
+      const text = `Worker ${about} is not responding, and receives no new work.`;
       return { name: "WorkerSilent", about, level: "warn", text, hint };
     });
   }
   const { live, where } = silenceOf(state);
-  const text = `${silent.length} of ${live} workers fell silent at once${where && `, ${where}`}: ${listed(silent)}.`;
+  const text = `${silent.length} of ${live} workers stopped responding at the same time${where && `, ${where}`}: ${listed(silent)}.`;
   const level = isBraked ? "bad" : "warn";
   return [{ name: "WorkersSilent", about: "", level, text, hint, size: silent.length }];
 }
@@ -100,15 +100,16 @@ export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Pro
     ids.push(id);
   }
   return [...alike].map(([why, ids]) => {
-    const cannot = `can start nothing now: ${why}.`;
     const who =
       ids.length === 1 ? `Worker ${listed(ids)}` : `${ids.length} workers (${listed(ids)})`;
     const facts: FactsOf["WorkerAiling"] = { reason: withoutAdvice(why) };
     const troubles = ids.map((about): Sighting => {
-      const [text, hint] = [`Worker ${about} ${cannot}`, `skein worker get ${about}`];
+      // While a master of 0.6.0 is in the cluster, the reason is parsed from these words (old-messages.ts).
+      const text = `Worker ${about} can start nothing now: ${why}.`;
+      const hint = `skein worker get ${about}`;
       return { name: "WorkerAiling", about, facts, level: "bad", text, hint };
     });
-    return { ...bad(`${who} ${cannot}`, null, placeOf(ids)), troubles };
+    return { ...bad(`${who} cannot start tasks: ${why}.`, null, placeOf(ids)), troubles };
   });
 }
 

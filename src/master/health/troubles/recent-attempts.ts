@@ -1,4 +1,4 @@
-// Remembers the streaks of failures that are going on, for each task and for each worker that runs it.
+// Remembers the streaks of failures that are in progress, for each task and for each worker that runs it.
 // of-failures.ts judges them. Every master counts the durable batches, so a new leader knows what the old one knew.
 //
 // - A streak begins with a failure. It ends after many successes in a row, or when no failure has come for a while.

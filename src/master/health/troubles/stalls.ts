@@ -17,7 +17,7 @@ export interface StallPorts {
   readonly clock: Clock;
   readonly loop: Pick<Loop, "leads" | "peek">;
   readonly own: string;
-  /** Whether the monotonic clock goes on while the machine sleeps. */
+  /** Whether the monotonic clock continues while the machine sleeps. */
   readonly countsSleep: boolean;
 }
 
@@ -158,7 +158,7 @@ export class Stalls {
 
 function sightingOf({ since, until, stillMs }: Stall, about: string, now: number): Sighting {
   const stoodStill = stillMs > (until - since) / 2;
-  const what = stoodStill ? "stood still" : "could not write to the journal";
+  const what = stoodStill ? "stalled" : "could not write to the journal";
   return {
     name: stoodStill ? "MasterStalled" : "JournalStalled",
     about,

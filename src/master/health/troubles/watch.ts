@@ -121,7 +121,7 @@ export class TroubleWatch {
       this.#isFailing = false;
     } catch (error) {
       // A look only reads. If a state made it end this master, that state would end each next leader too.
-      if (!this.#isFailing) log.error("looking for troubles failed", { error });
+      if (!this.#isFailing) log.error("health check failed", { error });
       this.#isFailing = true;
     }
   }

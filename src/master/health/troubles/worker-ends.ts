@@ -164,7 +164,7 @@ function faultOf({ own, elsewhere, expected }: Compared): string | null {
   const others = { ended: elsewhere.ended, failed: (elsewhere.ended * expected) / own.ended };
   if (!failsMoreThanOthers(split(own), split(others))) return null;
   const here = `failed ${own.failed} of ${own.ended} attempts in the last hour`;
-  return `${here}; elsewhere ${elsewhere.failed} of ${elsewhere.ended} of the same tasks failed`;
+  return `${here}; on other workers, ${elsewhere.failed} of ${elsewhere.ended} of the same tasks failed`;
 }
 
 function split({ ended, failed }: Ends) {

@@ -46,7 +46,7 @@ export class Disputes {
     if (doubting.length === 0) return;
     const who = doubting.map(({ id }) => id).join(", ");
     if (doubting.length * 2 > live.length + 1) {
-      return halt(new Error(`most masters have another state than this leader (${who}): it stops`));
+      return halt(new Error(`this leader's state differs from that of most masters (${who}); stopping`));
     }
     const index = Math.max(...doubting.map(({ doubts }) => doubts));
     if (this.#folding || index <= this.#upheld) return;
@@ -62,18 +62,18 @@ export class Disputes {
     const loop = this.#ports.loop();
     if (!loop.leads || index < loop.electedIndex) return;
     if (found instanceof Error) {
-      return log.warn("a digest is disputed, and could not be folded anew", {
+      return log.warn("failed to replay the journal to check a disputed digest", {
         index,
         error: found,
       });
     }
     const { own, recorded } = found;
     if (own !== recorded) {
-      const what = `this leader's digest in batch ${index} is ${recorded}, its journal gives ${own}`;
-      return halt(new Error(`${what}: its memory is corrupt, it stops`));
+      const what = `this leader's digest in batch ${index} is ${recorded}, but replaying its journal gives ${own}`;
+      return halt(new Error(`${what}: its memory is corrupt; stopping`));
     }
     this.#upheld = index;
-    const words = "a standby folds the journal to another digest: compare its version and its disk";
+    const words = "a standby computed a different state digest; check its version and its disk";
     log.error(words, { standby: who, index, digest: own });
   }
 }

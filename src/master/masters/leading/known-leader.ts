@@ -6,9 +6,9 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Master } from "../../wiring/parts.ts";
 
 const ifSilent: Readonly<Record<string, string>> = {
-  etcd: `etcd does not answer. ${withoutMajority}`,
+  etcd: `etcd is not responding. ${withoutMajority}`,
   postgres:
-    "PostgreSQL does not answer. Check that it runs, has free disk space and can be reached. The masters then go on by themselves.",
+    "PostgreSQL is not responding. Check that it is running, is reachable and has free disk space. The masters will then resume automatically.",
 };
 
 /** The other master that leads, if this one has fresh news of it. */

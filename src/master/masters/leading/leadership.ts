@@ -108,8 +108,8 @@ export class Leadership {
   /** Called for every applied batch, whichever master appended it. */
   applied(state: State, effects: readonly Effect[]): void {
     this.#newsAt = this.#ports.clock.now();
-    if (this.#cause === "silence") this.#giveUp("there is news");
-    if (this.#cause === "gone" && ++this.#afterGone > 1) this.#giveUp("the leader lives");
+    if (this.#cause === "silence") this.#giveUp("the journal has advanced");
+    if (this.#cause === "gone" && ++this.#afterGone > 1) this.#giveUp("the leader is alive");
     for (const effect of effects) {
       if (effect.kind === "elected") this.#elected(state);
       else if (effect.kind === "resigned") this.#hasResigned(state, effect);
@@ -146,7 +146,7 @@ export class Leadership {
       // If the leader resigned, the successor that it named goes first.
       const leads = loop.peek((state) => state.term === term && state.leader !== null);
       if (!answered || !leads) return;
-      log.warn("the leader is gone", { term });
+      log.warn("leader is down", { term });
       this.#afterGone = 0;
       this.#campaign("gone");
     });
@@ -156,7 +156,7 @@ export class Leadership {
     this.#resigned = null;
     this.#termAt = this.#ports.clock.now();
     if (this.#cause !== null) this.#giveUp(`term ${term} has begun`);
-    this.#ports.log.info("a leader is elected", { term, leader: leader?.id, index });
+    this.#ports.log.info("leader elected", { term, leader: leader?.id, index });
     if (leader?.id === this.#ports.identity.id) this.#electedAsThis(leader);
   }
 
@@ -179,7 +179,7 @@ export class Leadership {
     askNamesake(leader, (answers) => {
       if (this.#stopped || this.#asking !== leader.incarnation) return;
       this.#asking = "";
-      if (answers) return this.#giveWay(leader, "answers there");
+      if (answers) return this.#giveWay(leader, "is still responding");
       if (loop.peek((state) => state.leader?.incarnation) === leader.incarnation)
         this.#campaign("own");
     });
@@ -188,13 +188,13 @@ export class Leadership {
   #giveWay(other: Leader, how: string): void {
     const { identity, halt } = this.#ports;
     const both = `this one at ${placeOf(identity)}, and another at ${placeOf(other)}, which ${how}`;
-    const todo = "Give one of the two another --id";
-    halt(new Error(`two processes run as master ${identity.id}: ${both}. ${todo}`));
+    const todo = "Start one of them with a different --id";
+    halt(new Error(`two processes are running as master ${identity.id}: ${both}. ${todo}`));
   }
 
   #hasResigned(state: State, { from, to }: Extract<Effect, { kind: "resigned" }>): void {
     const { identity, log } = this.#ports;
-    log.info("the leader has resigned", { from, to });
+    log.info("leader resigned", { from, to });
     if (to === identity.id) this.#campaign("resigned");
     else if (from !== identity.id) this.#wait(state, from);
     // The master that resigned stands again only after silence, that is, if no other master does.
@@ -212,7 +212,7 @@ export class Leadership {
     // A master with doubts waits for the silence timeout.
     if (loop.doubts > 0 && cause !== "silence") return;
     this.#cause = cause;
-    log.info("this master stands for election", { why: cause });
+    log.info("campaigning for leadership", { why: cause });
     loop.campaign();
     this.#ports.campaigning();
   }
@@ -234,7 +234,7 @@ export class Leadership {
   #giveUp(why: string): void {
     this.#cause = null;
     if (!this.#ports.loop.isCandidate) return;
-    this.#ports.log.info("this master does not stand any more", { why });
+    this.#ports.log.info("campaign abandoned", { why });
     this.#ports.loop.withdraw();
   }
 
@@ -291,17 +291,17 @@ export class Leadership {
     actor?: Actor,
   ): void {
     const { loop } = this.#ports;
-    if (!loop.leads) return done(refuse("not_leading", "This master does not lead."));
+    if (!loop.leads) return done(refuse("not_leading", "This master is not the leader."));
     const live = this.#ports.live().filter(({ doubts }) => doubts === 0);
     const best = live.toSorted((a, b) => b.applied - a.applied || (a.id < b.id ? -1 : 1));
     const found = to === null ? best[0] : live.find(({ id }) => id === to);
     if (!found) {
-      const what = to === null ? "There is no standby" : `${to} is no standby`;
-      const hint = "`skein master list` shows who stands by.";
-      return done(refuse("conflict", `${what} that could lead now.`, { hint }));
+      const what = to === null ? "There is no standby" : `${to} is not a standby`;
+      const hint = "`skein master list` shows the standbys.";
+      return done(refuse("conflict", `${what} that can take over now.`, { hint }));
     }
     const answer = (resigned: boolean) =>
-      done(resigned ? { ok: true } : refuse("conflict", "This master could not resign now."));
+      done(resigned ? { ok: true } : refuse("conflict", "This master failed to step down."));
     loop.resign(found.id, answer, actor);
   }
 

@@ -141,9 +141,9 @@ export class StoppedWriters {
     if (this.#signalled.has(stop)) return;
     try {
       this.#ports.kill(pid);
-      log.error("a stopped master holds the journal: it is killed", { id, pid });
+      log.error("killing a stopped master that holds the journal lock", { id, pid });
     } catch (error) {
-      const why = "this process may not kill it: kill or resume it by hand";
+      const why = "this process is not permitted to kill it; kill or resume it manually";
       log.error(why, { id, pid, error });
     }
     this.#signalled = new Set([...this.#signalled, stop].slice(-signalledMax));

@@ -166,7 +166,7 @@ export class PayloadCopies {
     const { clock, log, others, stored } = this.#options;
     stored
       ?.evict(this.#wanted)
-      .catch((error: unknown) => log.warn("cached payloads could not be deleted", { error }));
+      .catch((error: unknown) => log.warn("failed to delete cached payloads", { error }));
     const again = (delayMs: number) => {
       this.#cancelLook = clock.after(delayMs, () => this.#look());
     };
@@ -174,18 +174,18 @@ export class PayloadCopies {
     if (this.#looksToList-- <= 0) {
       this.#looksToList = looksPerList;
       // Large blobs take long, and must not hold up the next look.
-      this.pullBlobs().catch((error: unknown) => log.warn("blobs could not be copied", { error }));
+      this.pullBlobs().catch((error: unknown) => log.warn("failed to copy blobs", { error }));
     }
     this.pullNamed().then(
       (missing) => {
         const before = this.#missing;
         this.#missing = missing;
-        if (missing > 0 && missing !== before) log.warn("payloads are missing here", { missing });
+        if (missing > 0 && missing !== before) log.warn("payloads are missing on this master", { missing });
         // Back off if no master has them.
         again(missing > 0 && missing === before ? 12 * limits.payloadLookMs : limits.payloadLookMs);
       },
       (error: unknown) => {
-        log.warn("payloads could not be copied", { error });
+        log.warn("failed to copy payloads", { error });
         again(limits.payloadLookMs);
       },
     );

@@ -2,7 +2,7 @@
 // Each copy is checked against its hash and fsynced.
 //
 // Masters are asked one after the other. A machine that has died sends no reset, so the next master is asked
-// as soon as one is silent. The silent one may only be slow, so its request goes on.
+// as soon as one is silent. The silent one may only be slow, so its request continues.
 
 import { setMaxListeners } from "node:events";
 import { hashPattern } from "../../../protocol/ids.ts";

@@ -70,7 +70,7 @@ export class PayloadSource {
     } catch (error) {
       // The caller tries the next master, and reports the failure if none has the payload.
       if (error instanceof SkeinError && error.code === "not_found") return this.#answered();
-      log.info("a payload could not be copied", { hash, from, why: asError(error).message });
+      log.info("failed to copy a payload", { hash, from, why: asError(error).message });
       if (error instanceof SkeinError) this.#answered();
       else if (this.silentMs > limits.suspectAfterMs) {
         // Each waiting copy would sit out the same timeout.

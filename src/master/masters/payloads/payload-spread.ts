@@ -167,9 +167,9 @@ export class PayloadSpread {
 }
 
 function stalled(count: number): SkeinError {
-  const what = count === 0 ? "This master stops." : `${count} payloads are on this master only.`;
-  return new SkeinError("stalled", `${what} A second master must have them first.`, {
-    hint: "Try again; look at the disks of the standby masters.",
+  const what = count === 0 ? "This master is shutting down." : `${count} payloads are on this master only.`;
+  return new SkeinError("stalled", `${what} They must be replicated to a second master first.`, {
+    hint: "Retry, and check the standbys' disks.",
     retryAfter: 1,
   });
 }

@@ -86,9 +86,9 @@ export class StoredPayloads {
     } catch (error) {
       reading.abort();
       if (!isDamage(error)) throw forCaller(error);
-      log.warn("a payload came damaged from the store", { hash });
+      log.warn("store returned a corrupt payload", { hash });
       // The leader has read it again. If it is still listed, the next read will do.
-      if (loop.leads && this.has(hash)) throw stalled(`Payload ${hash} was damaged on its way.`);
+      if (loop.leads && this.has(hash)) throw stalled(`Payload ${hash} was corrupted in transit.`);
     }
   }
 
@@ -114,6 +114,6 @@ function forCaller(error: unknown): unknown {
   return error instanceof StoreUnavailable ? stalled(error.message, error.todo) : error;
 }
 
-function stalled(message: string, hint = "Try again."): SkeinError {
+function stalled(message: string, hint = "Retry."): SkeinError {
   return new SkeinError("stalled", message, { hint, retryAfter: 1 });
 }

@@ -63,7 +63,7 @@ export class LeaderLink {
     const before = this.#leader;
     this.#leader = leader?.id === this.#ports.identity.id ? null : leader;
     if (isSameProcess(before, this.#leader)) return this.#judge(this.#call?.welcome ?? null);
-    this.#leave("this master follows another");
+    this.#leave("this master is following another leader");
     // The cut says nothing about the next leader, so clients are sent there at once.
     if (this.#leader) this.#cutAt = -Infinity;
     this.#stood = false;
@@ -88,7 +88,7 @@ export class LeaderLink {
     call.heardAt += stall;
     const now = this.#ports.clock.now();
     if (now - call.heardAt > limits.suspectAfterMs) {
-      const reason = "the leader was silent";
+      const reason = "the leader stopped responding";
       call.connection?.close(reason);
       this.#ended(call, { how: "cut", reason });
       return;
@@ -137,7 +137,7 @@ export class LeaderLink {
     // A short timeout finds a dead leader quickly. Later dials allow for a leader under load.
     const waitMs = this.#failures < 2 ? limits.peerDialMs : limits.suspectAfterMs;
     call.cancelDeadline = clock.after(waitMs, () => {
-      const reason = "no welcome came";
+      const reason = "no welcome message was received";
       call.connection?.close(reason);
       this.#ended(call, { how: "failed", reason });
     });
@@ -157,7 +157,7 @@ export class LeaderLink {
     call.cancelDeadline();
     if (call.welcome) {
       this.#cutAt = this.#ports.clock.now();
-      this.#ports.log.info("the connection to the leader was cut", { reason });
+      this.#ports.log.info("the connection to the leader was lost", { reason });
       this.#failures = 0;
       this.#refusing.clear();
       return this.#dial();
@@ -180,21 +180,21 @@ export class LeaderLink {
   #refused(address: string): void {
     this.#refusing.add(address);
     if (this.#stood && this.#leader?.addresses.every((each) => this.#refusing.has(each))) {
-      this.#gone("its port refuses");
+      this.#gone("its port refuses connections");
     }
   }
 
   #judge(welcome: PeerWelcome | null): void {
     if (!welcome || !this.#leader || welcome.leads) return;
     // In an earlier term it cannot know yet that it leads. A later term will show in the journal.
-    if (welcome.term === this.#leader.term) this.#gone("it does not lead");
+    if (welcome.term === this.#leader.term) this.#gone("it is not the leader");
   }
 
   #gone(why: string): void {
     const term = this.#leader?.term ?? 0;
     if (term <= this.#goneTerm) return;
     this.#goneTerm = term;
-    this.#ports.log.info("the leader is gone", { leader: this.#leader?.id, term, why });
+    this.#ports.log.info("leader is down", { leader: this.#leader?.id, term, why });
     this.#ports.onLeaderGone(term);
   }
 
@@ -234,8 +234,8 @@ export class LeaderLink {
   #welcomed(call: Call, welcome: PeerWelcome): void {
     const { journalId } = this.#ports;
     if (welcome.journalId !== journalId) {
-      const what = `The master at ${call.address} works for cluster ${welcome.journalId}`;
-      return this.#turnedAway(call, "foreign_journal", `${what}, this one for ${journalId}.`);
+      const what = `The master at ${call.address} belongs to cluster ${welcome.journalId}`;
+      return this.#turnedAway(call, "foreign_journal", `${what}, but this one belongs to ${journalId}.`);
     }
     if (!isSameProcess(welcome, this.#leader)) return this.#answeredByAnother(call, welcome);
     const isFirst = call.welcome === null;
@@ -255,7 +255,7 @@ export class LeaderLink {
   }
 
   #answeredByAnother(call: Call, welcome: PeerWelcome): void {
-    const reason = `another process answers: ${welcome.id} ${welcome.incarnation}`;
+    const reason = `a different process responded: ${welcome.id} ${welcome.incarnation}`;
     // A later incarnation of the leader proves that the earlier one has exited. Any other process may only
     // mean that the address leads elsewhere from this machine.
     const isProof = this.#stood || welcome.id === this.#leader?.id;

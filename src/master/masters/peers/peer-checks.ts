@@ -130,7 +130,7 @@ function checkFacts(facts: Fields): void {
   const areFit =
     Object.values(facts).every(isPlain) &&
     JSON.stringify(facts).length <= pastLimits.troubleTextMax;
-  if (!areFit) throw wrong("facts", facts, "a few texts, numbers and flags");
+  if (!areFit) throw wrong("facts", facts, "a few strings, numbers and booleans");
 }
 
 function range(message: Fields, name: string): void {
@@ -147,7 +147,7 @@ function checkHashes(message: Fields): void {
 function checkWorkers(message: Fields): void {
   checkWhole(message, "ask");
   for (const worker of names(message, "workers")) {
-    if (!isWhole(worker)) throw wrong("workers", worker, "numbers of workers");
+    if (!isWhole(worker)) throw wrong("workers", worker, "worker numbers");
   }
 }
 

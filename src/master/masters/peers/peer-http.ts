@@ -86,7 +86,7 @@ export async function fetchFromPeer(
   if (status === 200 || status === 206) return answer;
   drop(body);
   const code = status === 404 ? "not_found" : "unreachable";
-  throw new SkeinError(code, `The master at ${address} answered ${path} with ${status}.`);
+  throw new SkeinError(code, `The master at ${address} returned status ${status} for ${path}.`);
 }
 
 /** The routes from which a new master copies its files. */

@@ -47,7 +47,7 @@ class Dialled implements PeerConnection<FromStandby> {
     const options = { remote: address, check: checkToStandby, weight: peerWeight };
     this.#wire = new Wire<FromStandby, ToStandby>(socket, options);
     socket.on("open", () => {
-      this.#end = { how: "cut", reason: "the connection was cut" };
+      this.#end = { how: "cut", reason: "the connection was lost" };
       if (!this.#isClosed) events.opened();
     });
     socket.on("unexpected-response", (_request, response) => {
@@ -58,8 +58,8 @@ class Dialled implements PeerConnection<FromStandby> {
     listenTo(socket, this.#wire, {
       received: (messages) => events.received(messages),
       failed: (error) => {
-        log.warn("a master sent an invalid frame", { remote: address, error });
-        this.#wire.close("a frame could not be read");
+        log.warn("received an invalid frame from a master", { remote: address, error });
+        this.#wire.close("failed to parse a frame");
       },
       closed: () => {
         if (!this.#isClosed) events.ended(this.#end);
@@ -90,7 +90,7 @@ class Dialled implements PeerConnection<FromStandby> {
     response.resume();
     // A master that starts or stops answers so. A refusal would keep this one out of all elections.
     if (statusCode >= 500) return this.#socket.terminate();
-    const what = `The master at ${this.remote} turned this one away with status ${statusCode}.`;
+    const what = `The master at ${this.remote} rejected the connection with status ${statusCode}.`;
     const code = statusCode === 401 ? "unauthorized" : "bad_request";
     const hint = statusCode === 401 ? " Both need the same token." : "";
     events.received([{ kind: "refuse", code, message: `${what}${hint}` }]);

@@ -115,7 +115,7 @@ export function identityOf(ports: PeersPorts): PeerIdentity {
 export function compareClocks(ports: PeersPorts, other: PeerIdentity): number {
   const clockMs = Math.round(other.wall - ports.clock.wall());
   if (Math.abs(clockMs) > limits.clockSkewMs) {
-    const what = "the wall clocks of two masters differ: set them by NTP";
+    const what = "clock skew detected between masters; synchronize their clocks with NTP";
     ports.log.warn(what, { master: other.id, differenceMs: clockMs });
   }
   return clockMs;

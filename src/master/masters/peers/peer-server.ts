@@ -25,11 +25,11 @@ export function servePeers({ peers, log }: PeerServerOptions): ServeSocket {
       received: (messages) => peers.received(wire, messages),
       failed(error) {
         const why = asError(error).message;
-        log.warn("a master sent an invalid frame", { remote, why });
+        log.warn("received an invalid frame from a master", { remote, why });
         const code = error instanceof MessageError ? error.code : "bad_request";
         const message = `This master cannot accept the other master's message: ${why}.`;
         wire.send([{ kind: "refuse", code, message }]);
-        wire.close(`a frame could not be read: ${why}`);
+        wire.close(`failed to parse a frame: ${why}`);
       },
       closed: () => peers.closed(wire),
     });

@@ -115,7 +115,7 @@ export class Standbys {
     const now = this.#ports.clock.now();
     for (const session of [...this.#sessions.values()]) {
       session.heardAt += stall;
-      if (now - session.heardAt > limits.suspectAfterMs) this.#drop(session, "it was silent");
+      if (now - session.heardAt > limits.suspectAfterMs) this.#drop(session, "it stopped responding");
     }
     if (now - this.#beatAt < limits.peerBeatMs) return;
     this.#beatAt = now;
@@ -203,7 +203,7 @@ export class Standbys {
     if (refusal) return this.#refuse(session, refusal);
     const { id, incarnation, addresses, version, tzdata, levels } = hello;
     const older = this.#byId.get(id);
-    if (older && older !== session) this.#drop(older, "a newer session of this master came");
+    if (older && older !== session) this.#drop(older, "replaced by a newer session from the same master");
     const clockMs = compareClocks(this.#ports, hello);
     const nothing = { applied: 0, watermark: 0, snapshot: 0, doubts: 0 };
     session.standby = { id, incarnation, addresses, version, tzdata, levels, clockMs, ...nothing };
@@ -219,13 +219,13 @@ export class Standbys {
     const refuse = (code: string, message: string) => ({ kind: "refuse", code, message }) as const;
     if (commonProtocol(hello.protocol) === undefined) {
       const [min, max] = hello.protocol;
-      const theirs = `Master ${hello.id} (${hello.version}) speaks ${min} to ${max}`;
-      const own = `${identity.id} (${version}) ${peerProtocol.min} to ${peerProtocol.max}`;
-      return refuse("protocol_version", `${theirs}, ${own}. Upgrade the older one.`);
+      const theirs = `Master ${hello.id} (${hello.version}) supports protocol versions ${min} to ${max}`;
+      const own = `${identity.id} (${version}) supports ${peerProtocol.min} to ${peerProtocol.max}`;
+      return refuse("protocol_version", `${theirs}, but ${own}. Upgrade the older one.`);
     }
     if (hello.journalId !== journalId) {
-      const what = `Master ${hello.id} works for cluster ${hello.journalId}, this is ${journalId}.`;
-      return refuse("foreign_journal", `${what} Give it the journal of this cluster.`);
+      const what = `Master ${hello.id} belongs to cluster ${hello.journalId}, but this is cluster ${journalId}.`;
+      return refuse("foreign_journal", `${what} Point it at this cluster's journal.`);
     }
     // Such a master cannot lead (L11), so it must not count as a standby or be chosen for a hand-over.
     if (hello.levels[1] < this.#ports.level()) {
@@ -234,14 +234,14 @@ export class Standbys {
     }
     if (hello.id === identity.id) {
       const what = `Two masters have the id ${hello.id}.`;
-      return refuse("conflict", `${what} Give each its own with --id.`);
+      return refuse("conflict", `${what} Give each a unique --id.`);
     }
     return undefined;
   }
 
   #refuse(session: Session, refusal: PeerRefuse): void {
     const { remote } = session.connection;
-    this.#ports.log.warn("a master was refused", { remote, why: refusal.message });
+    this.#ports.log.warn("rejected a master", { remote, why: refusal.message });
     session.connection.send([refusal]);
     this.#drop(session, refusal.message);
   }

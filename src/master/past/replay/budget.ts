@@ -42,7 +42,7 @@ export class Budget {
     if (tasks <= replayTasksMax && jobs <= replayJobsMax) return;
     const [most, what] =
       tasks > replayTasksMax ? [replayTasksMax, "tasks"] : [replayJobsMax, "jobs"];
-    const message = `That span has more than the ${count(most)} ${what} that a replay takes on this master.`;
+    const message = `The time range exceeds this master's replay limit of ${count(most)} ${what}.`;
     throw tooLarge(message, sinceWall, fitWall);
   }
 
@@ -50,7 +50,7 @@ export class Budget {
   checkTime(sinceWall: number, reachedWall: number): void {
     const { replayMs } = this.#limits;
     if (this.#now() - this.#began <= replayMs) return;
-    const message = `Replaying that span takes longer than the ${replayMs / 1_000} s that a replay gets.`;
+    const message = `Replaying the time range exceeded the time limit of ${replayMs / 1_000} s.`;
     throw tooLarge(message, sinceWall, sinceWall + safeShare * (reachedWall - sinceWall));
   }
 }
@@ -59,7 +59,7 @@ function tooLarge(message: string, sinceWall: number, fitWall: number): SkeinErr
   const [since, until] = [sinceWall, fitWall].map((wall) => new Date(wall).toISOString());
   const hint =
     fitWall > sinceWall
-      ? `Ask for a shorter span, such as: --since ${since} --until ${until}`
-      : "Ask for a span that begins at another time, when less work was waiting.";
+      ? `Specify a shorter time range, such as: --since ${since} --until ${until}`
+      : "Specify a time range that begins when less work was waiting.";
   return new SkeinError("too_large", message, { hint });
 }

@@ -65,13 +65,13 @@ function workerChange(count: number, { recorder, really }: Seen): Omit<Change, "
     return { ...noChange, added, text: `${plural(count, "more worker")} like ${model.id}` };
   }
   if (-count >= workers.length) {
-    const message = `That span had ${plural(workers.length, "worker")}, so none would be left with ${-count} fewer.`;
+    const message = `The time range had ${plural(workers.length, "worker")}, so none would be left with ${-count} fewer.`;
     const hint =
       workers.length > 1 ? `Remove at most ${workers.length - 1}.` : "Add workers instead.";
     throw new SkeinError("invalid", message, { hint });
   }
   const ids = busiestFirst.slice(count).map(({ id }) => id);
-  const text = `${plural(ids.length, "worker")} fewer (${listed(ids.toSorted())})`;
+  const text = `${ids.length} fewer ${ids.length === 1 ? "worker" : "workers"} (${listed(ids.toSorted())})`;
   const wholeMs = (1 - pastLimits.replayErrorShare) * (really.endedTime - really.beganTime);
   const visitors = workers.filter(
     (one) => ids.includes(one.info.id) && presentMs(one, really) < wholeMs,
@@ -79,11 +79,11 @@ function workerChange(count: number, { recorder, really }: Seen): Omit<Change, "
   const names = listed(visitors.map(({ info }) => info.id).toSorted());
   const note =
     names &&
-    `The effect is smaller than for workers that stay, because these were there for only part of the work: ${names}.`;
+    `The effect is smaller than for permanent workers, because these were present for only part of the work: ${names}.`;
   return { ...noChange, removed: new Set(ids), text, note };
 }
 
-/** How long the worker was there while the work went on. */
+/** How long the worker was there while the work continued. */
 function presentMs({ stays }: Stays, { beganTime, endedTime }: Measured): number {
   const parts = stays.map(({ from, to }) => Math.min(to, endedTime) - Math.max(from, beganTime));
   return parts.reduce((sum, ms) => sum + Math.max(0, ms), 0);
@@ -92,7 +92,7 @@ function presentMs({ stays }: Stays, { beganTime, endedTime }: Measured): number
 function checkQueue({ queues }: State, name: string): void {
   if (queues.has(name)) return;
   const known = [...queues.keys()].filter((one) => !one.startsWith(":"));
-  throw new SkeinError("unknown_queue", `There was no queue "${name}" in that span.`, {
-    hint: `Use one that there was: ${listed(known.toSorted())}.`,
+  throw new SkeinError("unknown_queue", `There was no queue "${name}" in that time range.`, {
+    hint: `Use one of these queues: ${listed(known.toSorted())}.`,
   });
 }

@@ -18,15 +18,15 @@ const noise = { ms: 100, cpuShare: 0.01 };
 export function unlikeReality(really: Measured, replayed: Measured): string | undefined {
   const lengthOf = ({ endedTime }: Measured) => endedTime - really.beganTime;
   const checks = [
-    ["the length of the work", lengthOf(really), lengthOf(replayed), noise.ms],
-    ["the cpus in use", really.cpuShare, replayed.cpuShare, noise.cpuShare],
+    ["total duration", lengthOf(really), lengthOf(replayed), noise.ms],
+    ["CPU utilization", really.cpuShare, replayed.cpuShare, noise.cpuShare],
     ["the number of tasks that ran", really.tasks, replayed.tasks, 0],
   ] as const;
   for (const [what, real, own, floor] of checks) {
     const off = Math.abs(own - real);
     if (off <= Math.max(floor, real * pastLimits.replayErrorShare)) continue;
     const by = real > 0 ? ` by ${percent(off / real)}` : "";
-    return `The replay without a change differs from reality${by} in ${what}.`;
+    return `The baseline replay differs from the actual run${by} in ${what}.`;
   }
   return undefined;
 }
@@ -39,11 +39,11 @@ export function unfitForWorkers({ runTimes, workers }: Recorder): string | undef
   const sum = (some: typeof work) => some.reduce((all, [, ms]) => all + ms, 0);
   const share = sum(work.filter(([info]) => isAutoscaled(info))) / sum(work);
   if (share > pastLimits.replayAutoscaledShare) {
-    return `Machines of an autoscaled pool did ${percent(share)} of the work, and with other workers they would have come at other times.`;
+    return `Autoscaled machines did ${percent(share)} of the work, and with a different set of workers they would have been added at different times.`;
   }
   const overhead = overheadShare(runTimes);
   if (overhead <= pastLimits.replayOverheadShare) return undefined;
-  return `${overheadWords(overhead)}, so the master, the network or the starts of processes set the pace, and not the number of workers.`;
+  return `${overheadWords(overhead)}, so the bottleneck was the master, the network or process startup, not the number of workers.`;
 }
 
 /** Pools are not journaled, but `skein autoscale` names its machines after their pool. */
@@ -56,7 +56,7 @@ function overheadShare({ totals: { slotMs, codeMs } }: Recorder["runTimes"]): nu
 }
 
 function overheadWords(share: number): string {
-  return `The tasks' own code ran for only ${percent(1 - share)} of the time that they held a slot`;
+  return `The tasks' own code ran for only ${percent(1 - share)} of the time that they occupied a slot`;
 }
 
 /** Describes the tasks that count and that a finished replay has left behind, if there are any. */
@@ -78,10 +78,10 @@ export function leftBehind(state: State, all: Counted): string | undefined {
     some.reduce((sum, { count }) => sum + count, 0),
     "task",
   );
-  if (workers.length === 0) return `${tasks} would not have ended before the last worker left.`;
+  if (workers.length === 0) return `${tasks} would not have finished before the last worker left.`;
   if (unfit.length > 0)
-    return `${tasks} would fit on no worker: ${job.spec.task} needs ${needsOf(job)}.`;
-  return `${tasks} would never have ended. ${shortId(job.id)}/${task}: ${explain(state, job, task, state.time).verdict}`;
+    return `${tasks} would not fit on any worker: ${job.spec.task} needs ${needsOf(job)}.`;
+  return `${tasks} would never have finished. ${shortId(job.id)}/${task}: ${explain(state, job, task, state.time).verdict}`;
 }
 
 function needsOf({ amounts, spec }: Job): string {
@@ -101,29 +101,29 @@ export function assumptions(recorder: Recorder, really: Measured, state: State):
     ({ name, settings }) => settings.queuedMax > 0 && really.queues.has(name),
   );
   return [
-    "This assumes that each task takes as long as it took, on any worker.",
+    "This assumes that each task takes as long as it actually did, regardless of the worker.",
     runTimes.totals.failures > 0 &&
-      `${plural(runTimes.totals.failures, "attempt")} failed. Each fails again, on any worker.`,
+      `${plural(runTimes.totals.failures, "attempt")} failed. Each is assumed to fail again, regardless of the worker.`,
     others > 0 &&
-      `${plural(others, "task")} did not run to the end in this span. Such a task takes room for the average time of its kind, but is not in the numbers.`,
+      `${plural(others, "task")} did not finish in this time range. Each occupies capacity for the average run time of its kind, but is excluded from the results.`,
     following > 0 &&
-      `${plural(following, "job")} came right after earlier jobs of the same program had ended. The replay lets the program wait for those again.`,
+      `${plural(following, "job")} arrived right after earlier jobs from the same program finished. The replay assumes that the program waited for them.`,
     doubtful > 0 &&
-      `${plural(doubtful, "job")} came right after the end of some other job of the same submitter. The replay does not let them wait. If they did, the real effect is larger.`,
+      `${plural(doubtful, "job")} arrived right after another job from the same submitter finished. The replay assumes that they were independent. If they were not, the real effect is larger.`,
     seen.streamed.size > 0 &&
-      `${plural(seen.streamed.size, "job")} got more inputs while running. The inputs come when they came. If they depended on results, the real effect is larger.`,
+      `${plural(seen.streamed.size, "job")} received more inputs while running. The replay uses the inputs' original arrival times. If they depended on results, the real effect is larger.`,
     limited &&
-      `Queue ${limited.name} limits its waiting tasks. Submits that it held back come when they were accepted, so the real effect may be larger.`,
+      `Queue ${limited.name} limits its waiting tasks. Submits that it delayed are replayed at the time they were accepted, so the real effect may be larger.`,
     seen.unfollowed.size > 0 &&
-      `${plural(seen.unfollowed.size, "job")} had a wait, a change of time or priority, or a marked task. The replay does not follow those, so its numbers may be wrong.`,
+      `${plural(seen.unfollowed.size, "job")} had a wait, a change of time or priority, or a manually set outcome. The replay does not model those, so its results may be inaccurate.`,
     seen.skipped > 0 &&
-      `Unique names made ${plural(seen.skipped, "submit")} skip. The replay skips the same ones.`,
-    seen.hasBlobs && "Tasks read or returned blobs. The replay ignores where the blobs were.",
+      `Unique names caused ${plural(seen.skipped, "submit")} to be skipped. The replay skips the same ones.`,
+    seen.hasBlobs && "Tasks read or returned blobs. The replay ignores where the blobs were stored.",
     overhead > pastLimits.replayErrorShare &&
-      `${overheadWords(overhead)}. The rest, for messages, starts and data, is assumed to stay the same.`,
+      `${overheadWords(overhead)}. The remaining time, spent on messaging, startup and data transfer, is assumed to stay the same.`,
     state.services.size > 0 &&
-      "Services want as many replicas as they did. Their calls are not journaled, and are not replayed.",
-    stillMs >= 1_000 && `No master led for ${lasting(stillMs)}. The replays stand still then, too.`,
+      "Services keep their original replica counts. Their calls are not journaled, so they are not replayed.",
+    stillMs >= 1_000 && `There was no leader for ${lasting(stillMs)}. The replays also pause for that period.`,
   ].filter((sentence) => typeof sentence === "string");
 }
 

@@ -73,7 +73,7 @@ export class VirtualClients {
     this.submitted.reach(id, time);
   }
 
-  /** Whoever waits for a job that was skipped or refused goes on. */
+  /** Whoever waits for a job that was skipped or refused continues. */
   #neverRuns(id: JobId, time: number): void {
     this.submitted.reach(id, time);
     this.ended.reach(id, time);

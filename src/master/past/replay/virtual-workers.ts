@@ -169,7 +169,7 @@ export class VirtualWorkers {
     const isLast = run.code === endReasons.succeeded.code && !run.next;
     if (first && !isLast) this.#nextRuns.set(first, run.next);
     this.#end(attempt, run.code, 1_000 * Math.max(0, time - startedTime - run.overheadMs));
-    // A slot goes on with its line without asking the leader, which hears of many tiny tasks at once.
+    // A slot continues with its line without asking the leader, which hears of many tiny tasks at once.
     if (this.#state.workers.get(worker)?.ahead[0]?.job !== job.number) return;
     const [next] = this.#slots.waiting(worker, job.number);
     if (next) this.#begin(this.#slots.start(next, time), time);

@@ -61,7 +61,7 @@ export async function whatIf(
       ...(contradiction === undefined ? [] : [contradiction]),
       ...warnings,
       ...assumptions(recorder, really, span.until.state),
-      ...(isCut ? ["The span is shorter than a day, because the history begins there."] : []),
+      ...(isCut ? ["The time range is shorter than a day, because the history does not go back further."] : []),
     ],
   };
 }
@@ -85,19 +85,19 @@ async function readSpan(history: History, from: When, to: When, budget: Budget):
     },
     entry: (_state, entry, batch) => begun?.recorder.entry(entry, batch),
     batch(_state, { wall }, effects) {
-      const { recorder, since } = present(begun, "the beginning of a span");
+      const { recorder, since } = present(begun, "the start of the time range");
       recorder.batch(effects);
       budget.checkTime(since.wall, wall);
       // The next batch may have been made in the same millisecond.
       fitWall = wall - 1;
     },
   });
-  const span = present(begun, "the beginning of a span");
+  const span = present(begun, "the start of the time range");
   const really = span.recorder.meter.result();
   if (really.tasks === 0) {
-    const message = `No task ran to its end between ${iso(span.since.wall)} and ${iso(until.wall)}, so there is nothing to replay.`;
+    const message = `No task ran to completion between ${iso(span.since.wall)} and ${iso(until.wall)}, so there is nothing to replay.`;
     throw new SkeinError("not_found", message, {
-      hint: "Choose another span with --since and --until.",
+      hint: "Choose another time range with --since and --until.",
     });
   }
   span.recorder.runTimes.finish(until.time);
@@ -142,8 +142,8 @@ function tryChange(
   const crowded = after.replicasWithoutRoom - replayed.replicasWithoutRoom;
   const warnings = [
     dropped > 0 &&
-      `${opening}, ${plural(dropped, "task")} would have been cancelled, skipped or timed out instead of running. The numbers leave them out.`,
-    crowded > 0 && `${opening}, ${plural(crowded, "replica")} of services would have no room.`,
+      `${opening}, ${plural(dropped, "task")} would have been cancelled, skipped or timed out instead of running. They are excluded from the results.`,
+    crowded > 0 && `${opening}, ${plural(crowded, "service replica")} would not fit.`,
     change.note !== "" && change.note,
   ].filter((sentence) => sentence !== false);
   return { changed, warnings };

@@ -114,7 +114,7 @@ export function isNewIndex(added: number, index: number): boolean {
   if (index <= added) return false;
   if (index === added + 1) return true;
   throw new RangeError(
-    `index ${index} was added after ${added}: those between are missing (see skipTo)`,
+    `index ${index} was added after ${added}: the indexes in between are missing (see skipTo)`,
   );
 }
 

@@ -14,7 +14,7 @@ export function sumOf(counts: JobCounts): number {
 export interface JobPreview {
   /** The input line of task 0, with its newline. It is empty if the archive has none. */
   readonly input: Uint8Array;
-  /** The first task that failed for good. */
+  /** The first task that failed permanently. */
   readonly failure: JobFailure | undefined;
   /** Without such a task: the first attempt that failed and was to be retried. */
   readonly retried: JobFailure | undefined;

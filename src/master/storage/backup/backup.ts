@@ -253,11 +253,11 @@ async function fetchTo(
   if (status !== 200) {
     drop(body);
     if (status === 404 || status === 503) return false;
-    throw new SkeinError("unreachable", `${source} answered ${path} with ${status}.`);
+    throw new SkeinError("unreachable", `${source} returned status ${status} for ${path}.`);
   }
   if (Number(headers["content-length"]) > bytesMax) {
     drop(body);
-    throw new SkeinError("too_large", `${path} has more than ${bytesMax} bytes.`);
+    throw new SkeinError("too_large", `${path} is larger than ${bytesMax} bytes.`);
   }
   await mkdir(dirname(to), { recursive: true });
   const handle = await open(to, "w", 0o600);
@@ -268,7 +268,7 @@ async function fetchTo(
       bytes += piece.length;
     }
     if (bytes === Number(headers["content-length"] ?? bytes)) return true;
-    throw new SkeinError("unreachable", `${path} was cut off after ${bytes} bytes.`);
+    throw new SkeinError("unreachable", `${path} was truncated after ${bytes} bytes.`);
   } finally {
     await handle.close();
   }
@@ -279,7 +279,7 @@ async function refusalIn(body: Readable, source: string): Promise<SkeinError> {
   // `fromProblem` expects that fields are missing.
   const refusal = fromProblem((await json(body).catch(() => ({}))) as Partial<Problem>);
   if (refusal.code === "forbidden") return refusal;
-  return new SkeinError("unreachable", `${source} refused the request: ${refusal.message}`);
+  return new SkeinError("unreachable", `${source} rejected the request: ${refusal.message}`);
 }
 
 /** Wraps connection errors, so that they are not mistaken for errors of the local disk. */
@@ -287,7 +287,7 @@ function gone(source: string): (cause: unknown) => never {
   return (cause) => {
     if (cause instanceof SkeinError) throw cause;
     const why = asError(cause).message;
-    const message = `The master at ${source} does not answer: ${why}`;
+    const message = `The master at ${source} is not responding: ${why}`;
     throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
   };
 }

@@ -52,7 +52,7 @@ export async function foldAll(options: FoldOptions): Promise<Folded> {
     throw unusable(`the state before batch ${index} has digest ${own}, not ${recorded}`);
   }
   if (last?.index === state.index) return { state, last };
-  throw unusable(`its state is at batch ${state.index}, its history ends at ${last?.index ?? 0}`);
+  throw unusable(`its state is at batch ${state.index}, but its history ends at ${last?.index ?? 0}`);
 }
 
 async function* batchesIn(folder: string, journalId: string): AsyncGenerator<StoredBatch> {
@@ -71,6 +71,6 @@ async function* batchesIn(folder: string, journalId: string): AsyncGenerator<Sto
 
 function unusable(why: string): SkeinError {
   return new SkeinError("data_unusable", `This backup does not contain a valid state: ${why}.`, {
-    hint: "Make a new one, or use an older one.",
+    hint: "Create a new backup, or use an older one.",
   });
 }

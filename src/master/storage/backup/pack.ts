@@ -103,7 +103,7 @@ async function readPack(
             .digest()
             .equals(await reader.take(hashBytes))
         ) {
-          throw reader.damaged("the hash at its end does not match its files");
+          throw reader.damaged("its trailing hash does not match its files");
         }
         return header.end;
       }
@@ -143,13 +143,13 @@ async function readPart(
   }
   const digest = hash.digest();
   if (digest.equals(await reader.take(hashBytes))) return digest;
-  throw reader.damaged(`the hash of ${part.name} does not match its bytes`);
+  throw reader.damaged(`the hash of ${part.name} does not match its contents`);
 }
 
 /** Rejects names that could escape the target folder. */
 function checkName(reader: Reader, { name, size }: Part): void {
   if (namePattern.test(name) && Number.isSafeInteger(size) && size >= 0) return;
-  throw reader.damaged(`it names a file ${JSON.stringify(name).slice(0, 100)}`);
+  throw reader.damaged(`it contains an unexpected file ${JSON.stringify(name).slice(0, 100)}`);
 }
 
 /** Reads from start to end, so the file may be a pipe. */
@@ -166,7 +166,7 @@ class Reader {
     const bytes = Buffer.allocUnsafeSlow(length);
     for (let done = 0; done < length;) {
       const { bytesRead } = await this.#handle.read(bytes, done, length - done, null);
-      if (bytesRead === 0) throw this.damaged("it ends too early");
+      if (bytesRead === 0) throw this.damaged("it is truncated");
       done += bytesRead;
     }
     return bytes;

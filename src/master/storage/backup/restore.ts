@@ -65,7 +65,7 @@ export async function restore(options: RestoreOptions): Promise<Restored> {
   const { dataDir, id } = options;
   if (existsSync(dataDir) && readdirSync(dataDir).length > 0) {
     throw new SkeinError("conflict", `${dataDir} is not empty.`, {
-      hint: "Name a new or empty directory. A restore never overwrites existing data.",
+      hint: "Specify a new or empty directory. A restore never overwrites existing data.",
     });
   }
   makeDir(dataDir, 0o700);
@@ -151,9 +151,9 @@ function checkEnd(end: unknown, file: string): BackupEnd {
   if (format === 1) return end as BackupEnd; // The hash matched, so backup.ts wrote this.
   throw new SkeinError(
     "data_unusable",
-    `The backup ${file} has the unknown format ${String(format)}.`,
+    `The backup ${file} has unknown format ${String(format)}.`,
     {
-      hint: "Use the version of Skein that made it, or a newer one.",
+      hint: "Use the version of Skein that created it, or a newer one.",
     },
   );
 }
@@ -219,8 +219,8 @@ async function verified(dataDir: string, own: string): Promise<number> {
   if (doubts > 0) {
     throw new JournalHalt("corrupt", {
       what: `the digest in batch ${doubts} of the backup does not match the state`,
-      why: "the master that wrote it had corrupt memory, or the backup is damaged",
-      todo: "restore an older backup, and keep this one to report it",
+      why: "the master that wrote it had corrupt memory, or the backup is corrupt",
+      todo: "restore an older backup, and keep this one for a bug report",
     });
   }
   return state.jobs.size;

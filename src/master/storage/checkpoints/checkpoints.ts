@@ -98,7 +98,7 @@ export class Checkpoints {
   }
 
   async stop(): Promise<void> {
-    this.#ending.abort(new Error("the master is stopping"));
+    this.#ending.abort(new Error("the master is shutting down"));
     await Promise.all([this.#watching, this.#turn]);
   }
 
@@ -155,7 +155,7 @@ export class Checkpoints {
       } catch (error) {
         signal.throwIfAborted();
         const why = asError(error).message;
-        if (loop.leads) this.#options.log.warn("cluster checkpoints have to wait", { why });
+        if (loop.leads) this.#options.log.warn("cluster checkpoints are delayed", { why });
         dueAt = systemClock.now() + pauseMs;
         pauseMs = Math.min(2 * pauseMs, retryMs.max);
       }
@@ -272,5 +272,5 @@ export async function isOutgrown(database: Database, { index, snapshot, archive 
 }
 
 function notLeading(): SkeinError {
-  return new SkeinError("not_leading", "This master does not lead.");
+  return new SkeinError("not_leading", "This master is not the leader.");
 }

@@ -73,12 +73,12 @@ export class Downloads implements AsyncDisposable {
       .then(() => this.#patiently("the stored history", () => this.#takeHistory()))
       .catch((error: unknown) => {
         if (this.#ending.signal.aborted) return;
-        this.#options.log.warn("this master lacks old history until its next start", { error });
+        this.#options.log.warn("older history is unavailable until this master restarts", { error });
       });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#ending.abort(new Error("the master is stopping"));
+    this.#ending.abort(new Error("the master is shutting down"));
     await Promise.all([this.#following, this.#turn]);
   }
 
@@ -89,7 +89,7 @@ export class Downloads implements AsyncDisposable {
       } catch (error) {
         if (!(error instanceof StoreUnavailable || error instanceof EngineUnavailable)) throw error;
         const facts = { why: error.message, ...("todo" in error && { todo: error.todo }) };
-        if (tries % sayTries === 0) this.#options.log.warn(`this master waits for ${what}`, facts);
+        if (tries % sayTries === 0) this.#options.log.warn(`waiting for ${what}`, facts);
       }
       await delay(againMs, this.#ending.signal);
     }
@@ -100,7 +100,7 @@ export class Downloads implements AsyncDisposable {
     const all = await readCheckpoints(database);
     if (all.length === 0) {
       const why = "The journal was moved or restored here, and has no cluster checkpoint yet.";
-      const todo = "Start a master on the data directory of the move or restore. It stores one.";
+      const todo = "Start a master on the data directory used for the move or restore. It will store one.";
       throw new StoreUnavailable("away", why, todo);
     }
     const wrongBucket = checkBucket(all[0]?.bucket ?? null, objects);
@@ -109,7 +109,7 @@ export class Downloads implements AsyncDisposable {
     for (const checkpoint of all) {
       const why = await this.#inTurn(() => this.#take(checkpoint, withArchive));
       if (why === undefined) return;
-      log.error("a cluster checkpoint is damaged", { index: checkpoint.index, why });
+      log.error("cluster checkpoint is corrupt", { index: checkpoint.index, why });
       // The leader then replaces it, and the older one with it.
       if (damage.push(why) === 1)
         await writeMemo(database, "damaged-checkpoint", `${checkpoint.index}`);
@@ -120,7 +120,7 @@ export class Downloads implements AsyncDisposable {
     throw new StoreError("corrupt", {
       what: "No cluster checkpoint can be used",
       why: damage.join(", and "),
-      todo: "A leader that still has its disk stores new ones within minutes. Without one, put these objects back or restore a backup",
+      todo: "A leader that still has its disk will store new ones within minutes. Otherwise, recover these objects or restore a backup",
     });
   }
 
@@ -129,7 +129,7 @@ export class Downloads implements AsyncDisposable {
     const isBehind = withArchive && archive.added < index;
     const bytes = stored.snapshot.size + (isBehind ? stored.archive.size : 0);
     await checkRoom(dir, bytes);
-    log.info("this master downloads a cluster checkpoint", { index, bytes });
+    log.info("downloading a cluster checkpoint", { index, bytes });
     const snapshot = await this.#get(stored.snapshot, snapshotName(index));
     if (isBehind) await archive.replaceWith(await this.#get(stored.archive, "archive.db"));
     await mkdir(join(dir, "snapshots"), { recursive: true });
@@ -149,7 +149,7 @@ export class Downloads implements AsyncDisposable {
         await checkRoom(dir, stored.bytes);
         await history.adopt({ ...stored, file: await this.#get(stored, basename(stored.file)) });
       });
-      if (why) log.warn("a file of the stored history is damaged", { file: stored.file, why });
+      if (why) log.warn("stored history file is corrupt", { file: stored.file, why });
     }
     await history.prune();
   }
@@ -186,7 +186,7 @@ export class Downloads implements AsyncDisposable {
     await pipeline(checked(chunks, { hash, size }, what), unzip, to, { signal }).catch(
       (cause: unknown) => {
         const { code, syscall }: NodeJS.ErrnoException = asError(cause);
-        if (isDamage(cause) || code?.startsWith("Z_")) throw new Damaged(`${what} has wrong bytes`);
+        if (isDamage(cause) || code?.startsWith("Z_")) throw new Damaged(`${what} is corrupt`);
         throw syscall ? diskError(cause, "The cluster checkpoint cannot be downloaded") : cause;
       },
     );

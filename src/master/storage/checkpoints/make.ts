@@ -64,7 +64,7 @@ async function checkGaps({ archive, previous, journal }: Making): Promise<void> 
   if (gaps.length === 0) return;
   throw new StoreError("corrupt", {
     what: "This master's archive is incomplete",
-    why: `it lacks batches ${rangesText(gaps)}, which the cluster still has`,
+    why: `it is missing batches ${rangesText(gaps)}, which the cluster still has`,
     todo: "Start this master on an empty data directory",
   });
 }

@@ -52,8 +52,8 @@ export async function checkRoom(dir: string, bytes: number): Promise<void> {
   const needed = Math.ceil(bytes) + limits.diskReserveBytes;
   if (needed <= bavail * bsize) return;
   throw new StoreError("full", {
-    what: `The disk of ${dir} is too small for the cluster checkpoint`,
-    why: `it needs ${sizeText(needed)}, and ${sizeText(bavail * bsize)} are free`,
+    what: `The disk containing ${dir} is too small for the cluster checkpoint`,
+    why: `it needs ${sizeText(needed)}, but only ${sizeText(bavail * bsize)} is free`,
     todo: "Free space there, or give this master a larger disk",
   });
 }

@@ -93,7 +93,7 @@ async function* batches(
     } else {
       const gap = history.lacks().find(({ first }) => first === next);
       const last = Math.min(gap?.last ?? trimmed, trimmed);
-      log.warn("the stored history will lack some batches", { first: next, last, error });
+      log.warn("stored history will be missing some batches", { first: next, last, error });
       next = last + 1;
     }
   }

@@ -61,12 +61,12 @@ interface Secrets {
 }
 
 const renewal =
-  "set all that `skein secrets` prints, stop all masters, and start one with `skein master --new-key`";
+  "set all the variables that `skein secrets` prints, stop all masters, and start one with `skein master --new-key`";
 
 /** Safe to repeat. */
 export async function placeSecrets(options: Options): Promise<void> {
   const { dataDir: root, token, key } = options;
-  if (token !== undefined) checkToken(token, "SKEIN_TOKEN", "Set a longer one.");
+  if (token !== undefined) checkToken(token, "SKEIN_TOKEN", "Use a longer token.");
   const url = options.journalUrl ?? readJournalUrl(root) ?? "";
   if (isPostgresUrl(url)) {
     checkNoJournalIn(root);
@@ -108,7 +108,7 @@ async function placeFrom(database: Database, url: string, options: Options): Pro
     journalId ??= await findJournal(database);
     stored = await swapSecrets(database, stored, rowOf({ token, key }, options));
   }
-  if (!stored) throw new EngineUnavailable("the cluster's secrets have vanished");
+  if (!stored) throw new EngineUnavailable("the cluster's secrets are missing");
   const secrets = secretsFor(stored, options);
   checkSharedTokens(options, stored.pin);
   noteJournal();
@@ -118,8 +118,8 @@ async function placeFrom(database: Database, url: string, options: Options): Pro
   const isExposed = stored.token !== null || stored.key !== null;
   if (!isExposed || options.token === undefined || options.key === undefined) return;
   await swapSecrets(database, stored, rowOf(secrets, options));
-  log.warn("the token and the key were removed from the database, because both were given", {
-    todo: "Give SKEIN_TOKEN and SKEIN_KEY to every master from now on.",
+  log.warn("removed the token and key from the database, because both were provided", {
+    todo: "Set SKEIN_TOKEN and SKEIN_KEY on every master from now on.",
   });
 }
 
@@ -132,10 +132,10 @@ function checkFolder(
 ): void {
   const noted = textOf(join(root, "journal-id"))?.trim();
   if (noted ? noted === journalId : hashOf(tokenIn(root) ?? "") === stored?.tokenHash) return;
-  const has = journalId === undefined ? "has none" : "has another";
-  const message = `${root} holds the data of a cluster, and the schema ${schemaName} at ${address} ${has}. Nothing was changed.`;
+  const has = journalId === undefined ? "contains no cluster" : "contains a different one";
+  const message = `${root} contains a cluster's data, but schema ${schemaName} at ${address} ${has}. Nothing was changed.`;
   throw new SkeinError("usage", message, {
-    hint: "Check the URL. If it is right, use an empty directory: --data DIR.",
+    hint: "Check the URL. If it is correct, use an empty directory: --data DIR.",
   });
 }
 
@@ -148,7 +148,7 @@ function wantsRenewal({ newKey: isWanted, token, key }: Options, stored: StoredS
   }
   throw new SkeinError(
     "usage",
-    "--new-key needs both a new SKEIN_TOKEN and a new SKEIN_KEY here.",
+    "--new-key requires both a new SKEIN_TOKEN and a new SKEIN_KEY for this cluster.",
     {
       hint: `To replace them, ${renewal}.`,
     },
@@ -165,10 +165,10 @@ function secretsFor(stored: StoredSecrets, options: Options): Secrets {
   const message =
     options[what] === undefined
       ? `This cluster's ${what} is not in its database, and ${name} is not set.`
-      : `${name} is not the ${what} of the cluster in this database.`;
+      : `${name} does not match the ${what} of the cluster in this database.`;
   const todo =
     stored[what] === null
-      ? `Set ${name} as on the cluster's other masters.`
+      ? `Set ${name} to the same value as on the cluster's other masters.`
       : `Unset it, because the database has the ${what}.`;
   throw new SkeinError("usage", message, { hint: `${todo} To replace the secrets, ${renewal}.` });
 }
@@ -178,7 +178,7 @@ function checkSharedTokens({ sharedTokens = [] }: Options, pin: string | undefin
     if (pin !== undefined && parseToken(token)?.pin === pin) continue;
     const message = `SKEIN_${role.toUpperCase()}_TOKEN is not a token for this cluster's key.`;
     throw new SkeinError("usage", message, {
-      hint: "Take it and SKEIN_KEY from the same run of `skein secrets`, or unset it for this master.",
+      hint: "Use it and SKEIN_KEY from the same run of `skein secrets`, or unset it for this master.",
     });
   }
 }
@@ -189,16 +189,16 @@ export async function storeSecretsOf(
   root: string,
   { replaces = false, ...given }: Pick<Options, "token" | "key"> & { replaces?: boolean } = {},
 ): Promise<void> {
-  if (given.token !== undefined) checkToken(given.token, "SKEIN_TOKEN", "Set a longer one.");
+  if (given.token !== undefined) checkToken(given.token, "SKEIN_TOKEN", "Use a longer token.");
   if (!existsSync(join(root, "token")))
     setSharedFile(join(root, "token"), `${given.token ?? newOwnToken()}\n`);
   if (given.key !== undefined && !readKeyFiles(root)) setSharedFile(keyFile(root), given.key);
   const token = tokenIn(root) ?? "";
-  checkToken(token, join(root, "token"), "Delete the file, and a new token is made.");
+  checkToken(token, join(root, "token"), "Delete the file to have a new token generated.");
   const next = rowOf({ token, key: (readKeyFiles(root) ?? makeKeyFiles(root)).key }, given);
   if ((given.token ?? token) !== token || (given.key && pinOf(given.key) !== next.pin)) {
     throw new SkeinError("usage", `SKEIN_TOKEN or SKEIN_KEY differs from its file in ${root}.`, {
-      hint: "Unset them, and run this again. The cluster keeps its secrets when it moves.",
+      hint: "Unset them, and rerun this command. The cluster keeps its secrets when it moves.",
     });
   }
   const before = replaces ? await selectSecrets(database) : undefined;
@@ -208,7 +208,7 @@ export async function storeSecretsOf(
     "conflict",
     `Another master has stored its secrets at ${database.address}.`,
     {
-      hint: "Stop that master. For a move or a restore, drop the schema, and run this again.",
+      hint: "Stop that master. For a move or a restore, drop the schema, and rerun this command.",
     },
   );
 }

@@ -64,8 +64,8 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   makeDatabasePrivate(journal);
   const lock = await waitForFileLock(join(own, "lock"), options);
   if (!lock.taken) {
-    throw new SkeinError("conflict", `A master works in ${root} as ${id}: ${lock.by}.`, {
-      hint: "Stop it first, or give this one another --id or another --data directory.",
+    throw new SkeinError("conflict", `A master is already running in ${root} as ${id}: ${lock.by}.`, {
+      hint: "Stop it first, or start this one with a different --id or --data directory.",
     });
   }
   try {
@@ -82,9 +82,9 @@ function checkOwner(root: string, id: string): void {
   const database = ["journal.db", "journal.db-wal", "journal.db-shm"];
   const foreign = foreignFiles(root, [...database, "workers", "masters", `masters/${id}/`]);
   if (!foreign) return;
-  const message = `Files in ${root} belong to another user, and this one may not write them: ${foreign.names}.`;
+  const message = `Files in ${root} belong to another user, and are not writable by this user: ${foreign.names}.`;
   throw new SkeinError("data_unusable", message, {
-    hint: `Give them to this user: ${foreign.todo}. Skein was run there as another user, possibly root.`,
+    hint: `Change their owner: ${foreign.todo}. Skein was run there as another user, possibly root.`,
   });
 }
 

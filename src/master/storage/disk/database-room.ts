@@ -75,7 +75,7 @@ export class DatabaseRoom {
       this.#hasFailed = false;
     } catch (error) {
       if (!this.#hasFailed && !this.#isStopped)
-        log.warn("the database cannot be measured", { error });
+        log.warn("failed to measure database usage", { error });
       this.#hasFailed = true;
     }
     if (this.#isStopped) return;
@@ -155,7 +155,7 @@ export class DatabaseRoom {
       this.#triedHistoryBytes = historyBytes;
       this.#renewAt = clock.now();
     } catch (error) {
-      log.warn("no checkpoint could be made to free room in the database", { error });
+      log.warn("failed to create a checkpoint to free space in the database", { error });
       this.#renewAt = clock.now() + retryMs;
     }
   }

@@ -30,18 +30,18 @@ export function journalUrlOf(
       return `sqlite:${journal}`;
     throw new SkeinError(
       "usage",
-      `Master ${earlier[0]} has worked in ${root}, but its journal is not there.`,
+      `Master ${earlier[0]} previously ran in ${root}, but its journal is not there.`,
       {
-        hint: "Name that journal with --journal or SKEIN_JOURNAL. For a new cluster, use an empty directory: --data DIR.",
+        hint: "Specify that journal with --journal or SKEIN_JOURNAL. For a new cluster, use an empty directory: --data DIR.",
       },
     );
   }
   if (/^etcds?:\/\/.+$/.test(noted) || isPostgresUrl(noted)) return noted;
   throw new SkeinError(
     "data_unusable",
-    `The file ${journalFile(root)} holds no etcd URL or PostgreSQL URL.`,
+    `The file ${journalFile(root)} does not contain an etcd or PostgreSQL URL.`,
     {
-      hint: "Write the journal's URL into it, as one line. The other masters have the same file.",
+      hint: "Write the journal's URL to it on a single line. The other masters have the same file.",
     },
   );
 }
@@ -59,9 +59,9 @@ export function checkNoJournalIn(root: string): void {
   if (endOfSqliteJournal(journal)) throw movedAway(journal);
   throw new SkeinError(
     "usage",
-    `${root} holds a cluster with a journal of its own. Nothing was changed.`,
+    `${root} contains a cluster with its own journal. Nothing was changed.`,
     {
-      hint: "Use an empty directory: --data DIR. To take this cluster to PostgreSQL, run `skein journal move`.",
+      hint: "Use an empty directory: --data DIR. To move this cluster to PostgreSQL, run `skein journal move`.",
     },
   );
 }

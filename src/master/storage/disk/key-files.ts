@@ -29,7 +29,7 @@ export const certificateFile = (root: string): string => join(root, "tls.pem");
 
 export const keyAdvice =
   "Copy tls.key and token from the data directory of a master that has them. " +
-  "If none has, run `skein master --listen --new-key`, and invite everybody again.";
+  "If none does, run `skein master --listen --new-key`, and reissue all invitations.";
 
 /** Returns undefined if the directory has no key. Repairs the certificate. */
 export function readKeyFiles(root: string): ClusterKey | undefined {
@@ -60,7 +60,7 @@ export function writeKeyFiles(
 
 function withCertificate(root: string, key: string): ClusterKey {
   if (keyOf(key) === undefined) {
-    const message = `The cluster's key in ${keyFile(root)} is damaged: it is not a P-256 private key.`;
+    const message = `The cluster's key in ${keyFile(root)} is corrupt: it is not a P-256 private key.`;
     throw new SkeinError("data_unusable", message, { hint: keyAdvice });
   }
   const file = certificateFile(root);
@@ -97,7 +97,7 @@ export function textOf(file: string): string | undefined {
     const { code } = cause as NodeJS.ErrnoException;
     if (code === "ENOENT") return undefined;
     throw new SkeinError("data_unusable", `The file ${file} cannot be read (${code}).`, {
-      hint: "Give it to the user who runs this master, with mode 0600.",
+      hint: "Make it owned by the user who runs this master, with mode 0600.",
       cause,
     });
   }

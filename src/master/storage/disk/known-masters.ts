@@ -36,7 +36,7 @@ export function keepKnownMasters(
     try {
       writeKnownMasters(dir, addresses());
     } catch (error) {
-      log.warn("the addresses of the other masters could not be saved", { error });
+      log.warn("failed to save the other masters' addresses", { error });
     }
   }, lookMs);
   return () => clearInterval(timer);

@@ -47,13 +47,13 @@ export class OwnFolder {
     // The lock file always exists. Inode numbers are no help, because some file systems change them.
     if (this.#mending || existsSync(join(dir, "lock.db"))) return;
     this.trouble =
-      `The folder ${dir} was deleted while this master ran: payloads and logs that were only there are lost. ` +
-      "Restart this master soon: until then it writes into deleted files.";
-    log.error("this master's folder was deleted: recreating it from memory and open files", {
+      `The directory ${dir} was deleted while this master was running: payloads and logs stored only there are lost. ` +
+      "Restart this master soon: until then it writes to deleted files.";
+    log.error("master directory was deleted; recreating it from memory and open files", {
       dir,
     });
     this.#mending = this.#mend()
-      .catch((error: unknown) => log.error("the folder could not be recreated", { error }))
+      .catch((error: unknown) => log.error("failed to recreate the master directory", { error }))
       .finally(() => (this.#mending = undefined));
   }
 
@@ -62,7 +62,7 @@ export class OwnFolder {
     makeDir(dir, 0o700);
     const lock = takeFileLock(join(dir, "lock"));
     if (!lock.taken) {
-      return halt(new Error(`the folder ${dir} was deleted, and ${lock.by} has recreated it`));
+      return halt(new Error(`the directory ${dir} was deleted, and ${lock.by} has recreated it`));
     }
     this.#lock?.release();
     this.#lock = lock;

@@ -69,7 +69,7 @@ export class MasterRetention {
     clock.after(everyMs, () => {
       if (this.#stopped) return;
       this.run()
-        .catch((error: unknown) => log.warn("old data could not be deleted", { error }))
+        .catch((error: unknown) => log.warn("failed to delete old data", { error }))
         .finally(() => this.#later());
     });
   }
@@ -91,7 +91,7 @@ export class MasterRetention {
       if (this.#stopped) return;
       if (!loop.leads) return this.#queuesLater();
       expireByQueue(this.#options, retentionClock.wall())
-        .catch((error: unknown) => log.warn("old jobs could not be deleted", { error }))
+        .catch((error: unknown) => log.warn("failed to delete old jobs", { error }))
         .finally(() => this.#queuesLater());
     });
   }
@@ -109,7 +109,7 @@ export class MasterRetention {
   async run(): Promise<void> {
     const { clock, log, logs, loop } = this.#options;
     await this.#prune({ rowsMax: limits.timelineKeptRows });
-    if (this.#pruned.jobs > 0) log.info("old jobs were removed from the archive", this.#pruned);
+    if (this.#pruned.jobs > 0) log.info("removed old jobs from the archive", this.#pruned);
     this.#pruned = { jobs: 0, bytes: 0 };
     await logs.prune();
     // A lone master without work appends nothing, and only a new batch would otherwise lead to these two.

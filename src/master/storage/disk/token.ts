@@ -35,15 +35,15 @@ export async function ensureToken(
 ): Promise<FoundToken> {
   const file = join(root, "token");
   const fresh = given ?? newOwnToken();
-  if (given !== undefined) checkToken(given, "SKEIN_TOKEN", "Set a longer one.");
+  if (given !== undefined) checkToken(given, "SKEIN_TOKEN", "Use a longer token.");
   const isNew = !existsSync(file) && makeWholeSync(file, `${fresh}\n`);
   let written = isNew ? fresh : await readFilled(file);
   const tokenRepaired = written === "";
   if (tokenRepaired) written = await repair({ root, id, file, fresh });
   if (given !== undefined) return { token: given, tokenDiffers: written !== given, tokenRepaired };
   const todo =
-    `Write a longer one into the file, and give it to all who use the cluster; or delete the file, and the next ` +
-    "start makes a new one.";
+    `Write a longer one to the file and distribute it to all users of the cluster, or delete the file, and the next ` +
+    "start will generate a new one.";
   checkToken(written, file, todo);
   return { token: written, tokenDiffers: false, tokenRepaired };
 }
@@ -82,8 +82,8 @@ async function repair({ root, id, file, fresh }: Broken): Promise<string> {
     if (written !== "") return written;
     const living = otherRunning(root, id);
     if (living) {
-      throw new SkeinError("invalid", `The token in ${file} is empty, and master ${living} runs.`, {
-        hint: "Stop all masters of this directory and start them again: a new token is then made.",
+      throw new SkeinError("invalid", `The token in ${file} is empty, and master ${living} is running.`, {
+        hint: "Stop all masters that use this directory, then restart them to generate a new token.",
       });
     }
     writeWholeSync(file, `${fresh}\n`);
@@ -106,7 +106,7 @@ function isHeld(root: string, id: string): boolean {
 
 export function checkToken(token: string, where: string, hint: string): void {
   if (parseToken(token.trim())) {
-    const message = `The token in ${where} is a person's, a program's or a worker's. As this master's own token it would open everything.`;
+    const message = `The token in ${where} belongs to a user, a program or a worker. Using it as this master's own token would give it full access.`;
     throw new SkeinError("usage", message, {
       hint: `Remove it from ${where}. To add a master to a cluster, use \`skein invite --role master\`.`,
     });

@@ -64,7 +64,7 @@ async function checkOwner(dir: string, journalId: string): Promise<void> {
     throw new StoreError("foreign", {
       what: `The history in ${dir} cannot be opened`,
       why: `it belongs to journal ${String(found.journalId)}, not to ${journalId}`,
-      todo: "Give this master its own data directory, or move the old history away",
+      todo: "Give this master its own data directory, or move the old history elsewhere",
     });
   }
   if (found.version === version) return;

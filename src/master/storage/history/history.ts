@@ -90,8 +90,8 @@ export class HistoryGone extends StoreError {
     const since = oldest ? new Date(oldest.wall).toISOString() : "";
     super("gone", {
       what,
-      why: oldest ? `the oldest kept is index ${oldest.index} of ${since}` : "nothing is kept",
-      todo: oldest ? `Ask for ${since} or later, or ask another master` : "Ask another master",
+      why: oldest ? `the oldest retained index is ${oldest.index}, from ${since}` : "no history is retained",
+      todo: oldest ? `Specify ${since} or later, or query another master` : "Query another master",
     });
     this.oldest = oldest;
   }
@@ -311,7 +311,7 @@ class DiskHistory implements History {
 
   #setTrouble(trouble: StoreError | undefined): void {
     if (trouble && trouble.message !== this.trouble?.message) {
-      this.#log.error("history: writing to the disk failed", { cause: trouble.message });
+      this.#log.error("history: failed to write to disk", { cause: trouble.message });
     }
     this.trouble = trouble;
   }
@@ -412,7 +412,7 @@ class DiskHistory implements History {
     const waiting = this.#waiting().findLast((record) => record.wall <= wall);
     if (waiting) return waiting.index;
     const segment = this.#segments.findLast(({ wallMin, bytes }) => bytes > 0 && wallMin <= wall);
-    if (!segment) throw this.#gone(`No history reaches back to ${new Date(wall).toISOString()}`);
+    if (!segment) throw this.#gone(`The history does not go back to ${new Date(wall).toISOString()}`);
     if (segment.wallMax <= wall) return segment.last;
     const records = await this.#recordsWith(segment.first);
     return records.findLast((record) => record.wall <= wall)?.index ?? segment.first;

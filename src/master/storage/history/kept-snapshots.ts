@@ -79,7 +79,7 @@ export class KeptSnapshots {
     } catch (error) {
       if (error instanceof TooLarge || this.#ending.signal.aborted) return;
       // Older moments stay within reach, because the batches before this snapshot stay too.
-      this.#log.warn("history: a snapshot could not be kept", { index, error });
+      this.#log.warn("history: failed to retain a snapshot", { index, error });
     }
   }
 

@@ -168,7 +168,7 @@ export async function readSegment(segment: Segment): Promise<HistoryRecord[]> {
   const raw = segment.sealed ? await readSealed(segment) : await readPlain(segment);
   const { records, length } = scanRecords(raw);
   if (length === raw.length && records.at(-1)?.index === segment.last) return records;
-  throw damaged(segment, `it holds whole records up to ${records.at(-1)?.index ?? "none"} only`);
+  throw damaged(segment, `its last complete record is ${records.at(-1)?.index ?? "none"}`);
 }
 
 async function readSealed(segment: Segment): Promise<Buffer> {
@@ -204,7 +204,7 @@ async function readPlain({ file, bytes }: Segment): Promise<Buffer> {
 
 function damaged({ file }: Segment, why: string, cause?: unknown): StoreError {
   return new StoreError("corrupt", {
-    what: `The history segment ${file} is damaged`,
+    what: `The history segment ${file} is corrupt`,
     why,
     todo: "Check the disk; copy this segment from another master, or remove it",
     cause,

@@ -84,11 +84,11 @@ export class DatabaseLogs {
   /** Why a reader may miss lines of a job that was created at that time. */
   partial(createdWall = 0): string | undefined {
     if (this.#isBehind) return "this master is still reading earlier logs from the database";
-    if (this.#hasDamage) return "some logs in the database are damaged";
+    if (this.#hasDamage) return "some logs in the database are corrupt";
     const { read } = this.#gapWall;
     const since = Math.max(createdWall, this.#ports.retentionClock.wall() - limits.logsMs);
     if (read < since) return undefined;
-    return `some logs from before ${sentenceTime(read)} did not reach the database, which was away or too slow`;
+    return `some logs from before ${sentenceTime(read)} did not reach the database, which was unavailable or too slow`;
   }
 
   start(): void {
@@ -110,19 +110,19 @@ export class DatabaseLogs {
       if (!oldest.isOwed) continue;
       this.droppedBytes += oldest.body.length;
       this.#gapWall.own = this.#ports.clock.wall();
-      this.#warn("the database takes logs too slowly, so some are kept on disks only");
+      this.#warn("database is too slow to accept all logs; some are stored only on local disks");
     }
   }
 
   /** Writes what is owed, and drops old rows. It never rejects. */
   flush(): Promise<void> {
-    const write = () => this.#tried("logs cannot be written to the database", this.#write());
+    const write = () => this.#tried("failed to write logs to the database", this.#write());
     return (this.#writing = this.#writing.then(write));
   }
 
   /** Reads the rows of other masters to the end. It never rejects. */
   replay(): Promise<void> {
-    this.#replaying ??= this.#tried("logs cannot be read from the database", this.#read()).then(
+    this.#replaying ??= this.#tried("failed to read logs from the database", this.#read()).then(
       () => void (this.#replaying = undefined),
     );
     return this.#replaying;
@@ -134,7 +134,7 @@ export class DatabaseLogs {
     const late = new Promise<void>((resolve) => this.#ports.clock.after(stopMs, resolve));
     await Promise.race([Promise.all([this.flush(), this.#replaying]), late]);
     if ([...this.#pushes].some(({ isOwed }) => isOwed)) {
-      this.#warn("this master stops before its last logs are in the database");
+      this.#warn("stopping before the last logs were written to the database");
     }
   }
 
@@ -201,7 +201,7 @@ export class DatabaseLogs {
       }
     } catch (error) {
       this.#hasDamage = true;
-      this.#ports.log.error("a row of logs in the database is damaged", { row: id, error });
+      this.#ports.log.error("log row in the database is corrupt", { row: id, error });
     }
     return found;
   }

@@ -51,7 +51,7 @@ export class KeptLogs {
         if (best && follows(best, ask)) return best;
       } catch (error) {
         silent.add(address);
-        this.#o.log.info("a master did not answer a log request", { address, error });
+        this.#o.log.info("master did not respond to a log request", { address, error });
       }
     }
     return best;
@@ -145,7 +145,7 @@ export class KeptLogs {
     const full = `${path}?ask=${encodeURIComponent(JSON.stringify(ask))}`;
     // A dead machine does not even refuse the connection, so the time to connect counts too.
     const late = new AbortController();
-    const timer = setTimeout(() => late.abort(new Error("no response in time")), beginMs);
+    const timer = setTimeout(() => late.abort(new Error("the request timed out")), beginMs);
     const sent = getFromPeer(address, full, { token, dialer, signal: late.signal });
     const answer = await unlessAborted(sent, late.signal).finally(() => clearTimeout(timer));
     if (answer.status === 200) return answer;
@@ -153,7 +153,7 @@ export class KeptLogs {
     answer.body.destroy();
     // Older versions do not store logs.
     if (answer.status === 404) return undefined;
-    throw new Error(`${address} answered ${path} with ${answer.status}`);
+    throw new Error(`${address} returned status ${answer.status} for ${path}`);
   }
 }
 

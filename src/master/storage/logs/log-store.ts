@@ -85,7 +85,7 @@ class ThreadLogStore implements LogStore {
   async open(): Promise<void> {
     const { dir, segmentBytes = limits.logSegmentBytes } = this.#o;
     const damaged = await this.#thread.call("open", dir, segmentBytes);
-    for (const why of damaged) this.#o.log.error("a log segment is damaged", { why });
+    for (const why of damaged) this.#o.log.error("log segment is corrupt", { why });
   }
 
   async add(body: Uint8Array): Promise<{ readonly pieces: number }> {
@@ -123,7 +123,7 @@ class ThreadLogStore implements LogStore {
     const { ms, bytes } = this.#o.retain ?? { ms: limits.logsMs, bytes: limits.logsBytesMax };
     const before = (this.#o.retentionClock?.wall() ?? this.#wall()) - ms;
     const pruned = await this.#thread.call("prune", { before, bytesMax: bytes });
-    if (pruned.segments > 0) this.#o.log.info("old logs were removed", { ...pruned });
+    if (pruned.segments > 0) this.#o.log.info("removed old logs", { ...pruned });
     return pruned;
   }
 
@@ -146,19 +146,19 @@ class ThreadLogStore implements LogStore {
     const disk = await statfs(this.#o.dir).catch(() => undefined);
     const had = this.#hasRoom;
     this.#hasRoom = disk === undefined || disk.bavail * disk.bsize > diskReserve;
-    if (had && !this.#hasRoom) this.#o.log.warn("the disk is nearly full: no more logs are kept");
+    if (had && !this.#hasRoom) this.#o.log.warn("disk is nearly full; no longer storing logs");
     return this.#hasRoom;
   }
 }
 
 function decodeError({ code, why }: LogFailure): Error {
   if (code === "invalid") return new SkeinError("invalid", why);
-  return code === "full" ? noRoom() : new Error(`the logs of this master: ${why}`);
+  return code === "full" ? noRoom() : new Error(`this master's logs: ${why}`);
 }
 
 function noRoom(): SkeinError {
-  return new SkeinError("overloaded", "This master has no room for logs.", {
-    hint: "Free space on its disk. Workers keep what tasks print, and push it once there is room.",
+  return new SkeinError("overloaded", "This master has no space for logs.", {
+    hint: "Free space on its disk. Workers retain task output, and push it once space is available.",
     retryAfter: comeBackSeconds,
   });
 }

@@ -70,6 +70,6 @@ export function aloneIn(lines: readonly LogLine[], pages: readonly Lines[]): rea
 }
 
 export function describeDamage({ task, attempt, from, length }: DamagedRange): string {
-  const what = `${length} bytes of task ${task}, attempt ${attempt}, from byte ${from}`;
-  return `${what} are damaged, and no master that answers has them whole`;
+  const what = `${length} bytes of task ${task}, attempt ${attempt}, at offset ${from}`;
+  return `${what} are corrupt, and no reachable master has an intact copy`;
 }

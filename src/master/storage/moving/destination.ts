@@ -38,7 +38,7 @@ export function withDestination<T>(
   if (isPostgresUrl(url))
     return withPostgres(url, (database) => work(inPostgres(database, options)));
   return withEtcd(url, (etcd, { notes }) => {
-    for (const note of notes) log.warn("about etcd", { note });
+    for (const note of notes) log.warn("etcd warning", { note });
     return work(inEtcd(etcd));
   });
 }
@@ -59,9 +59,9 @@ function inPostgres(database: Database, { dataDir, given }: DestinationOptions):
       // The operator may have dropped the schema of an interrupted move.
       await reserve(first.journalId);
       if (await beginPostgresJournal(database, first)) return;
-      const message = `Another journal has taken the schema ${schemaName} since this move began.`;
+      const message = `Another journal has claimed schema ${schemaName} since this move began.`;
       throw new SkeinError("conflict", message, {
-        hint: `Stop what uses the schema. If its data is not needed, run \`DROP SCHEMA ${schemaName} CASCADE\`, then this command again.`,
+        hint: `Stop whatever is using the schema. If its data is not needed, run \`DROP SCHEMA ${schemaName} CASCADE\`, then rerun this command.`,
       });
     },
   };
@@ -79,7 +79,7 @@ function schemaTaken({ address, schemaName }: Database): SkeinError {
     "conflict",
     `The schema ${schemaName} at ${address} already has a cluster.`,
     {
-      hint: "Name another database, or an unused schema with the URL's parameter `skein_schema`.",
+      hint: "Specify another database, or an unused schema with the URL parameter `skein_schema`.",
     },
   );
 }
@@ -96,9 +96,9 @@ function inEtcd(etcd: EtcdClient): Destination {
     },
     async begin(first) {
       if (await beginEtcdJournal(etcd, first)) return;
-      const message = `Something else has written under ${prefix} in etcd since this move began.`;
+      const message = `Another program has written under ${prefix} in etcd since this move began.`;
       throw new SkeinError("conflict", message, {
-        hint: `Stop what uses the prefix. If its data is not needed, run \`etcdctl del --prefix ${prefix}\`, then this command again.`,
+        hint: `Stop whatever is using the prefix. If its data is not needed, run \`etcdctl del --prefix ${prefix}\`, then rerun this command.`,
       });
     },
   };

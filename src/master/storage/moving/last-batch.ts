@@ -72,9 +72,9 @@ async function thoseThatReach(
   const [first, ...others] = usable;
   if (first !== undefined) return [first, ...others];
   throw new JournalHalt("trimmed", {
-    what: `the journal begins at batch ${trimmed + 1}, and no master here has a snapshot that reaches it`,
+    what: `the journal begins at batch ${trimmed + 1}, and no local master has a snapshot that reaches it`,
     why: "the state cannot be built",
-    todo: "Start this master beside another, from which it copies one. Without another, restore a backup",
+    todo: "Start this master alongside another so that it can copy a snapshot. If there is no other master, restore a backup",
   });
 }
 
@@ -99,8 +99,8 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<S
   if (loaded.doubts > 0) {
     throw new JournalHalt("corrupt", {
       what: `the state of master ${basename(dir)} differs from the digest in batch ${loaded.doubts}`,
-      why: "a move would make that state the only one",
-      todo: "Start all masters so that they settle it, then move the journal",
+      why: "a move would make that state the only copy",
+      todo: "Start all masters so that they resolve the mismatch, then move the journal",
     });
   }
   await Promise.all([archive.flush(), history.flush()]);
@@ -159,11 +159,11 @@ export function checkAppended(result: AppendResult, engine: "SQLite" | "etcd"): 
   if (result.kind === "appended") return;
   if (result.kind === "conflict") {
     throw new SkeinError("conflict", `A master is writing to the journal in ${engine}.`, {
-      hint: "Stop all masters, also those of other data directories, then run this command again.",
+      hint: "Stop all masters, including those in other data directories, then rerun this command.",
     });
   }
   const why = result.kind === "refused" ? result.why : result.cause.message;
   throw new SkeinError("data_unusable", `The journal in ${engine} cannot be written: ${why}.`, {
-    hint: "Check the disk and its free space, then run this command again.",
+    hint: "Check the disk and its free space, then rerun this command.",
   });
 }

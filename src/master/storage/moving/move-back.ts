@@ -1,11 +1,11 @@
 // Moves a journal from etcd back to SQLite in one data directory, whose masters are then the only ones (M3).
-// The journal keeps its id, and the directory its token and key. So all tokens, secrets and workers go on.
+// The journal keeps its id, and the directory its token and key. So all tokens, secrets and workers remain valid.
 //
 // - The move holds the lock of every master's folder here, and refuses while a master elsewhere answers.
 // - The new file is complete before etcd is closed, and takes its place only afterward. So the two never both
 //   take batches, and an interrupted move can always be finished.
 // - etcd names the hash of the new file's first batch, so only one directory can finish the move.
-// - An etcd of one member may have been forced to go on alone, and its close then does not reach the others.
+// - An etcd of one member may have been forced to continue alone, and its close then does not reach the others.
 //   Their masters' addresses are kept, and duplicate-check.ts watches them.
 
 import { copyFileSync, existsSync, readFileSync, rmSync, statSync } from "node:fs";
@@ -88,7 +88,7 @@ interface Closing extends MoveBackOptions {
   readonly url: string;
   readonly ids: readonly string[];
   readonly draft: string;
-  /** A majority of several members stores the close, so no other group of them can go on without it. */
+  /** A majority of several members stores the close, so no other group of them can continue without it. */
   readonly isFenced: boolean;
 }
 
@@ -124,8 +124,8 @@ async function checkOthersStopped(dataDir: string, journalId: string, addresses:
   const running = await whoAnswers(addresses, { token, dialer, journalId, identity });
   if (running.length === 0) return;
   const names = running.map(({ master, address }) => `${master.id} at ${address}`).join(", ");
-  throw new SkeinError("conflict", `Other masters still run: ${names}.`, {
-    hint: "Stop them, and leave etcd running. Then run this command again.",
+  throw new SkeinError("conflict", `Other masters are still running: ${names}.`, {
+    hint: "Stop them, and leave etcd running. Then rerun this command.",
   });
 }
 
@@ -144,8 +144,8 @@ function inSqliteAlready(dataDir: string, path: string): MovedBack {
   // A master with --journal leaves an empty file here.
   const isThere = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
   if (isThere && !endOfSqliteJournal(path)) return { master: null, watched: [] };
-  throw new SkeinError("not_found", `${dataDir} has no journal, and names none in etcd.`, {
-    hint: `Run this on a master's machine. If that master runs with --journal, first write the URL into ${journalFile(dataDir)}.`,
+  throw new SkeinError("not_found", `${dataDir} has no journal, and does not refer to one in etcd.`, {
+    hint: `Run this on a master's machine. If that master runs with --journal, first write the URL to ${journalFile(dataDir)}.`,
   });
 }
 

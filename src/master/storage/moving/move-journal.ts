@@ -71,8 +71,8 @@ export async function lockMasters(dataDir: string, locks: Closer): Promise<reado
     makePrivateDir(join(dir, id));
     const lock = await waitForFileLock(join(dir, id, "lock"));
     if (!lock.taken) {
-      throw new SkeinError("conflict", `Master ${id} runs in ${dataDir}: ${lock.by}.`, {
-        hint: "Stop all masters, then run this command again. Workers may keep running.",
+      throw new SkeinError("conflict", `Master ${id} is running in ${dataDir}: ${lock.by}.`, {
+        hint: "Stop all masters, then rerun this command. Workers may keep running.",
       });
     }
     locks.defer(() => lock.release());
@@ -101,10 +101,10 @@ async function closeSqlite(
 function checkDestination(last: StoredBatch, place: Destination["to"]): void {
   const to = decodeEntries(last.bytes, last.format).find((entry) => entry.kind === "moved");
   if (to?.cluster === place.cluster && to.prefix === place.prefix) return;
-  const begun = `This journal has begun to move to ${to?.prefix} in ${engineName(to?.cluster ?? "")} cluster ${to?.cluster}`;
-  const message = `${begun}, but the URL names ${place.prefix} in cluster ${place.cluster}.`;
+  const begun = `This journal is already being moved to ${to?.prefix} in ${engineName(to?.cluster ?? "")} cluster ${to?.cluster}`;
+  const message = `${begun}, but the URL specifies ${place.prefix} in cluster ${place.cluster}.`;
   throw new SkeinError("conflict", message, {
-    hint: "Run the command with the URL of the first try. A journal must never continue in two places.",
+    hint: "Run the command with the URL from the first attempt. A journal must never continue in two places.",
   });
 }
 
@@ -115,7 +115,7 @@ export function movedAlready(dataDir: string, url: string): SkeinError {
   return new SkeinError("conflict", message, {
     hint: isPostgresUrl(url)
       ? `If the address or the password has changed, ${edit}. To leave this database, ${restore}.`
-      : `If the members or certificates have changed, ${edit}. To change to another etcd, run \`skein journal move sqlite\` first. For PostgreSQL, ${restore}.`,
+      : `If the members or certificates have changed, ${edit}. To switch to another etcd, run \`skein journal move sqlite\` first. For PostgreSQL, ${restore}.`,
   });
 }
 

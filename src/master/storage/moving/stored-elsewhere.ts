@@ -1,4 +1,4 @@
-// Checks what would stay behind on other machines when the masters of one data directory go on alone (M3).
+// Checks what would stay behind on other machines when the masters of one data directory continue alone (M3).
 // The journal does not say where a blob is, only which workers hold any (B14). So a blob that is not here passes if
 // workers that still run may have it. It does not pass if only the other masters or a stopped worker can have it.
 
@@ -24,7 +24,7 @@ export interface StoredOptions {
   readonly log: Log;
 }
 
-const orForce = "If those are gone for good, add --force.";
+const orForce = "If they are permanently gone, add --force.";
 
 /** Returns the number of needed blobs that are not on this machine. @throws SkeinError `conflict` */
 export async function checkStored(state: State, options: StoredOptions): Promise<number> {
@@ -38,7 +38,7 @@ export async function checkStored(state: State, options: StoredOptions): Promise
     else if (uses > 0 && !own.hashes.has(hash)) blobs++;
   }
   if (force) {
-    if (values > 0) log.warn("stored values stay behind on the other masters", { count: values });
+    if (values > 0) log.warn("some stored values remain only on the other masters", { count: values });
     return blobs;
   }
   const holders = [...state.workers.values()].filter(
@@ -47,14 +47,14 @@ export async function checkStored(state: State, options: StoredOptions): Promise
   // A new value is on two masters, and this one may not have been among them.
   const withMasters = values + (holders.length === 0 ? blobs : 0);
   if (withMasters > 0) {
-    const message = `This machine lacks ${withMasters} of the stored inputs, results, files and bundles.`;
-    const hint = `Run it beside the other masters for a minute, so that it copies them. ${orForce}`;
+    const message = `This machine is missing ${withMasters} of the stored inputs, results, files and bundles.`;
+    const hint = `Run it alongside the other masters for a minuteso that it can copy them. ${orForce}`;
     throw new SkeinError("conflict", message, { hint });
   }
   const stopped = holders.filter(isAway).map(({ info }) => info.id);
   if (blobs === 0 || stopped.length === 0) return blobs;
-  const message = `This machine lacks ${blobs} of the needed blobs, and the last copies may be on stopped workers: ${listed(stopped)}.`;
-  const hint = `Start the masters and those workers again, and run \`skein worker drain ID --wait\` for each that goes. ${orForce}`;
+  const message = `This machine is missing ${blobs} of the required blobs, and the last copies may be on stopped workers: ${listed(stopped)}.`;
+  const hint = `Restart the masters and those workers, and run \`skein worker drain ID --wait\` for each worker that you are removing. ${orForce}`;
   throw new SkeinError("conflict", message, { hint });
 }
 

@@ -101,11 +101,11 @@ export class SnapshotKeeper implements AsyncDisposable {
     const { journal, log } = this.#options;
     const { journalId } = journal;
     if (indexMax === Infinity) {
-      await this.#start().catch((error: unknown) => log.warn("no snapshot was copied", { error }));
+      await this.#start().catch((error: unknown) => log.warn("failed to copy a snapshot", { error }));
     }
     const { found, problems } = await latestUsable(this.#dir, { journalId, indexMax });
     for (const problem of problems)
-      log.warn("a snapshot cannot be used", { problem: problem.message });
+      log.warn("snapshot is unusable", { problem: problem.message });
     if (!found) return undefined;
     const state = decodeSnapshot(found.snapshot);
     this.#snapshotBytes = found.snapshot.bytes.length;
@@ -163,7 +163,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#making = despiteTrims(this.#options, () => this.#make(index))
       .catch((error: unknown) => {
         this.#failure = error;
-        this.#options.log.error("no snapshot could be made", { error });
+        this.#options.log.error("failed to create a snapshot", { error });
       })
       .finally(() => {
         this.#making = undefined;
@@ -175,7 +175,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (this.#trimUpTo === 0 || this.#trimming || this.#closed || !this.#loop?.leads) return;
     this.#trimming = true;
     this.#trim()
-      .catch((error: unknown) => this.#options.log.warn("the journal is not trimmed", { error }))
+      .catch((error: unknown) => this.#options.log.warn("failed to trim the journal", { error }))
       .finally(() => {
         this.#trimming = false;
       });
@@ -190,7 +190,7 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
-    this.#ending.abort(new Error("the master is stopping"));
+    this.#ending.abort(new Error("the master is shutting down"));
     await this.#making;
   }
 
@@ -203,7 +203,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     try {
       // Start from a verified snapshot, never from a damaged file.
       const from = await this.#start().catch((error: unknown) => {
-        log.warn("no snapshot was copied", { error });
+        log.warn("failed to copy a snapshot", { error });
         return undefined;
       });
       let index = await thread.call("begin", journal.journalId, from?.file);
@@ -259,8 +259,8 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
   async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
-    if (loop.doubts > 0) throw new Error("this master's state is in doubt, and it has no other");
-    this.#options.log.warn("no snapshot reaches the journal: taking one from this master's memory");
+    if (loop.doubts > 0) throw new Error("this master's state failed verification, and it has no other copy");
+    this.#options.log.warn("no snapshot reaches the start of the journal; taking one from memory");
     const { signal } = this.#ending;
     const bytes = await new Promise<Uint8Array>((resolve, reject) => {
       // A stopped loop never runs the read.
@@ -311,11 +311,11 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (durable >= upTo) return true;
     const why = trouble?.message ?? "it is behind";
     if (shareOf(await journal.usage()) < limits.trimAnywayAt) {
-      log.warn("the journal is not trimmed: it waits for the history", { upTo, durable, why });
+      log.warn("journal trim is waiting for the history", { upTo, durable, why });
       return false;
     }
     const [first, last] = [durable + 1, upTo];
-    log.error("the journal is trimmed although the history lacks batches", { first, last, why });
+    log.error("trimming the journal although the history is missing batches", { first, last, why });
     return true;
   }
 }

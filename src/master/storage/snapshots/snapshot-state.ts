@@ -21,7 +21,7 @@ export function decodeSnapshot(snapshot: Pick<Snapshot, "bytes" | "digest" | "in
   const own = digest(state, createDigestMemory());
   if (own !== snapshot.digest || state.index !== snapshot.index) {
     throw new Error(
-      `the snapshot at ${snapshot.index} has digest ${own}, its header says ${snapshot.digest}`,
+      `the snapshot at ${snapshot.index} has digest ${own}, but its header records ${snapshot.digest}`,
     );
   }
   touchAll(state);

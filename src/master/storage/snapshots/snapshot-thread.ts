@@ -52,7 +52,7 @@ async function finish(dir: string) {
   const { journalId, index, term, time, wall } = state;
   if (witness.last) {
     const { index: at, own: found, recorded } = witness.last;
-    throw new Error(`digest ${found} before batch ${at}, the journal says ${recorded}`);
+    throw new Error(`digest ${found} before batch ${at}, but the journal records ${recorded}`);
   }
   const own = digestOfAll();
   const header = { journalId, index, term, time, wall, digest: own };

@@ -63,7 +63,7 @@ const headerBytesMax = 64 * 1024;
 const sliceBytes = 1024 * 1024;
 const namePattern = /^snapshot-(\d{16})\.skein$/;
 const keepDefault = 2;
-const wrongHash = "its hash does not match its bytes";
+const wrongHash = "its hash does not match its contents";
 
 /** Resolves once the snapshot is durable. Keeps the newest `keep` snapshots, two by default. */
 export async function writeSnapshot(
@@ -283,7 +283,7 @@ function checkHeader(file: SnapshotFile, snapshot: SnapshotHeader, journalId?: s
   }
   if (journalId === undefined || snapshot.journalId === journalId) return;
   throw new StoreError("foreign", {
-    what: `Snapshot ${basename(file.file)} is not used`,
+    what: `Snapshot ${basename(file.file)} was ignored`,
     why: `it belongs to journal ${snapshot.journalId}, not to ${journalId}`,
     todo: "Give this master its own data directory",
   });
@@ -328,9 +328,9 @@ async function namesIn(dir: string): Promise<string[]> {
 
 function corrupt(file: string, why: string): StoreError {
   return new StoreError("corrupt", {
-    what: `Snapshot ${basename(file)} is damaged`,
+    what: `Snapshot ${basename(file)} is corrupt`,
     why,
-    todo: "Check the disk; an older snapshot and the journal, or another master, have the state",
+    todo: "Check the disk; the state can be recovered from an older snapshot and the journal, or from another master",
   });
 }
 
@@ -338,7 +338,7 @@ function unknownKind(file: string, all: Buffer): StoreError {
   const start = all.toString("latin1", 0, magic.length);
   if (!/^SKEINSN\d$/.test(start)) return corrupt(file, "it has no snapshot header");
   return new StoreError("version", {
-    what: `Snapshot ${basename(file)} is not read`,
+    what: `Snapshot ${basename(file)} cannot be read`,
     why: `its format ${start} is not ${magic.toString()}`,
     todo: "Run the version of Skein that wrote it, or a newer one",
   });
@@ -348,7 +348,7 @@ function openTrouble(cause: unknown, file: string): StoreError {
   const missing = cause instanceof Error && "code" in cause && cause.code === "ENOENT";
   if (!missing) return diskError(cause, `Snapshot ${basename(file)} cannot be read`);
   return new StoreError("gone", {
-    what: `Snapshot ${basename(file)} is not here`,
+    what: `Snapshot ${basename(file)} was not found`,
     why: "it was pruned, or never copied to this master",
     todo: "Use a newer one",
     cause,

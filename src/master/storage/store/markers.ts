@@ -53,7 +53,7 @@ export class Markers {
     const { clock, loop } = this.#ports;
     const { graceMs } = this.#bucket;
     if (loop.peek(({ store }) => store.bucket === null)) {
-      // The address is recorded for good, so it must work. This marker is outdated from the start.
+      // The address is recorded permanently, so it must work. This marker is outdated from the start.
       yield* call((done) =>
         this.#bucket.touch(`${this.prefix}0-0-0-${this.#ports.random()}`, done),
       );

@@ -27,7 +27,7 @@ export function repeat(
     if (isStopped) return;
     if (result instanceof Error) {
       const why = result.message;
-      if (why !== lastFailure) log.warn("the upkeep of the store has to wait", { why });
+      if (why !== lastFailure) log.warn("store maintenance is delayed", { why });
       lastFailure = why;
       return beginIn(Math.min(everyMs, retryMs));
     }

@@ -202,7 +202,7 @@ export class Store {
 
   #ask<T = void>(begin: (term: StoreTerm, done: Done<T>) => void): Promise<T> {
     return new Promise((resolve, reject) => {
-      if (!this.#term) throw new SkeinError("not_leading", "This master does not lead.");
+      if (!this.#term) throw new SkeinError("not_leading", "This master is not the leader.");
       begin(this.#term, (result) => (result instanceof Error ? reject(result) : resolve(result)));
     });
   }
@@ -218,9 +218,9 @@ export function checkBucket(
   objects: ObjectStores,
 ): SkeinError | undefined {
   if (recorded === null || recorded === objects.bucket?.address) return undefined;
-  const own = objects.bucket ? `was given ${objects.bucket.address}` : "has no --store";
-  const message = `The cluster keeps data in ${recorded}, but this master ${own}.`;
+  const own = objects.bucket ? `is configured with ${objects.bucket.address}` : "has no --store";
+  const message = `The cluster stores data in ${recorded}, but this master ${own}.`;
   return new SkeinError("usage", message, {
-    hint: "Give every master that bucket, with --store or SKEIN_STORE.",
+    hint: "Configure that bucket on every master, with --store or SKEIN_STORE.",
   });
 }

@@ -130,7 +130,7 @@ export async function* checked(
   }
   if (left !== 0 || (hash !== undefined && hasher.digest("hex") !== hash)) {
     const wrong = left === 0 ? "SHA-256" : "size";
-    throw new SkeinError("payload_differs", `${what} is damaged: it has the wrong ${wrong}.`);
+    throw new SkeinError("payload_differs", `${what} is corrupt: it has the wrong ${wrong}.`);
   }
   if (last) yield last;
 }

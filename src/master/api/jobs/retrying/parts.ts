@@ -56,7 +56,7 @@ async function* inputsOf(
     const found = await archive.inputs(job, first, count);
     if (found.count === 0) {
       if ((await archive.job(job)).length === 0) throw jobIsGone();
-      throw new Error(`the archive lacks the input of task ${job}/${first}`);
+      throw new Error(`the input of task ${job}/${first} is missing from the archive`);
     }
     const offsets = splitLines(found.bytes, found.count);
     const lineAt = (_: unknown, n: number) => found.bytes.subarray(offsets[n], offsets[n + 1]);

@@ -21,7 +21,7 @@ export async function runsOf(
   const find = async (job: string) => {
     const run = await runWithId(master, job);
     if (run) return run;
-    const message = `Job ${job}, which ran the step ${JSON.stringify(name)}, is no longer kept, so the step's progress is unknown.`;
+    const message = `Job ${job}, which ran step ${JSON.stringify(name)}, is no longer retained, so the step's progress is unknown.`;
     throw new SkeinError("archive_gone", message, { hint: fromStartHint });
   };
   let last = await find(id);
@@ -55,9 +55,9 @@ export async function planChild(master: Master, last: Run, step: string): Promis
   });
   // A child is cancelled soon after its parent's task has ended (F3).
   if (!isRunning || last.spec.childOf) throw new StillStopping(last.id);
-  const message = `Job ${last.id} retries the child of the step ${JSON.stringify(step)}, and has not ended.`;
+  const message = `Job ${last.id} is retrying the child of step ${JSON.stringify(step)}, and has not finished.`;
   throw new SkeinError("conflict", message, {
-    hint: "Wait for it to end, or cancel it. The parent's retry then uses what it has finished.",
+    hint: "Wait for it to finish, or cancel it. The parent's retry then reuses its completed work.",
   });
 }
 
@@ -83,9 +83,9 @@ export async function checkParents(master: Master, source: Source): Promise<void
     const above: Run | undefined = await runWithId(master, childOf?.job ?? retryOf ?? undefined);
     const rival = childOf && above && (await unfinishedRetryOf(master, above));
     if (rival) {
-      const message = `Job ${source.id} was invoked under job ${above.id}, whose retry ${rival.id} has not ended.`;
+      const message = `Job ${source.id} was invoked under job ${above.id}, whose retry ${rival.id} has not finished.`;
       throw new SkeinError("conflict", message, {
-        hint: "That job retries the child when it reaches its step. Wait for it to end, or cancel it first.",
+        hint: "That job retries the child when it reaches its step. Wait for it to finish, or cancel it first.",
       });
     }
     job = above;

@@ -6,7 +6,7 @@ import { limits } from "../../../../protocol/limits.ts";
 
 export class StillStopping extends Error {
   constructor(job: string) {
-    super(`Job ${job} is still stopping, and may yet finish a step.`);
+    super(`Job ${job} is still stopping, and may still finish a step.`);
   }
 }
 
@@ -23,7 +23,7 @@ export async function whenStopped<T>(clock: Clock, retry: () => Promise<T>): Pro
       if (!(error instanceof StillStopping)) throw error;
       if (clock.now() >= endAt) {
         const hint =
-          "Try again when its worker has stopped the attempt, or has been declared lost.";
+          "Retry once its worker has stopped the attempt, or has been declared lost.";
         throw new SkeinError("stalled", error.message, { hint, retryAfter: 1 });
       }
     }

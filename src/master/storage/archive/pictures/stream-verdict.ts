@@ -30,7 +30,7 @@ export function verdictOfBars(
   ms: number,
 ): string {
   const { start, end, state } = bars;
-  if (state.length === 0) return "Nothing ran in this time.";
+  if (state.length === 0) return "Nothing ran in this period.";
   let spent = 0;
   let wasted = 0;
   for (let i = 0; i < state.length; i++) {
@@ -44,7 +44,7 @@ export function verdictOfBars(
   const parts = [`${percent(idle)} idle${stragglersIn(bars, lanes)}.`];
   if (wasted > 0) {
     parts.push(
-      `${percent(wasted / spent)} of the run time went into attempts that failed or were lost.`,
+      `${percent(wasted / spent)} of the run time was spent on attempts that failed or were lost.`,
     );
   }
   return parts.join(" ");
@@ -94,7 +94,7 @@ export function verdictOfCells(
   }
   const could = most.reduce((sum, one) => sum + Math.max(1, Math.ceil(one - 0.05)), 0);
   return could === 0
-    ? "Nothing ran in this time."
+    ? "Nothing ran in this period."
     : `${percent(1 - (did * ms) / (could * span))} idle, relative to each worker's peak.`;
 }
 

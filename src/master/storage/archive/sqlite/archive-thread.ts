@@ -166,7 +166,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
 
 serveCalls<ArchiveCalls, PlainStoreError>(handlers, {
   encodeError: (cause, method) =>
-    plainError(troubleOf(cause, `The archive cannot answer "${method}"`)),
+    plainError(troubleOf(cause, `The archive failed to execute "${method}"`)),
   // A result that is a buffer, or has one in `bytes`, owns it. Buffers made by the driver lie deeper and are copied.
   transfer(result) {
     const bytes = result instanceof Object && "bytes" in result ? result.bytes : result;

@@ -96,7 +96,7 @@ function configure(db: DatabaseSyncInstance, { pagesMax }: ArchiveOptions): void
     throw new StoreError("failed", {
       what: "The archive cannot guarantee durable writes",
       why: `journal_mode and synchronous are ${settings.join()} instead of wal,2`,
-      todo: "Put it on a local disk, and use the packaged SQLite",
+      todo: "Put it on a local disk, and use the bundled SQLite",
     });
   }
   if (pagesMax !== undefined) db.exec(`PRAGMA max_page_count = ${pagesMax}`);
@@ -133,7 +133,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
   throw new StoreError("foreign", {
     what: `The archive ${path} cannot be opened`,
     why: `it belongs to journal ${owner}, not to ${journalId}`,
-    todo: "Give this master its own data directory, or move the old archive away",
+    todo: "Give this master its own data directory, or move the old archive elsewhere",
   });
 }
 
@@ -184,10 +184,10 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
     case sqliteCodes.notADatabase:
       return new StoreError("corrupt", {
         what,
-        why: `its file is damaged (${why})`,
+        why: `its file is corrupt (${why})`,
         todo:
-          "Check the disk, move the file away and restart: this master then archives from its " +
-          "snapshot on; copy the rest from another master",
+          "Check the disk, move the file elsewhere and restart. This master then archives from its " +
+          "snapshot onward; copy the rest from another master",
         cause,
       });
     default:
@@ -210,7 +210,7 @@ export function reassignArchive(
 ): void {
   for (const id of [from, to]) {
     checkJournalId(id);
-    if (/['\\]/.test(id)) throw new TypeError(`a journal id with a quote: ${id}`);
+    if (/['\\]/.test(id)) throw new TypeError(`journal id contains a quote: ${id}`);
   }
   const db = new DatabaseSync(path, { timeout: 0 });
   try {

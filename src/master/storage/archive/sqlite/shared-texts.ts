@@ -13,7 +13,7 @@ export interface Shared<Value> {
   readonly counts: number[];
 }
 
-/** The cache begins anew when its texts reach this length. */
+/** The cache is reset when its texts reach this length. */
 const cachedCharsMax = 2 * 1024 * 1024;
 
 export class SharedTexts<Value> {

@@ -19,9 +19,9 @@ import { IdFilter } from "../id-filter.ts";
 
 /** What cluster checkpoints need of an archive. */
 export interface ArchiveFile extends Archive {
-  /** Like `copyTo`, but other calls go on. The copy is checked, and has no bytes of deleted jobs. */
+  /** Like `copyTo`, but other calls continue. The copy is checked, and has no bytes of deleted jobs. */
   checkedCopy(path: string): Promise<void>;
-  /** Moves a closed archive into the place of this one, and goes on with it. Nothing may be added meanwhile. */
+  /** Moves a closed archive into the place of this one, and continues with it. Nothing may be added meanwhile. */
   replaceWith(path: string): Promise<void>;
 }
 
@@ -120,7 +120,7 @@ class SqliteArchive implements ArchiveFile {
     const watermark = await this.#call("copyStill", path);
     await using copy = await opened({ ...this.#file, path });
     // After the folder was deleted, the archive's path names an older file.
-    if (copy.watermark !== watermark) throw new Error("the archive's file is not the one in use");
+    if (copy.watermark !== watermark) throw new Error("the archive's file was replaced");
     await copy.#call("finishCopy");
   }
 
@@ -266,7 +266,7 @@ function closed(): StoreError {
   return new StoreError("closed", {
     what: "The archive is closed",
     why: "its master is stopping",
-    todo: "Ask another master, or this one once it runs again",
+    todo: "Query another master, or retry after this one restarts",
   });
 }
 

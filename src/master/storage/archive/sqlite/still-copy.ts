@@ -1,4 +1,4 @@
-// Copies the archive's file for a cluster checkpoint while the archive goes on (O11). The WAL is emptied into the
+// Copies the archive's file for a cluster checkpoint while the archive continues (O11). The WAL is emptied into the
 // file, and then takes all writes until the copy is done. `VACUUM INTO` would block the archive for as long.
 
 import { read } from "node:fs";
@@ -55,7 +55,7 @@ export function finishCopy(store: ArchiveStore): void {
   const verdict = String(single(connection.db, "PRAGMA quick_check(1)"));
   if (verdict === "ok") return;
   throw new StoreError("corrupt", {
-    what: "The copy of the archive is damaged",
+    what: "The copy of the archive is corrupt",
     why: verdict.replaceAll("\n", " "),
     todo: "Check this master's disk",
   });

@@ -77,16 +77,16 @@ function freePart(page: Buffer, isTrunk: boolean): Range {
 /** The space between a page's pointers and its rows, and the holes among the rows without their own headers. */
 function gapsOf(page: Buffer): Range[] {
   const header = headerBytes[page.readUInt8(0)];
-  if (header === undefined) throw new RangeError("a page of the archive has an unknown kind");
+  if (header === undefined) throw new RangeError("unknown archive page type");
   let end = page.readUInt16BE(5);
   const gaps: Range[] = [[header + 2 * page.readUInt16BE(3), end]];
   for (let hole = page.readUInt16BE(1); hole > 0; hole = page.readUInt16BE(hole)) {
-    if (hole < end) throw new RangeError("the holes in a page of the archive overlap");
+    if (hole < end) throw new RangeError("free blocks in an archive page overlap");
     end = hole + Math.max(4, page.readUInt16BE(hole + 2));
     gaps.push([hole + 4, end]);
   }
   if (gaps.some(([from, to]) => from > to || to > pageBytes)) {
-    throw new RangeError("a hole in a page of the archive lies outside it");
+    throw new RangeError("a free block lies outside its archive page");
   }
   return gaps;
 }

@@ -73,7 +73,7 @@ export function sizeOf({ bytes, text }: Pack): number {
   return bytes.length + text.length;
 }
 
-/** The list of specs begins anew when their texts reach this length. */
+/** The list of specs is reset when their texts reach this length. */
 const specCharsMax = 2 * 1024 * 1024;
 
 export class PackWriter {

@@ -14,7 +14,7 @@ const actions = {
   markTask: ["set the outcome of task", "job"],
   closeJob: ["closed job", "job"],
   changeJob: ["changed job", "job"],
-  answer: ["retried what asked in", "job"],
+  answer: ["retried held tasks in", "job"],
   setQueue: ["changed queue", "queue"],
   pauseQueue: ["paused queue", "queue"],
   resumeQueue: ["resumed queue", "queue"],
@@ -22,7 +22,7 @@ const actions = {
   cordon: ["cordoned worker", "worker"],
   uncordon: ["uncordoned worker", "worker"],
   forgetWorker: ["removed worker", "worker"],
-  stepDown: ["asked for the step-down of master", "master"],
+  stepDown: ["requested the step-down of master", "master"],
 } as const satisfies Record<Asked["what"], readonly [string, string]>;
 
 export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) {
@@ -46,8 +46,8 @@ export function dataWords(note: DataNote) {
   const name = JSON.stringify(note.name);
   const until = note.untilWall === 0 ? "" : `, until ${dateOf(note.untilWall)}`;
   const texts = {
-    kept: `A value was kept under the name ${name}`,
-    replaced: `The value of the name ${name} was replaced`,
+    kept: `A value was stored under the name ${name}`,
+    replaced: `The value stored under the name ${name} was replaced`,
     removed: `The name ${name} was removed`,
     expired: `The name ${name} has expired`,
   };
@@ -64,9 +64,9 @@ function madeText(token: Token): string {
     return `${name} joined as ${role}${placeOf(token)}, invited by ${whom(by)}`;
   }
   const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
-  if (!invitation) return `${subject(by)} made a token for ${name}: ${role}${until}`;
+  if (!invitation) return `${subject(by)} created a token for ${name}: ${role}${until}`;
   const uses = invitation.uses === 1 ? "1 use" : `${invitation.uses || "any number of"} uses`;
-  return `${subject(by)} ${invitation.named ? "invited" : "made"} ${name}: ${role}, ${uses}${until}`;
+  return `${subject(by)} ${invitation.named ? "invited" : "created"} ${name}: ${role}, ${uses}${until}`;
 }
 
 export function tokenEndedWords(token: Token, by: string) {

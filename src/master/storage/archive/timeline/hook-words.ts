@@ -6,12 +6,12 @@ import type { TimelineEvent } from "../archive.ts";
 
 export function hookWords(note: HookNote): Pick<TimelineEvent, "text" | "level" | "by"> {
   if (note.about === "hook.refused") {
-    const text = `Hook ${note.name} cannot make its jobs. ${note.why.replace(/\.$/, "")}`;
+    const text = `Hook ${note.name} cannot create jobs. ${note.why.replace(/\.$/, "")}`;
     return { text, level: "bad" };
   }
   const { name, change, by } = note;
   const reason = change.kind === "paused" && change.reason ? `: ${change.reason}` : "";
-  const text = `Hook ${name} is ${whatHappened(change)}${by && `, as ${whom(by)} asked`}${reason}`;
+  const text = `Hook ${name} was ${whatHappened(change)}${by && ` by ${whom(by)}`}${reason}`;
   return { text, level: "info", ...(by && { by }) };
 }
 

@@ -13,17 +13,17 @@ interface Words {
 export function scheduleWords(note: ScheduleNote): Words {
   const subject = `Schedule ${note.name}`;
   if (note.about === "schedule.missed") {
-    const times = `from ${timeOf(note.fromWall)} until before ${timeOf(note.wall)}`;
+    const times = `from ${timeOf(note.fromWall)} up to but not including ${timeOf(note.wall)}`;
     return { text: `${subject} missed its runs ${times}`, level: "warn" };
   }
   if (note.about === "schedule.skipped") {
     const { wall, kind, why } = note.skip;
-    const text = `${subject} skipped its run of ${timeOf(wall)}. ${why.replace(/\.$/, "")}`;
+    const text = `${subject} skipped its run at ${timeOf(wall)}. ${why.replace(/\.$/, "")}`;
     return { text, level: kind === "refused" ? "bad" : "warn" };
   }
   const { change, by } = note;
   const reason = change.kind === "paused" && change.reason ? `: ${change.reason}` : "";
-  const text = `${subject} ${whatHappened(change)}${by && `, as ${whom(by)} asked`}${reason}`;
+  const text = `${subject} ${whatHappened(change)}${by && `, requested by ${whom(by)}`}${reason}`;
   return { text, level: change.kind === "replanned" ? "warn" : "info", ...(by && { by }) };
 }
 
@@ -32,19 +32,19 @@ function whatHappened(change: ScheduleChange): string {
     case "set": {
       const { timing, spec } = change.settings;
       if (timing.kind === "every")
-        return `is set to run ${spec.task} every ${timing.everyMs / 1_000} s`;
-      return `is set to run ${spec.task} at "${timing.cron}" in ${timing.timezone}`;
+        return `was set to run ${spec.task} every ${timing.everyMs / 1_000} s`;
+      return `was set to run ${spec.task} at "${timing.cron}" in ${timing.timezone}`;
     }
     case "paused":
-      return "is paused";
+      return "was paused";
     case "resumed":
-      return "is resumed";
+      return "was resumed";
     case "replanned":
-      return `waits for ${timeOf(change.nextWall)} now, because the leader's clock stepped back`;
+      return `was rescheduled for ${timeOf(change.nextWall)}, because the leader's clock jumped backward`;
     case "ran":
-      return `runs outside its plan, in job ${change.job}`;
+      return `was triggered manually as job ${change.job}`;
     case "removed":
-      return "is removed";
+      return "was removed";
     default:
       return change satisfies never;
   }

@@ -13,7 +13,7 @@ interface Words {
 export function serviceWords(note: ServiceNote): Words {
   const { record, change, audited } = note;
   const by = audited && "by" in change ? change.by : "";
-  const text = `Service ${record.name} ${whatHappened(note)}${by && `, as ${whom(by)} asked`}`;
+  const text = `Service ${record.name} ${whatHappened(note)}${by && `, requested by ${whom(by)}`}`;
   const isWorrying = change.kind === "rolledBack" || change.kind === "replacing";
   const level = change.kind === "failed" ? "bad" : isWorrying ? "warn" : "info";
   return { text, level, ...(by && { by }) };
@@ -23,29 +23,29 @@ function whatHappened({ record, change }: ServiceNote): string {
   const { min, max, wanted } = record.replicas;
   switch (change.kind) {
     case "deployed":
-      return `deploys v${change.version}`;
+      return `is deploying v${change.version}`;
     case "rolledBack":
-      return `goes back to v${change.version}`;
+      return `is rolling back to v${change.version}`;
     case "promoted":
-      return `has v${change.version} as its current version`;
+      return `promoted v${change.version} to the current version`;
     case "failed": {
       const why = record.versions.find(({ number }) => number === change.version)?.failure?.text;
-      const rest = record.current === 0 ? "" : `; it stays at v${record.current}`;
-      return `gives up v${change.version}: ${why ?? "it did not start"}${rest}`;
+      const rest = record.current === 0 ? "" : `; it remains at v${record.current}`;
+      return `abandoned v${change.version}: ${why ?? "it did not start"}${rest}`;
     }
     case "set": {
       const routes = record.routes.map(({ host, path }) => host + path).join(" ");
       const count = min === max ? `${min}` : `${min} to ${max}`;
-      return `has ${count} ${max === 1 ? "replica" : "replicas"} and ${routes ? `answers at ${routes}` : "no route"}`;
+      return `has ${count} ${max === 1 ? "replica" : "replicas"} and ${routes ? `serves ${routes}` : "no route"}`;
     }
     case "scaled":
-      return `scales from ${change.from} to ${wanted} ${wanted === 1 ? "replica" : "replicas"}: ${change.why}`;
+      return `scaled from ${change.from} to ${wanted} ${wanted === 1 ? "replica" : "replicas"}: ${change.why}`;
     case "replacing":
-      return `replaces replica ${change.task} of v${change.version}, which is sick`;
+      return `is replacing unhealthy replica ${change.task} of v${change.version}`;
     case "removing":
       return "is being removed";
     case "removed":
-      return "is gone";
+      return "was removed";
     case "noted":
       return "is unchanged";
     default:

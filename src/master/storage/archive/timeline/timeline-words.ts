@@ -34,9 +34,9 @@ export function noteWords(
     case "worker.joined":
       return ofWorker(note.worker, kind, "info", "has joined");
     case "worker.back":
-      return ofWorker(note.worker, kind, "info", "is back and takes work");
+      return ofWorker(note.worker, kind, "info", "is back and accepting work");
     case "worker.suspect":
-      return ofWorker(note.worker, kind, "warn", "is not responding and gets no new work");
+      return ofWorker(note.worker, kind, "warn", "is not responding and receives no new work");
     case "worker.draining": {
       const why = note.reason === "" ? "" : `: ${note.reason}`;
       const text = note.done ? "is drained and has no tasks left" : `is draining${why}`;
@@ -50,27 +50,27 @@ export function noteWords(
       return { ...ofWorker(worker, kind, "bad", `is lost: ${reason}${held(tasks)}`), facts };
     }
     case "job.cancelled": {
-      const text = `Job ${job.id} is stopped: ${stoppedText(note)}`;
+      const text = `Job ${job.id} was stopped: ${stoppedText(note)}`;
       return { ...nobody, kind, level: "warn", text, job: job.id, queue: job.queue };
     }
     case "queue.changed":
       return queueWords(note.queue, note.before, note.after);
     case "master.elected":
-      return ofMaster(note.master, kind, "info", `leads in term ${note.term}`);
+      return ofMaster(note.master, kind, "info", `became the leader in term ${note.term}`);
     case "master.joined":
-      return ofMaster(note.master, kind, "info", "stands by");
+      return ofMaster(note.master, kind, "info", "joined as a standby");
     case "master.left":
       return ofMaster(
         note.master,
         kind,
         "warn",
-        "has been away so long that the cluster no longer waits for it",
+        "has been down for so long that the cluster no longer waits for it",
       );
     case "master.resigned": {
       const text =
         note.to === null
-          ? "stops, with no standby to take over"
-          : `hands over leadership to ${note.to}`;
+          ? "stopped with no standby to take over"
+          : `handed over leadership to ${note.to}`;
       return ofMaster(note.master, kind, "info", text);
     }
     case "cluster.braked":
@@ -157,19 +157,19 @@ function queueWords(queue: string, before: QueueFacts | null, after: QueueFacts)
 function changesOf(before: QueueFacts, after: QueueFacts): string[] {
   const changes: string[] = [];
   if (after.paused && !before.paused) {
-    changes.push(after.pausedReason === "" ? "is paused" : `is paused (${after.pausedReason})`);
+    changes.push(after.pausedReason === "" ? "was paused" : `was paused (${after.pausedReason})`);
   }
-  if (before.paused && !after.paused) changes.push("is resumed");
+  if (before.paused && !after.paused) changes.push("was resumed");
   if (after.weight !== before.weight) changes.push(`has weight ${after.weight}`);
   if (after.runningMax !== before.runningMax) changes.push(`runs ${atMost(after.runningMax)}`);
-  if (after.queuedMax !== before.queuedMax) changes.push(`holds ${atMost(after.queuedMax)}`);
+  if (after.queuedMax !== before.queuedMax) changes.push(`queues ${atMost(after.queuedMax)}`);
   if (starts(after) !== starts(before)) changes.push(starts(after));
-  if (keepText(after) !== keepText(before)) changes.push(`keeps jobs ${keepText(after)}`);
+  if (keepText(after) !== keepText(before)) changes.push(`retains jobs ${keepText(after)}`);
   return changes;
 }
 
 function starts({ rate }: QueueFacts): string {
-  return rate ? `starts ${rateWords(rate)}` : "has no rate";
+  return rate ? `is limited to ${rateWords(rate)}` : "has no rate limit";
 }
 
 function atMost(limit: number): string {
@@ -196,7 +196,7 @@ export function endedWords(
     counts.cancelled > 0 ? `${counts.cancelled} cancelled` : "",
   ].filter((part) => part !== "");
   const more = parts.length === 0 ? "" : `, ${parts.join(", ")}`;
-  const text = `Job ${id} ${state === "cancelled" ? "is cancelled" : state}: ${plural(tasks, "task")}${more}`;
+  const text = `Job ${id} ${state === "cancelled" ? "was cancelled" : state}: ${plural(tasks, "task")}${more}`;
   const level = state === "succeeded" ? "info" : state === "failed" ? "bad" : "warn";
   return { ...nobody, kind: "job.ended", level, text, job: id, queue };
 }
@@ -241,11 +241,11 @@ function messageOf(error: Uint8Array | null): string {
 function appWords(note: AppNote): TimelineEvent {
   const { about: kind, app, version } = note;
   if ("worker" in note) {
-    const row = ofWorker(note.worker, kind, "info", `runs version ${version} of ${app}`);
+    const row = ofWorker(note.worker, kind, "info", `is running version ${version} of ${app}`);
     return { ...row, facts: { version } };
   }
-  const what = note.isNew ? `came with ${plural(note.tasks, "task")}` : "is current again";
-  const after = note.before === "" ? "" : `, in place of ${note.before}`;
+  const what = note.isNew ? `was deployed with ${plural(note.tasks, "task")}` : "is current again";
+  const after = note.before === "" ? "" : `, replacing ${note.before}`;
   return { ...nobody, kind, level: "info", text: `Version ${version} of ${app} ${what}${after}` };
 }
 
@@ -253,7 +253,7 @@ function appWords(note: AppNote): TimelineEvent {
 
 const names: Partial<Record<EventKind, string>> = {
   "job.created": "jobs were submitted",
-  "job.ended": "jobs ended",
+  "job.ended": "jobs finished",
   "job.cancelled": "jobs were stopped",
   "attempt.failed": "attempts failed",
   "data.named": "names were changed",
@@ -266,13 +266,13 @@ export function manyWords(
   by: string,
 ): TimelineEvent {
   const what = omitted(kind, by);
-  const text = `More than ${most} ${what} within ${seconds} s: the rest are left out`;
+  const text = `More than ${most} ${what} within ${seconds} s: the rest are omitted`;
   return { ...nobody, kind, level: "info", text, ...(by && { by }) };
 }
 
 export function leftWords(kind: EventKind, left: number, by: string): TimelineEvent {
   const what = omitted(kind, by);
-  const text = `${count(left)} more ${what} and ${left === 1 ? "is" : "are"} left out here`;
+  const text = `${count(left)} more ${what} and ${left === 1 ? "is" : "are"} omitted here`;
   return { ...nobody, kind, level: "info", text, ...(by && { by }) };
 }
 

@@ -15,7 +15,7 @@ export function troubleWords({ trouble, until }: TroubleNote): Words {
   const said = text.replace(/\.$/, "");
   return {
     level: until === null ? level : "info",
-    text: until === null ? said : `This ended after ${took(until - since)}: ${said}`,
+    text: until === null ? said : `Resolved after ${took(until - since)}: ${said}`,
     worker: subject === "worker" ? about : "",
     queue: subject === "queue" ? about : "",
     master: subject === "master" ? about : "",
