@@ -105,7 +105,7 @@ test("only a grant for calls at this worker process opens a replica, and only by
   replica.server.on("connection", () => connections++);
   const { worker, key, id } = await workerWith(replica.local);
   const grants = {
-    "does not accept the grant": [
+    "rejected the grant": [
       "",
       makeGrant(workerKey("token", "other", 1), { to: "g1", what: "calls" }),
     ],

@@ -72,13 +72,13 @@ test.each([
   ["..%2Fx", "1", "mistaken for a path"],
   ["a%0Ab", "1", "control characters"],
   ["x?for=soon", "1", "not a duration"],
-  ["x?for=0", "1", "no time"],
+  ["x?for=0", "1", "greater than zero"],
   ["x?until=1d", "1", "unknown field: until"],
-  ["x", "{", "not JSON"],
-  ["x", "", "not JSON"],
-  ["x", " ".repeat(5 * 2 ** 20), "at most 4 MiB"],
+  ["x", "{", "not valid JSON"],
+  ["x", "", "not valid JSON"],
+  ["x", " ".repeat(5 * 2 ** 20), "is limited to 4 MiB"],
   ["x?as=line", '@{"value":1,"refs":[]}', "stored is missing"],
-  ["x", JSON.stringify(tag("../up", "")), "cannot be the name of a file"],
+  ["x", JSON.stringify(tag("../up", "")), "is not a valid file name"],
   ["x", JSON.stringify(tag("genome.fa", "never")), "genome.fa is no longer stored."],
 ])("a bad request to keep %s is refused with its reason (%#)", async (path, body, why) => {
   expect((await put(path, body)).json["detail"]).toContain(why);

@@ -188,7 +188,7 @@ describe("tenants", () => {
     const job = cluster.job(cluster.add("b", 3).length + 101);
     const { state, time } = cluster;
     expect(explain(state, job, 0, time).reasons.map(({ text }) => text)).toContain(
-      'Tenants take turns, and 3 jobs of queue "q" with the same needs go first.',
+      'Tenants are served round-robin, and 3 jobs in queue "q" with the same needs are ahead of it.',
     );
     expect(outlook(state, job, 0, time).line).toMatchObject({ tasks: 5, jobs: 3 });
     cluster.setQueue({}, false);

@@ -41,7 +41,7 @@ test("a delay that is over does not end the wait for another job", () => {
   const after = [{ job: cluster.submit().id, mode: "all" } as const];
   const job = cluster.submit({ spec: { delayMs: hour, after } });
   expect(gain(cluster, hour)).toEqual(["delayEnded"]);
-  expect(cluster.why(job)).toContain("It waits for job");
+  expect(cluster.why(job)).toContain("It is waiting for job");
 });
 
 test("of a debounced burst, only the last job comes due", () => {

@@ -134,7 +134,8 @@ describe("a call by name", () => {
   it("is told which names there are: as a problem, or as text in a browser", async () => {
     const { port } = await cluster();
     const headers = { "skein-to": "<b>", ...key };
-    const detail = 'Nothing here answers to "<b>". There are: api, hidden, square, web.';
+    const detail =
+      'No service or function is named "<b>". Available services: api, hidden, square, web.';
     const problem = await ask(port, { headers });
     expect([problem.headers["skein-error"], problem.json()["detail"]]).toEqual([
       "unknown_service",

@@ -82,7 +82,10 @@ export class AuthCheck {
       return { error: unknownService(name, directory.names) };
     }
     if (fn !== undefined && request.method !== "POST") {
-      return malformed("A function must be called with POST.", "Send its input as a single JSON value.");
+      return malformed(
+        "A function must be called with POST.",
+        "Send its input as a single JSON value.",
+      );
     }
     return { service, fn: fn === undefined ? undefined : name, hasKey: true };
   }

@@ -201,7 +201,9 @@ function notReady(reason: string): Refusal {
 
 function noTunnels(): Refusal {
   const hint = "Send the request directly to the gateway instead of using it as a proxy.";
-  return { error: new SkeinError("bad_request", "The gateway does not support CONNECT.", { hint }) };
+  return {
+    error: new SkeinError("bad_request", "The gateway does not support CONNECT.", { hint }),
+  };
 }
 
 function unparsed(cause: NodeJS.ErrnoException): Refusal {

@@ -78,7 +78,10 @@ describe("a gateway without a leader", () => {
     leader.error = undefined;
     await leader.publish();
     expect((await ask(port)).status).toBe(404);
-    expect(lines).toEqual(["the gateway gets no table, and keeps asking", "the leader answers"]);
+    expect(lines).toEqual([
+      "failed to fetch the routing table; retrying",
+      "connection to the leader restored",
+    ]);
   });
 
   it("ends if its token has ended", async () => {

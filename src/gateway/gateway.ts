@@ -149,7 +149,10 @@ class RunningGateway implements Gateway {
 
   #take(table: Table): void {
     if (!this.#balancer.take(table)) return;
-    this.#log.debug("routing table updated", { index: table.index, services: table.services.length });
+    this.#log.debug("routing table updated", {
+      index: table.index,
+      services: table.services.length,
+    });
     this.#connections.sweep();
     this.#front.tableCame();
     this.#onReady();

@@ -263,7 +263,7 @@ describe("a response", () => {
   it.each([
     ["another protocol", "SSH-2.0-OpenSSH\r\n", "does not begin with a status line"],
     ["two lengths", ok("Content-Length: 2", "Transfer-Encoding: chunked"), "length twice"],
-    ["an unasked 101", head("HTTP/1.1 101 Switching"), "nobody asked for"],
+    ["an unasked 101", head("HTTP/1.1 101 Switching"), "unexpected 101"],
   ])("becomes a 502 that names the fault if it is %s", async (_, response, fault) => {
     const { status, json } = await ask((await answering(response)).port);
     expect([status, json()["detail"]]).toEqual([502, expect.stringContaining(fault)]);

@@ -82,7 +82,7 @@ describe("a call goes to another replica with its whole body", () => {
     );
     await heal();
     dying.kill();
-    await unsafe.gets("web/0 ended while it had this POST");
+    await unsafe.gets("web/0 exited while handling this POST");
     safe.send("ef");
     await safe.gets('"body":"cdef"');
   });
@@ -165,7 +165,9 @@ describe("a side that stalls", () => {
     const { port, replica, later } = await stalling(() => {});
     const client = new RawClient(port, request);
     await once(replica.server, "request");
-    await later(() => expect(client.received).toMatch(/^HTTP\/1.1 504 .*web\/0 did not begin/s));
+    await later(() =>
+      expect(client.received).toMatch(/^HTTP\/1.1 504 .*web\/0 did not start responding/s),
+    );
   });
 
   it("gives a 408 if it is a client with half a body, and others are served meanwhile", async () => {

@@ -18,7 +18,9 @@ export async function dialThroughWorker(
   signal: AbortSignal,
 ): Promise<Socket> {
   if (worker.via === "") {
-    throw new Error(`the leader cannot reach the port of worker ${worker.id}, so it has no known address`);
+    throw new Error(
+      `the leader cannot reach the port of worker ${worker.id}, so it has no known address`,
+    );
   }
   const dialer = dialers.get(worker) ?? new Dialer({ pin: worker.pin || undefined });
   dialers.set(worker, dialer);
@@ -47,7 +49,11 @@ function upgrade(socket: Socket, { id, grant }: TableWorker, replica: string): P
         resolve();
       })
       .on("response", ({ statusCode = 0 }: IncomingMessage) => {
-        reject(new Error(`worker ${id} ${refusals[statusCode] ?? `responded with status ${statusCode}`}`));
+        reject(
+          new Error(
+            `worker ${id} ${refusals[statusCode] ?? `responded with status ${statusCode}`}`,
+          ),
+        );
       })
       .on("error", reject)
       .end();

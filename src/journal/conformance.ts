@@ -18,13 +18,19 @@ import type { EncodedBatch, JournalUsage } from "./journal.ts";
 export const journalCases: readonly JournalCase[] = [
   { name: "an empty journal has head 0 and nothing to read", run: empty },
   { name: "indexes are contiguous from 1 and bytes are returned unchanged", run: contiguous },
-  { name: "an append at an existing index conflicts and leaves the batch unchanged", run: fenceByIndex },
+  {
+    name: "an append at an existing index conflicts and leaves the batch unchanged",
+    run: fenceByIndex,
+  },
   { name: "an older term is a conflict, an equal or higher one is not", run: fenceByTerm },
   { name: "of 32 appenders exactly one wins each slot", run: race },
   { name: "an identical batch sent twice is recognized by its id", run: sentAgain },
   { name: "a batch that is too large is rejected and nothing is stored", run: tooLarge },
   { name: "the caller's bytes are neither changed nor detached", run: bytesStayTheCallers },
-  { name: "a reader concurrent with the appender sees every batch once, in order", run: readWhileAppending },
+  {
+    name: "a reader concurrent with the appender sees every batch once, in order",
+    run: readWhileAppending,
+  },
   { name: "a read of a few bytes returns at least one batch", run: readLimits },
   { name: "reading below the trim point reports that the batches were trimmed", run: trims },
   { name: "a trim never removes the head", run: trimPastHead },
@@ -410,7 +416,9 @@ function bell() {
     },
     next: (): Promise<void> => {
       const rung = new Promise<void>((resolve) => waiting.push(resolve));
-      const late = delay(ringMsMax).then(() => assert.fail(`no notification within ${ringMsMax} ms`));
+      const late = delay(ringMsMax).then(() =>
+        assert.fail(`no notification within ${ringMsMax} ms`),
+      );
       return Promise.race([rung, late]);
     },
   };

@@ -316,7 +316,9 @@ async function answered<T>(work: Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof JournalHalt || error instanceof EngineUnavailable) throw error;
     const { message } = asError(error);
-    throw new EngineUnavailable(`failed to read the journal from etcd: ${message}`, { cause: error });
+    throw new EngineUnavailable(`failed to read the journal from etcd: ${message}`, {
+      cause: error,
+    });
   }
 }
 

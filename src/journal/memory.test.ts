@@ -105,8 +105,10 @@ describe("openJournal", () => {
   });
 
   it("names the engines it knows when asked for another", async () => {
-    await expect(openJournal("redis://host")).rejects.toThrow(/the engines are memory, sqlite/);
-    await expect(openJournal("sqlite:")).rejects.toThrow(/names no path/);
+    await expect(openJournal("redis://host")).rejects.toThrow(
+      /the supported engines are memory, sqlite/,
+    );
+    await expect(openJournal("sqlite:")).rejects.toThrow(/has no path/);
     await expect(openJournal("journal.db")).rejects.toThrow(/sqlite:\/var\/lib/);
   });
 });

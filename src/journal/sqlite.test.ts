@@ -278,7 +278,7 @@ describe("the preflight of a SQLite journal", () => {
     const path = join(freshFolder(), "journal.db");
     const journal = await at(path, { testing: { fileSystemType: 0x01021994 } });
     expect(journal.inMemory).toBe("tmpfs");
-    expect(journal.notes.join()).toContain("lost at a reboot");
+    expect(journal.notes.join()).toContain("lost on reboot");
   });
 
   it("is unavailable while another process keeps the file locked: that passes", async () => {
@@ -288,7 +288,7 @@ describe("the preflight of a SQLite journal", () => {
     try {
       holder.exec("BEGIN IMMEDIATE");
       const opened = at(path);
-      await expect(opened).rejects.toThrow(/another process keeps it locked/);
+      await expect(opened).rejects.toThrow(/it is locked/);
       await expect(opened).rejects.toThrow(EngineUnavailable);
     } finally {
       holder.close();

@@ -159,7 +159,9 @@ async function loadFolder(options: MasterOptions, opening: Closer) {
   const stopped = oneReason();
   const halt = (why: Error) => {
     const todo = "Repair and remount it (`dmesg` shows the cause), then start this master";
-    const disk = isReadOnly(dir.own) ? `the disk containing ${dir.own} is read-only. ${todo}.` : undefined;
+    const disk = isReadOnly(dir.own)
+      ? `the disk containing ${dir.own} is read-only. ${todo}.`
+      : undefined;
     options.log.error("master stopping", { error: why, ...(disk && { disk }) });
     stopped.say(disk ?? why.message);
   };

@@ -69,7 +69,7 @@ test("a clone is told both addresses however often it tries, and never displaces
     expect(clone.told.at(-1)).toEqual({
       kind: "refuse",
       code: "worker_id_in_use",
-      message: `Worker id "cloned" is used at ${original.address} and at ${clone.address}. The first, process 1 on box, answers and keeps it.`,
+      message: `Worker id "cloned" is in use at both ${original.address} and ${clone.address}. The first, process 1 on box, is still responding and keeps the id.`,
     });
   }
   expect(original.socket.readyState).toBe(WebSocket.OPEN);
@@ -102,7 +102,7 @@ test("one life that registers again keeps its task, and no log reader waits for 
   await vi.waitUntil(() => first.kinds().includes("logRequest"), patiently);
 
   const second = await dial("moved", 1);
-  expect(await (await reading).text()).toContain("session was cut");
+  expect(await (await reading).text()).toContain("session was lost");
   const start = second.told.find(({ kind }) => kind === "start");
   expect(start).toMatchObject({ ranges: [{ attempt: 1 }] });
   expect(second.kinds()).not.toContain("refuse");

@@ -123,7 +123,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
       await page.getByText("Cancel 2 jobs?").waitFor();
       ids.push(await more());
       await page.getByRole("button", { name: "Cancel 2 jobs" }).click();
-      await page.getByText("3 jobs match, not 2: nothing was done.").waitFor();
+      await page.getByText("3 jobs match, not 2. Nothing was changed.").waitFor();
       await page.getByRole("button", { name: "Cancel 3 jobs" }).click();
       await page.getByText("3 done, 0 failed.").waitFor();
       expect(await states(ids)).toEqual(["cancelled", "cancelled", "cancelled"]);

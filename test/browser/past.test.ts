@@ -193,9 +193,9 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     const alert = page.getByRole("alert");
     await go(page, "/workers?at=2020-01-01T00:00:00Z");
     await alert.getByText(/history of .* begins/).waitFor();
-    await alert.getByText("Ask for a later moment").waitFor();
+    await alert.getByText("Specify a later time").waitFor();
     await go(page, then(`/jobs/${night.later}`));
-    await alert.getByText("after that moment").waitFor();
+    await alert.getByText("after the requested time").waitFor();
     await follow(page, "Show it as it is now");
     await page.getByRole("heading", { name: "upload" }).waitFor();
 

@@ -72,7 +72,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
         ["/", "stuck"],
         ["/services", "stuck"],
         [`/jobs/${version?.job}`, "of the service"],
-        ["/services/stuck", "Add a worker that has room"],
+        ["/services/stuck", "Add a worker with enough capacity"],
         ["/services/web", "v1 listens"],
       ] as const) {
         await go(page, path);
@@ -89,7 +89,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
   test("the overview leads to a service that has failed, though no job was ever submitted", async () => {
     const page = await dashboard.page();
     const attention = page.getByRole("region", { name: "Needs attention" });
-    await attention.getByRole("link", { name: /broken has no version that works/ }).click();
+    await attention.getByRole("link", { name: /broken has no working version/ }).click();
     await page.getByRole("heading", { level: 1, name: "broken" }).waitFor();
     await page.getByRole("region", { name: "Why" }).getByText("skein logs broken").waitFor();
   });

@@ -86,12 +86,7 @@ async function worksOn(): Promise<void> {
 test.each([
   ["an older protocol", { protocol: [0, 0], version: "0.0.1" }, "protocol_version", "0 to 0"],
   ["a newer protocol", { protocol: [7, 9], version: "9.0.0" }, "protocol_version", "7 to 9"],
-  [
-    "another journal",
-    { journalId: "z".repeat(20) },
-    "foreign_journal",
-    "data directory of its own",
-  ],
+  ["another journal", { journalId: "z".repeat(20) }, "foreign_journal", "its own data directory"],
 ])("a worker of %s is refused, with the reason", async (_, hello, code, words) => {
   const { messages } = await worker({ hello });
   const refusal = messages.find(({ kind }) => kind === "refuse");
@@ -103,8 +98,8 @@ const noBytes = Uint8Array.of(0xc1, 0xff, 1, 2);
 const infinite = { job: 1, first: 0, count: 2 ** 40, attempt: 1 };
 
 test.each<[string, Script, RegExp]>([
-  ["bytes that are no frame", { bytes: noBytes }, /frame could not be read/],
-  ["a frame that is a number", { bytes: encode(5) }, /a frame is \[n, ack, messages\]/],
+  ["bytes that are no frame", { bytes: noBytes }, /failed to parse a frame/],
+  ["a frame that is a number", { bytes: encode(5) }, /a frame must be \[n, ack, messages\]/],
   ["a frame out of order", { bytes: encode([7, 0, []]) }, /frame 7 after 0/],
   [
     "a list that claims 4 billion items",

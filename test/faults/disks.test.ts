@@ -27,7 +27,9 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     );
     await until(async () => (await job.view()).counts.succeeded > 2);
     disk?.fill();
-    await until(async () => (await job.why(count - 1)).verdict.includes("Nothing is started"));
+    await until(async () =>
+      (await job.why(count - 1)).verdict.includes("No work is being started"),
+    );
     expect(await job.why(count - 1)).toMatchObject({ forecast: null, change: [] });
     const before = (await job.view()).counts.succeeded;
     const refused = skein.client.submit({ spec: command, inputs: [null] }, { retryMs: 0 });
@@ -38,7 +40,7 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     expect(results).toHaveLength(count);
     expect(before).toBeLessThan(count);
     // The master backed off, so it logged only about one line every two seconds.
-    expect(cluster.stderr.match(/the state is built again/g)?.length ?? 0).toBeLessThan(60);
+    expect(cluster.stderr.match(/rebuilding state/g)?.length ?? 0).toBeLessThan(60);
     await cluster.killWorker("w1");
     rmSync(elsewhere, { recursive: true, force: true });
   });
@@ -54,7 +56,7 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     disk?.fill();
     const job = await skein.map(square, [1, 2, 3, 4]);
     const held = run(cluster, "run", "--", "sh", "-c", "echo held; exit 5");
-    const said = "Worker w1 can start nothing now: its disk is full";
+    const said = "Worker w1 cannot start tasks: its disk is full";
     await until(async () => (await skein.client.status()).verdict.includes(said));
     // The worker's complaint is shown at once. The tasks that it gives back need a commit first.
     await expect.poll(async () => (await job.view()).counts).toMatchObject({ ready: 4, failed: 0 });
@@ -129,7 +131,7 @@ describe("a master that is started on", () => {
 
   test("a damaged newest snapshot takes the one before it, and says so", async () => {
     const { ready, stderr } = await startOn((own) => flip(snapshotsIn(own).at(-1) ?? ""));
-    expect(stderr).toMatch(/a snapshot cannot be used.*is damaged/);
+    expect(stderr).toMatch(/snapshot is unusable.*is corrupt/);
     expect(ready).toBe(true);
   });
 
@@ -147,7 +149,7 @@ describe("a master that is started on", () => {
     [
       "a journal that was cut",
       () => truncateSync(join(copy, "journal.db"), 12_288),
-      /journal is damaged|malformed/,
+      /journal is corrupt|malformed/,
     ],
     ["a journal of another cluster", () => rmSync(join(copy, "journal.db")), /belongs to journal/],
     [

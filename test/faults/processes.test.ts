@@ -78,7 +78,7 @@ test("two workers alive with one id, elsewhere: one is told both addresses, task
   const oneEnds = until(() => [first, twin.child].some(({ exitCode }) => exitCode !== null));
   await oneEnds;
   const words = twin.child.exitCode === null ? cluster.stderr : twin.stderr;
-  expect(words).toMatch(/worker_id_in_use[^]*127\.0\.0\.1:\d+ and at 127\.0\.0\.1:\d+/);
+  expect(words).toMatch(/worker_id_in_use[^]*127\.0\.0\.1:\d+ and 127\.0\.0\.1:\d+/);
   expect(await skein.run(square, 4)).toBe(16);
   twin.child.kill("SIGKILL");
   await twin.ended();
@@ -90,7 +90,7 @@ test("a worker with a wrong token ends, and says what opens the door", async () 
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "nonsense" };
   const args = ["worker", "--data", folder, "--id", "stranger", "--log-format", "text"];
   const { code, stderr } = await ends(args, env);
-  expect(stderr).toContain("token is not this cluster's");
+  expect(stderr).toContain("token does not belong to this cluster");
   expect(stderr).toContain("SKEIN_TOKEN");
   expect(code).toBe(4);
 });

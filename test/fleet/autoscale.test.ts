@@ -63,7 +63,7 @@ describe.skipIf(!mayNetwork)("a pool of hosts (needs root and namespaces)", () =
     const why = async () => (await client.serviceWhy("web")).verdict;
     await expect
       .poll(why)
-      .toMatch(/No worker has joined\. Pool gpu has asked for \d machines? \(gpu-1/);
+      .toMatch(/No worker has joined\. Pool gpu has requested \d machines? \(gpu-1/);
     const [b, c] = [await network.add("borealis"), await network.add("cygnus")];
     const first = await boot("gpu-1", b);
     const again = await c.skein(["join", "--pool", "gpu"], first.line);

@@ -184,7 +184,7 @@ describe.skipIf(!mayRun || !helm.path)(
       }
       producer.child.stdin?.end();
       expect(await producer.ended(), producer.stderr).toBe(0);
-      expect(fresh.process.stderr).toMatch(/stands for election.*resigned/);
+      expect(fresh.process.stderr).toMatch(/campaigning for leadership.*resigned/);
 
       worker?.process.signal("SIGTERM");
       const seen = () => skein(`worker get ${worker?.host.name} --json`);

@@ -157,8 +157,8 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await moveUntil("closed");
     await take();
     const before = await stored();
-    await expect(move()).rejects.toThrow("Something else has written");
-    await expect(move(`${url}-other`)).rejects.toThrow("has begun to move to");
+    await expect(move()).rejects.toThrow("Another program has written");
+    await expect(move(`${url}-other`)).rejects.toThrow("is already being moved to");
     expect(await stored()).toEqual(before);
     await clear();
     await move();
@@ -171,7 +171,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     };
     await expect(copy.move(original.url, interrupt)).rejects.toThrow("interrupted");
     await original.move();
-    await expect(copy.move(original.url)).rejects.toThrow("Something else has written");
+    await expect(copy.move(original.url)).rejects.toThrow("Another program has written");
   });
 
   test("a repeated move changes nothing, even after a trim, and never begins a lost journal again", async () => {
@@ -267,7 +267,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
   test.each([
     ["etc://ana:sesame@HOST/skein", "begins with postgres://, etcd://"],
     ["etcd://ana:sesame/sesame@HOST/skein", "percent-encoded"],
-    ["etcd://ana:sesame@HOST", "no prefix"],
+    ["etcd://ana:sesame@HOST", "no key prefix"],
     ["etcds://ana:sesame@HOST/skein?ca=absent.pem", "absent.pem"],
   ])("the URL %s is refused in words, and nothing moves", async (url, words) => {
     const { dataDir, sqlite } = oldCluster();

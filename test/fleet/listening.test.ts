@@ -10,7 +10,7 @@ const leads = (host: Host) => eventually(async () => (await host.client().status
 
 async function masterOn(host: Host, ...args: string[]) {
   const master = host.start(["master", "--log-format", "text", ...args]);
-  await master.says(/a leader is elected/);
+  await master.says(/leader elected/);
   return master;
 }
 
@@ -131,6 +131,6 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     const master = await masterOn(a, "--listen");
     await master.says(/no network address[^]*master ready {2}https:\/\/atlas:7420/);
     changeAddress(a, a.address);
-    await master.says(/new address.*skein join 10.77.0.1/);
+    await master.says(/address has changed.*skein join 10.77.0.1/);
   });
 });

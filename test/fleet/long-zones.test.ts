@@ -7,7 +7,8 @@ import { expect, test } from "vitest";
 import { mayNetwork, Network } from "../tools/hosts.ts";
 import { eventually, invite, joinAsWorker } from "./fleet.ts";
 
-const sentence = /3 of 4 workers fell silent, all in zone b\. Their work waits until [\d:]{8} UTC/;
+const sentence =
+  /3 of 4 workers stopped responding, all in zone b\. Their work will not be reassigned until [\d:]{8} UTC/;
 const onAtlas = ["atlas", "atlas", "atlas"];
 const onBorealis = ["borealis", "borealis", "borealis"];
 

@@ -32,7 +32,7 @@ describe.skipIf(!mayRun)("masters that join (needs root and namespaces, and an e
   test("etcd refuses a client without a certificate", async () => {
     const url = readFileSync(join(atlas.dataDir, "journal"), "utf8").replace(/&cert.*/s, "");
     const words = ["journal", "move", url, "--data", join(cassini.home, "other")];
-    expect(outcomeOf(await cassini.skein(words))).toContain("no member of etcd can be used");
+    expect(outcomeOf(await cassini.skein(words))).toContain("no etcd member is usable");
   });
 
   test("a living master's name and another cluster's directory are refused, and cost no use", async () => {
@@ -56,7 +56,9 @@ describe.skipIf(!mayRun)("masters that join (needs root and namespaces, and an e
     const files = ["client.pem", "client.key"].map((name) => join(etcdFilesOf(borealis), name));
     for (const file of files) renameSync(file, `${file}.away`);
     const refused = await borealis.skein([...line, "--workers", "0"]);
-    expect(outcomeOf(refused)).toMatch(/client\.pem, .*client\.key.*no new invitation/);
+    expect(outcomeOf(refused)).toMatch(
+      /client\.pem, .*client\.key.*does not need a new invitation/,
+    );
     for (const file of files) renameSync(`${file}.away`, file);
     // A try that was killed between two copies has a snapshot and no archive.
     const own = join(borealis.dataDir, "masters", "borealis");

@@ -55,7 +55,11 @@ describe.skipIf(findEtcd() === undefined)(
       await b.says("leave", 3, "skein journal move sqlite");
       await b.says("journal move sqlite", 5, "Master b runs");
       await second.stop();
-      await b.says("journal move sqlite", 5, "Other masters still run: m1 at https://127.0.0.1");
+      await b.says(
+        "journal move sqlite",
+        5,
+        "Other masters are still running: m1 at https://127.0.0.1",
+      );
       await first.stop();
       await using cutOff = await openJournal(url);
       await b.says("journal move sqlite", 0, "b is the only master");
@@ -95,7 +99,7 @@ describe.skipIf(findEtcd() === undefined)(
       await still.stop();
       for (const step of ["closed", "begun"] as const) {
         await moveUntil(step);
-        await expect(again.a()).rejects.toThrow("run `skein journal move sqlite` again");
+        await expect(again.a()).rejects.toThrow("rerun `skein journal move sqlite`");
       }
       await a.says("journal move sqlite", 0, "m1 is the only master");
       const { client } = await again.a();
@@ -123,14 +127,14 @@ describe.skipIf(findEtcd() === undefined)(
 
       await etcd.kill(0);
       await Promise.all([etcd.restart(1), etcd.restart(2)]);
-      await expect(again.b()).rejects.toThrow("given up for lost");
+      await expect(again.b()).rejects.toThrow("presumed lost");
       await survivor.stop();
       // At another port, the survivor is as good as cut off for the master that comes back.
       await using unseen = await startMaster({ dataDir: a.dataDir, port: 0, log });
       await again.b();
       expect(await unseen.closed).toContain("Master b at https://127.0.0.1");
       await unseen.stop();
-      await expect(again.a()).rejects.toThrow("given up for lost");
+      await expect(again.a()).rejects.toThrow("presumed lost");
     });
   },
 );

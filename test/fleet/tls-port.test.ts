@@ -119,14 +119,14 @@ test("a standby that slept through --new-key stops, and says why", async () => {
   await listening(dir, { newKey: true });
   standby.child.kill("SIGCONT");
   expect(await standby.ended()).toBe(70);
-  expect(standby.stderr).toMatch(/the cluster has a new key.*Copy tls.key and token/);
+  expect(standby.stderr).toMatch(/the cluster's key has changed.*Copy tls.key and token/);
 });
 
 test("a directory of 0.1.0 listens once no old master runs, and old programs go on", async () => {
   using old = installRelease("0.1.0");
   const dir = newFolder();
   const oldMaster = started(["master", "--data", dir, "--port", "0"], old.cli);
-  await oldMaster.says(/a leader is elected/);
+  await oldMaster.says(/leader elected/);
   await started(["queue", "set", "night", "--data", dir, "--weight", "2"], old.cli).ended();
   await expect(listening(dir, { id: "m2" })).rejects.toMatchObject({
     code: "not_yet",

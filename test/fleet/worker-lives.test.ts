@@ -73,7 +73,7 @@ describe.skipIf(!mayNetwork).concurrent("a worker elsewhere (needs root and name
     const refused = await copy.skein(["join", "--log-format", "text"]);
     expect(refused.child.exitCode).toBe(5);
     expect(refused.stderr).toMatch(
-      /"borealis" is used at 10\.77\.0\.2:\d+ and at 10\.77\.0\.3:\d+/,
+      /"borealis" is in use at both 10\.77\.0\.2:\d+ and 10\.77\.0\.3:\d+/,
     );
     expect(refused.stderr).toMatch(/join again on the copy.*Do not run `skein leave`/);
 

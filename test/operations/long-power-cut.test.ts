@@ -58,8 +58,7 @@ test.skipIf(!mayBoot || !mayPlugIn)(
     const list = await second.skein("job", "list", "--filter", "task:seq", "--json", ...at);
     const { items } = JSON.parse(list.stdout) as { items: readonly { id: string }[] };
     const logs = await second.skein("logs", items[0]?.id ?? "", ...at);
-    const [, lost = "0"] =
-      /(\d+) of the \d+ bytes that it printed are lost/.exec(logs.stderr) ?? [];
+    const [, lost = "0"] = /(\d+) of the \d+ bytes of its output were lost/.exec(logs.stderr) ?? [];
     expect(logs.stdout.length + Number(lost)).toBe(printedBytes);
   },
 );

@@ -25,11 +25,11 @@ test("Node is upgraded under a worker: it says so, and a sound one runs its work
 
   const held = run(cluster, "run", "--", "echo", "done");
   await until(async () =>
-    /^Worker old can start nothing now: .*node is gone/.test(await verdictOf(skein)),
+    /^Worker old cannot start tasks: .*node is gone/.test(await verdictOf(skein)),
   );
   const { items } = await skein.client.jobs();
   // The worker's complaint is shown at once. The task that it gives back needs a commit first.
-  const verdict = expect.stringContaining("old: it can start nothing now");
+  const verdict = expect.stringContaining("old: it cannot start tasks");
   await expect
     .poll(() => skein.client.why(items[0]?.id ?? "", 0))
     .toMatchObject({ state: "ready", stuck: true, verdict });

@@ -79,9 +79,9 @@ test.skipIf(findEtcd() === undefined)(
     const journal = ["--id", "box", "--journal", etcd.url("/again")];
     await etcd.kill(0);
     const first = master(join(root, "a"), journal, token);
-    await first.says(/this master waits for it/);
+    await first.says(/waiting for the journal to become available/);
     await etcd.restart(0);
-    await first.says(/this master leads/);
+    await first.says(/became the leader/);
     const second = master(join(root, "b"), journal, token);
     const gaveWay = await Promise.race(
       [first, second].map(async (said) => {
@@ -90,7 +90,7 @@ test.skipIf(findEtcd() === undefined)(
       }),
     );
     expect(gaveWay.stderr).toMatch(
-      /Another master box works for this cluster|two processes run as master box/,
+      /Another master with the id box is already serving this cluster|two processes are running as master box/,
     );
     const other = gaveWay === first ? second : first;
     expect(other.child.exitCode).toBe(null);

@@ -237,7 +237,7 @@ test("a state that needs too much memory is refused before it is loaded, and whi
   const moments = await own.moments({ now: () => 0, freeBytes: () => 1_000_000 });
   // If this file were read, it would be found damaged, and not too large.
   flip(own.snapshot(10, "snapshots"));
-  const refusal = { code: "too_large", hint: "Ask another master with --url." };
+  const refusal = { code: "too_large", hint: "Query another master with --url." };
   await expect(moments.at({ index: 12 })).rejects.toThrow(
     /That state needs at least (1\.\d|2\.0) MiB/,
   );
@@ -251,7 +251,7 @@ test("a rebuild that is too long for one question goes on with the next", async 
   const machine = { now: () => (now += pastLimits.pastAnswerMs / 2), freeBytes: () => Infinity };
   const moments = await folder.moments(machine);
   for (const left of [19, 9]) {
-    const message = `Master m1 is still rebuilding that moment: ${left} batches are left.`;
+    const message = `Master m1 is still rebuilding that state: ${left} batches remain.`;
     await expect(moments.at({ index: 29 })).rejects.toMatchObject({ code: "overloaded", message });
     await folder.refresh(moments);
   }

@@ -44,7 +44,7 @@ test.each([
   ["job get JOB", /1 ready, 1 assigned/],
   ["task list JOB", /\/0 +assigned[^]*\/1 +ready/],
   ["task get JOB/0", /state +assigned/],
-  ["why JOB", /\/1, ready: No worker can take it now/],
+  ["why JOB", /\/1, ready: No worker can run it right now/],
   ["worker list", /active +1\/1/],
   ["worker get WORKER", /tasks +\w{8}\/0\n/],
   ["queue list", /default +open +1 +1 +1/],
@@ -79,7 +79,7 @@ test.each([
   ["what-if --until 1", 3, /between [\d-]+ [\d:]+ and [\d-]+ [\d:]+, so/],
   ["status --at 99999", 2, /Batch 99999 is in the future/],
   ["status --at noon", 2, /"noon" is not a moment/],
-  ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after that moment/],
+  ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after the requested time/],
   ["job get JOB --at 1 --wait", 2, /--wait cannot be combined with --at/],
   ["why web --waited", 2, /--waited is about a task/],
 ])("skein %s is refused", async (line, code, said) => {
@@ -98,7 +98,7 @@ test("why says of a job's tasks that they have succeeded, and that they are canc
 
 test("the answer of a master that ignores the moment is not shown", async () => {
   await using old = await fakeCluster({ "GET /v1/jobs": () => page([]) });
-  const stderr = expect.stringContaining("cannot look back");
+  const stderr = expect.stringContaining("cannot query past states");
   expect(await old.run("job list --at 2h")).toMatchObject({ code: 5, stdout: "", stderr });
 });
 

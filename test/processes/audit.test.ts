@@ -80,7 +80,7 @@ test("a backup holds no secret, and its restore keeps the audit but no token or 
   expect(await skein(admin, `restore ${file} --data ${data}`)).toContain("dropped 2 tokens");
   const restored = await master(data, "m1");
   const bo = await newUser(restored, "bo");
-  expect(await audit(bo, "ana")).toContain("ana made a token for ci: submitter");
+  expect(await audit(bo, "ana")).toContain("ana created a token for ci: submitter");
   // With the new pin the client sends the old secret, so it is the master that refuses it.
   const token = formatToken({ secret, pin: parseToken(bo.token)?.pin });
   await expect(skein({ ...bo, token }, "job list")).rejects.toThrow("exit 4");
@@ -130,7 +130,7 @@ test("a standby lists each change that a person asked for, once, under her name"
   await expect
     .poll(() => audit(standby, "ana"), patience)
     .toEqual([
-      "ana made a token for ci: submitter",
+      "ana created a token for ci: submitter",
       "ana paused queue film",
       `Job ${own} "true" was submitted by ana: 1 task`,
       `ana cancelled task ${own}/0`,
@@ -140,7 +140,7 @@ test("a standby lists each change that a person asked for, once, under her name"
       "ana uncordoned worker w1",
       "ana drained worker w1",
       "ana revoked the token of ci",
-      "ana asked for the step-down of master m1",
+      "ana requested the step-down of master m1",
     ]);
   expect(await audit(standby, "ci")).toEqual([`Job ${other} "true" was submitted by ci: 1 task`]);
   expect(await skein(standby, `events --job ${own}`)).toContain("ana cancelled task");

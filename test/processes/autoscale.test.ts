@@ -113,7 +113,7 @@ describe
       await expect.poll(() => cloud.workers()).toEqual(["gpu-1 active 1", "gpu-2 active 1"]);
       await expect
         .poll(async () => (await client.why(job, 4)).verdict)
-        .toMatch(/Pool gpu has its maximum of 2 machines\.$/);
+        .toMatch(/Pool gpu has reached its maximum of 2 machines\.$/);
       const metrics = await fetch(`${cluster.url}/metrics`, {
         headers: { authorization: `Bearer ${cluster.token}` },
       });
@@ -162,15 +162,15 @@ describe
         "fail",
         "",
         /--add failed for gpu-1: exit code 3[^]*no quota/,
-        /could not add gpu-\d/,
+        /failed to add gpu-\d/,
       );
-      await fault("hang", "poolScriptMs=2000", /ran for too long/, /could not add gpu-\d/);
+      await fault("hang", "poolScriptMs=2000", /ran for too long/, /failed to add gpu-\d/);
       await until(() => !isAlive(Number(cloud.read("sleeper"))));
       await fault(
         "dud",
         "poolJoinMs=1000",
         /gpu-1 did not join in time/,
-        /asked for gpu-\d, but it did not join/,
+        /requested gpu-\d, but it did not join/,
       );
       expect((await cloud.client.why(job, 0)).verdict).toMatch(/its `skein autoscale` has stopped/);
 
@@ -195,7 +195,7 @@ describe
       // A command takes the first name that it knows to be free, and its checks may end in any order.
       const [dud] = cloud.machines();
       expect((await cloud.client.why(job, 0)).verdict).toContain(
-        `Pool gpu has asked for 1 machine (${dud})`,
+        `Pool gpu has requested 1 machine (${dud})`,
       );
       first.child.kill("SIGKILL");
       await until(() => !isAlive(Number(cloud.read("script"))));

@@ -103,7 +103,7 @@ test("a backup with one wrong byte, or cut, is refused, and nothing is left of i
     expect(existsSync(join(dir, "masters"))).toBe(false);
   }
   writeFileSync(wrong, bytes.subarray(0, bytes.length - 100));
-  expect((await ends(["restore", wrong, "--data", dir])).stderr).toContain("ends too early");
+  expect((await ends(["restore", wrong, "--data", dir])).stderr).toContain("is truncated");
   rmSync(wrong);
   expect(await ends(["restore", file, "--data", dir])).toMatchObject({ code: 0 });
 });

@@ -106,7 +106,7 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
     // A master must be able to open a full journal, so that it can trim it.
     expect((await open(etcd.url("/skein"))).journalId).toBe(journal.journalId);
     const another = openEtcdJournal({ url: etcd.url("/another") });
-    await expect(another).rejects.toThrow(/its quota is used up/);
+    await expect(another).rejects.toThrow(/its quota is exhausted/);
 
     await journal.trim(head.index);
     expect(await journal.trimmed()).toBe(head.index - 1);

@@ -98,6 +98,6 @@ describe.skipIf(found === undefined)("the etcd engine (skipped without an etcd)"
     expect(members).toBe(3);
     expect(versions).toHaveLength(1);
     expect(quotaBytes).toBe(2 * 1024 ** 3);
-    expect(notes.join()).not.toContain("did not answer");
+    expect(notes.join()).not.toContain("did not respond");
   });
 });

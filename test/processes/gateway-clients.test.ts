@@ -55,7 +55,7 @@ test.skipIf(!browserPath)(
     await expect.poll(() => page.textContent("#events")).toBe("123");
     await expect.poll(() => page.textContent("#socket")).toBe("a=1; b=2 said hello");
     await page.goto(url.replace("127.0.0.1", "other.localhost"));
-    expect(await page.textContent("body")).toContain("No route has the host other.localhost.");
+    expect(await page.textContent("body")).toContain("No route matches the host other.localhost.");
   },
 );
 

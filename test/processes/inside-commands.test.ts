@@ -120,7 +120,9 @@ describe("a script that was written before commands had passes", () => {
     await inside("skein queue pause old; skein queue resume old", "--env", `HOME=${owner}`);
     await inside(`SKEIN_DATA=${cluster.dir} skein queue pause old`);
     expect((await skein("queue", "list")).stdout).toMatch(/old.*paused/);
-    expect(await inside("skein queue resume old 2>&1 || true")).toContain("This is the pass");
+    expect(await inside("skein queue resume old 2>&1 || true")).toContain(
+      "This is a task or replica pass",
+    );
   });
 
   test("does not get the task's cluster for a data directory that has none", async () => {

@@ -82,6 +82,8 @@ test("replicas follow the load up, down, to zero and back, and no call fails", a
   expect((await run(cluster, "service", "set", "web", ...byCores)).child.exitCode).toBe(0);
   await callUntil(1, "/", "2: ready ready");
   const { items } = await skein.client.eventList();
-  expect(JSON.stringify(items)).toMatch(/from 1 to 2 replicas: its replicas use [\d.]+ cores/);
-  expect(JSON.stringify(items)).toContain("scales from 0 to 1 replica: it was called");
+  expect(JSON.stringify(items)).toMatch(
+    /from 1 to 2 replicas: its replicas are using [\d.]+ cores/,
+  );
+  expect(JSON.stringify(items)).toContain("scaled from 0 to 1 replica: it received a call");
 });

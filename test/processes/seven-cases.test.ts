@@ -68,7 +68,7 @@ withNpm(
       await terminal.write("greeting.txt", "");
       const bad = await terminal.type(shop.line, ci);
       expect(bad.code).toBe(1);
-      expect(bad.stderr).toMatch(/shop v3 did not start: it ended 3 times.* v2 still runs/s);
+      expect(bad.stderr).toMatch(/shop v3 did not start: it ended 3 times.* v2 is still running/s);
       expect(bad.stderr).toContain("skein logs shop --version 3");
       const { stderr } = await terminal.ok("skein logs shop --version 3", ci);
       expect(stderr).toContain("greeting.txt is empty");

@@ -51,8 +51,8 @@ test("a damaged snapshot is named, and the one before it is used; without either
   const [newest = "", older = ""] = await snapshotFiles(cluster);
   flip(newest, 1_000);
   await cluster.startMaster();
-  expect(cluster.stderr).toContain("a snapshot cannot be used");
-  expect(cluster.stderr).toContain("is damaged");
+  expect(cluster.stderr).toContain("snapshot is unusable");
+  expect(cluster.stderr).toContain("is corrupt");
   expect(grounded(cluster)).toContain(`snapshot ${indexOf(older)} `);
   await readAll(skein, jobs);
 
@@ -60,7 +60,7 @@ test("a damaged snapshot is named, and the one before it is used; without either
   for (const file of await snapshotFiles(cluster)) writeFileSync(file, "no snapshot at all");
   const { code, said } = await refusedStart(cluster);
   expect(code).toBeGreaterThan(0);
-  expect(said).toMatch(/the journal begins at batch \d+, the newest usable snapshot is at 0/);
+  expect(said).toMatch(/the journal begins at batch \d+, but the newest usable snapshot is at 0/);
   expect(said).toContain("restore");
 });
 
@@ -92,7 +92,7 @@ test("a journal that has lost its end gets it back from the master's history: al
   await untilInHistory(cluster, skein);
   await loseJournalsEnd(cluster);
   await cluster.startMaster();
-  expect(cluster.stderr).toContain("the journal had lost batches that this master has");
+  expect(cluster.stderr).toContain("re-appended batches that the journal had lost");
   // The job that had not started was also acknowledged, so it must run.
   cluster.startWorker("w2");
   await skein.job(id).wait();
@@ -110,7 +110,7 @@ test("where the history is gone too, new jobs have their own results, and who as
   await loseJournalsEnd(cluster);
   rmSync(join(cluster.dir, "masters", "m1", "history"), { recursive: true });
   await cluster.startMaster();
-  expect(cluster.stderr).toContain("continuing from the last batch that both have");
+  expect(cluster.stderr).toContain("resuming from the last common batch");
   const fresh: Jobs = new Map();
   // The new jobs reuse the numbers of the lost ones.
   await runJobs(cluster, skein, fresh, 50);
@@ -130,8 +130,8 @@ test("a master whose archive is gone says what it lacks, and works on", async ()
     rmSync(join(cluster.dir, "masters", "m1", `archive.db${end}`), { force: true });
   }
   await cluster.startMaster();
-  expect(cluster.stderr).toContain("the archive lacks");
-  expect((await skein.client.status()).verdict).toMatch(/archive lacks .*1 to \d+/);
+  expect(cluster.stderr).toContain("the archive is missing");
+  expect((await skein.client.status()).verdict).toMatch(/archive is missing .*1 to \d+/);
   const gone = { code: "archive_gone" };
   const { client } = skein;
   await expect(skein.job(old).results()).rejects.toMatchObject(gone);
@@ -195,7 +195,7 @@ function codeOf(settled: PromiseSettledResult<unknown>): string {
 
 /** Returns the snapshot and journal index that the master logged at its latest start. */
 function grounded({ stderr }: ProcessCluster): string {
-  const lines = stderr.split("\n").filter((line) => line.includes("at the head of the journal"));
+  const lines = stderr.split("\n").filter((line) => line.includes("caught up with the journal"));
   const { index, snapshot } = JSON.parse(lines.at(-1) ?? "{}") as Record<string, number>;
   return `snapshot ${snapshot} to ${index}`;
 }

@@ -53,9 +53,9 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
     expect(leader.child.signalCode).toBe("SIGKILL");
     expect((await cluster.leader()).id).not.toBe(leader.id);
     await load.passed();
-    const killed = await said(lines, before, "it is killed");
+    const killed = await said(lines, before, "killing a stopped master");
     if (!isTorn) {
-      const stood = await said(lines, before, "stands for election", killed.from);
+      const stood = await said(lines, before, "campaigning for leadership", killed.from);
       took.push(Date.parse(killed.ts) - Date.parse(stood.ts));
     }
     await leader.restart();

@@ -28,6 +28,6 @@ test("what-if replays what real workers did, and asking changes nothing", async 
   expect(stdout).toMatch(/^the last task ended .* later$/m);
   await expect(run("what-if", "--workers", "-2")).rejects.toMatchObject({
     code: 2,
-    stderr: expect.stringContaining("That span had 2 workers"),
+    stderr: expect.stringContaining("The time range had 2 workers"),
   });
 });

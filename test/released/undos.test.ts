@@ -27,7 +27,7 @@ test("a worker of 0.7.0 gets no bundle with an undo, and does not load an app th
   cluster.startWorker("old");
   const job = await skein.submit((await import(file)).trip, null);
   const reasons = async () => (await skein.client.why(job.id, 0)).reasons.map(({ text }) => text);
-  await expect.poll(reasons).toContain("too old for the steps of this job");
+  await expect.poll(reasons).toContain("too old for this job's steps");
 
   const flags = ["worker", "--app", file, "--app-dir", cluster.dir];
   const env = { ...process.env, SKEIN_DATA: join(cluster.dir, "other"), SKEIN_TOKEN: "unused" };

@@ -52,7 +52,7 @@ export class Damage {
   /** Whether a master had a reason to stop like this. */
   explains(master: SimMaster, why: Error): boolean {
     const typed = why instanceof JournalHalt && halts[this.kind].includes(why.kind);
-    const forked = this.kind === "fork" && why.message.startsWith("the journal is forked");
+    const forked = this.kind === "fork" && why.message.startsWith("the journal has forked");
     if (master !== this.victim || !(typed || forked)) return false;
     this.met = true;
     this.#world.timeline.trace(`${master.id} stops: ${why.message}`);

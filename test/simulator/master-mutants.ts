@@ -19,8 +19,8 @@ export const masterMutants: readonly Mutant[] = [
   one(
     "a master halts because nobody proves that its earlier life has ended",
     "src/master/masters/leading/leadership.ts",
-    'if (answers) return this.#giveWay(leader, "answers there");',
-    'return this.#giveWay(leader, "answers there");',
+    'if (answers) return this.#giveWay(leader, "is still responding");',
+    'return this.#giveWay(leader, "is still responding");',
     2,
   ),
   one(

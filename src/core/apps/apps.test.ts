@@ -73,7 +73,7 @@ describe("versions", () => {
     const manifest = manifestOf(["order"], "v1", "store");
     expect(cluster.register({ id: "w2" }, { manifest })).toMatchObject({
       code: "conflict",
-      message: expect.stringContaining("the app shop, which worker w1 runs"),
+      message: expect.stringContaining("app shop, which runs on worker w1"),
     });
     expect(cluster.entries).toEqual([]);
     cluster.lose(first);
@@ -178,13 +178,13 @@ describe("the spec of a named job", () => {
     for (const given of [{ perSlot: 1 }, gpu, { gang: true }])
       expect(specOf(given)).not.toHaveProperty("perSlot");
     expect(() => specOf({ ...gpu, perSlot: 2 })).toThrow("cannot need gpu");
-    expect(() => specOf({ needs: { amounts: { cpu: 0, memory: 0 } } })).toThrow("above 0");
+    expect(() => specOf({ needs: { amounts: { cpu: 0, memory: 0 } } })).toThrow("nonzero amount");
   });
 
   test("an unknown name is refused with the closest one", () => {
     expect(namedSpec(cluster.state, "ordr", {}, "web")).toMatchObject({
       code: "unknown_task",
-      message: 'No app has a task "ordr". Did you mean "order"?',
+      message: 'No app defines task "ordr". Did you mean "order"?',
     });
   });
 });
@@ -201,10 +201,10 @@ describe("named jobs", () => {
     expect(workerOf(enqueue(cluster, "order"))).toBe(fresh);
     cluster.wait(120_000);
     expect(cluster.why(second)).toMatch(
-      /^No worker offers `resize`. Version v1 of shop had it until .+ ago, and v2 does not\.$/,
+      /^No worker offers `resize`. Version v1 of shop defined it until .+ ago, and v2 does not\.$/,
     );
     expect(stuckTasks(cluster.state, new Map())).toMatchObject([{ job: first, jobs: 2 }]);
-    expect(() => enqueue(cluster, "resize")).toThrow("no longer has");
+    expect(() => enqueue(cluster, "resize")).toThrow("no longer defines");
   });
 
   test("a worker that was reserved for a name is free again when a deploy removes that name", () => {

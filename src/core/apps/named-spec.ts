@@ -54,7 +54,9 @@ export function namedSpec(
   // Otherwise any number of its tasks could run on one worker.
   if (needs && !Object.values(spec.needs.amounts).some((amount) => amount > 0)) {
     const hint = "Request some CPU, such as 0.1.";
-    return refuse("invalid", "A task must request a nonzero amount of at least one resource.", { hint });
+    return refuse("invalid", "A task must request a nonzero amount of at least one resource.", {
+      hint,
+    });
   }
   if (scratch ?? task.scratch) spec.scratch = true;
   if (gang ?? task.gang) spec.gang = true;

@@ -41,9 +41,9 @@ describe("an input that is away", () => {
     const retry = { attempts: 2, backoffMs: 1_000, backoffMaxMs: 1_000, finalErrors: [] };
     const job = cluster.read([[7]], { retry });
     cluster.end(job, 0, { lacks: 7 });
-    const absent = (hash: string) => `It waits for file ${Number(hash)}.`;
+    const absent = (hash: string) => `It is waiting for file ${Number(hash)}.`;
     const why = () => explain(cluster.state, job, 0, cluster.time, { absent }).verdict;
-    expect(why()).toBe("It waits for file 7. It tries again in 10 s.");
+    expect(why()).toBe("It is waiting for file 7. It will be retried in 10 s.");
     cluster.wait(10_000);
     cluster.report(1, job, [{ task: 0, code: endReasons.error.code }]);
     expect(why()).toMatch(/^It failed 1 of 2 times/);

@@ -140,7 +140,9 @@ function checkLimits(
   const hint = "Remove names that are no longer needed: skein data rm NAME";
   const before = state.names.get(kept.name);
   if (!before && state.names.size >= limits.namesMax) {
-    return refuse("conflict", `The cluster has reached its limit of ${limits.namesMax} names.`, { hint });
+    return refuse("conflict", `The cluster has reached its limit of ${limits.namesMax} names.`, {
+      hint,
+    });
   }
   const unknown = kept.payloads.filter((hash) => !state.payloads.has(hash)).length;
   const more = bytesOfName(kept) + unknown * bytesPerPayload - (before ? bytesOfName(before) : 0);

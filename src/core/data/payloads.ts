@@ -45,7 +45,11 @@ export interface KeepLongerRequest {
 }
 
 export function keepLonger(turn: Turn, request: KeepLongerRequest): Answer {
-  const tooEarly = checkLevel(turn.state, levelOf("keptLonger"), "entries that extend a job's retention");
+  const tooEarly = checkLevel(
+    turn.state,
+    levelOf("keptLonger"),
+    "entries that extend a job's retention",
+  );
   if (tooEarly) return tooEarly;
   const jobs = request.jobs.filter((job) => turn.state.kept.has(job));
   if (jobs.length > 0) emit(turn, { kind: "keptLonger", v: 1, jobs });

@@ -64,7 +64,7 @@ test("a job stays while another may read its results, even one that came after i
   cluster.state = decodeState(structuredClone(encodeState(cluster.state)));
   expect(remove(cluster, first)).toMatchObject({
     code: "conflict",
-    message: `Job ${second.id} has not ended, and needs job ${first.id}.`,
+    message: `Job ${second.id} has not finished and depends on job ${first.id}.`,
   });
   expect(cluster.ask({ kind: "expireJobs", jobs: [first] })).toEqual({ ok: true, changed: 0 });
   expect(cluster.entries).toEqual([]);

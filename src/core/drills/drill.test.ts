@@ -113,10 +113,10 @@ describe("a drill's workers", () => {
   it("cannot join before their drill, or after it", () => {
     const cluster = new DrillCluster();
     const join = () => cluster.worker(drillWorkers(a)[0] ?? "");
-    expect(join).toThrow("no drill that is running");
+    expect(join).toThrow("does not belong to a running drill");
     cluster.begin(a);
     cluster.endDrill(a);
-    expect(join).toThrow("no drill that is running");
+    expect(join).toThrow("does not belong to a running drill");
   });
 });
 

@@ -12,7 +12,7 @@ describe("why a task does not run", () => {
     cluster.worker("w", { cpu: 1_000 });
     const needs = { amounts: { cpu: 2_000 }, required: {}, preferred: {} };
     const text = cluster.why(cluster.submit({ spec: { needs } }));
-    expect(text).toBe("No worker in the cluster can run it. w: 1 cpu in all (2 needed).");
+    expect(text).toBe("No worker in the cluster can run it. w: 1 cpu in total (2 needed).");
   });
 
   it("names the label that is missing", () => {
@@ -26,7 +26,7 @@ describe("why a task does not run", () => {
     const cluster = new Cluster();
     cluster.worker("w");
     expect(cluster.why(cluster.submit({ tasks: 2 }), 1)).toBe(
-      "No worker can take it now. w: 0 of 1 cpu free (1 needed).",
+      "No worker can run it right now. w: 0 of 1 cpu free (1 needed).",
     );
   });
 
@@ -35,9 +35,9 @@ describe("why a task does not run", () => {
     cluster.worker("w", { cpu: 9_000 });
     const concurrency = { key: "k", limit: 1 };
     const job = cluster.submit({ tasks: 2, spec: { concurrency } });
-    expect(cluster.why(job, 1)).toBe('Key "k" is running its limit of 1 task.');
+    expect(cluster.why(job, 1)).toBe('Key "k" has reached its concurrency limit of 1 task.');
     cluster.setQueue({ runningMax: 1 });
-    expect(cluster.why(job, 1)).toContain("is running its limit of 1");
+    expect(cluster.why(job, 1)).toContain("has reached its concurrency limit of 1");
     cluster.setQueue({}, true);
     expect(cluster.why(job, 1)).toBe('Queue "q" is paused.');
   });
@@ -58,6 +58,6 @@ describe("why a task does not run", () => {
     const cluster = new Cluster();
     const job = cluster.submit();
     cluster.ask({ kind: "cancelTask", job: job.number, task: 0 });
-    expect(cluster.why(job)).toBe("It has ended: it was cancelled.");
+    expect(cluster.why(job)).toBe("It has finished: it was cancelled.");
   });
 });

@@ -137,11 +137,17 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
   const silent = worker?.state === "suspect";
   const braked = silent ? brakeText(state, time) : undefined;
   if (braked !== undefined) {
-    return [reason("assigned", `It is assigned to worker ${id}, which is not responding. ${braked}`, [id])];
+    return [
+      reason("assigned", `It is assigned to worker ${id}, which is not responding. ${braked}`, [
+        id,
+      ]),
+    ];
   }
   const broken = brokenText(job);
   if (broken !== undefined) {
-    const waits = silent ? `Its worker ${id} is not responding.` : `It is being stopped on worker ${id}.`;
+    const waits = silent
+      ? `Its worker ${id} is not responding.`
+      : `It is being stopped on worker ${id}.`;
     return [reason("gang", `${broken} ${waits}`, [id])];
   }
   const sleeps = silent ? undefined : sleepText(state, job, task);
@@ -172,7 +178,9 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
   const own = preferredOf(job, worker);
   const most = Math.max(...others.map((one) => preferredOf(job, one).length));
   const best =
-    job.data === null ? "the most free capacity" : "the most input data, or else the most free capacity,";
+    job.data === null
+      ? "the most free capacity"
+      : "the most input data, or else the most free capacity,";
   const why =
     own.length > most
       ? `has the most preferred labels: ${own.join(", ")}`
@@ -238,7 +246,10 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     const done = upstream && stateOf(upstream.tasks, task) >= taskState.succeeded;
     if (upstream && !(done && task < upstream.tasks.count)) {
       reasons.push(
-        reason("dependency", `It is waiting for task ${upstream.id}/${task} (${upstream.spec.task}).`),
+        reason(
+          "dependency",
+          `It is waiting for task ${upstream.id}/${task} (${upstream.spec.task}).`,
+        ),
       );
     }
   }

@@ -21,7 +21,8 @@ export function sleepText(state: State, job: Job, task: number): string | undefi
 export function askText({ id, tasks, flow }: Job, task: number, time: number): string {
   const failures = tasks.run?.failures[task] ?? 0;
   const how = endReason(tasks.run?.reason[task] ?? 0).text;
-  const failed = failures > 1 ? `It failed ${failures} times, most recently because` : "It failed because";
+  const failed =
+    failures > 1 ? `It failed ${failures} times, most recently because` : "It failed because";
   const left = timeText((flow?.askUntil ?? 0) - time);
   return `${failed} ${how}, and is held for a manual retry: skein task retry ${id}/${task}. Otherwise it fails permanently in ${left}.`;
 }

@@ -50,7 +50,7 @@ describe("the forecast", () => {
     const job = cluster.submit();
     expect(look(cluster, job).forecast).toEqual({
       ms: 95_000,
-      text: "It starts in about 95 s: 18 tasks before it, 2 slots, based on measured run times.",
+      text: "It will start in about 95 s: 18 tasks ahead of it, 2 slots, based on measured run times.",
     });
   });
 
@@ -70,7 +70,7 @@ describe("the forecast", () => {
     expect(look(cluster, job).forecast).toBeNull();
     cluster.worker("w");
     expect(look(cluster, job, 1).forecast).toMatchObject({ ms: null });
-    expect(look(cluster, job, 1).forecast?.text).toContain("run time is not known");
+    expect(look(cluster, job, 1).forecast?.text).toContain("run time is unknown");
   });
 
   it("looks at each job of a long line a few times only", () => {

@@ -39,7 +39,10 @@ export function rateForecast(
     const ms = Math.max(0, nextStartAt(pace) - time) + Math.ceil((before * perMs) / count);
     if (ms <= (latest.ms ?? 0)) continue;
     const first = before === 0 ? "it is next" : `${plural(before, "task")} must start before it`;
-    latest = { ms, text: `It will start in ${shortly(ms)} at the earliest. ${text}, and ${first}.` };
+    latest = {
+      ms,
+      text: `It will start in ${shortly(ms)} at the earliest. ${text}, and ${first}.`,
+    };
   }
   return latest;
 }

@@ -13,7 +13,7 @@ type Mishap = (cluster: Cluster, worker: number) => void;
 const mishaps: [string, Mishap][] = [
   ["lost", (cluster, worker) => cluster.lose(worker)],
   [
-    "takes nothing new",
+    "not accepting new tasks",
     (cluster, worker) =>
       cluster.ask({ kind: "drain", worker, deadlineMs: 0, exit: false, undo: false }),
   ],

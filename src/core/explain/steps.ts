@@ -17,7 +17,9 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
     (a, b) => Number(b.type === "wait") - Number(a.type === "wait") || a.time - b.time,
   );
   const until = ({ wall, time }: OpenWait) =>
-    timeText ? `until ${timeText(wall)}` : `for another ${Math.ceil((time - state.time) / 1_000)} s`;
+    timeText
+      ? `until ${timeText(wall)}`
+      : `for another ${Math.ceil((time - state.time) / 1_000)} s`;
   const target = job.tasks.count > 1 ? `${shortId(job.id)}/${task}` : shortId(job.id);
   const texts = waits.slice(0, shownMax).map((wait) => {
     const name = JSON.stringify(wait.name);

@@ -23,7 +23,7 @@ describe("lending", () => {
     expect(cluster.letters(grandchild)).toBe("a");
     expect(sleepersOn(cluster.state, cluster.workerOf(worker))).toHaveLength(2);
     expect(cluster.why(parent)).toBe(
-      `It waits for a child and lends 1 cpu meanwhile. The child is a job of noop: skein why ${child.id}`,
+      `It is waiting for a child and lends 1 cpu meanwhile. The child runs noop: skein why ${child.id}`,
     );
     cluster.end(grandchild);
     expect(cluster.effects).toContainEqual(
@@ -121,7 +121,7 @@ describe("lending", () => {
       cluster.child(parents, { task, spec: { queue: "slow" } });
     // A class that has waited this long reserves a worker, but not against its own children.
     cluster.wait(2 * limits.reserveAfterMs);
-    expect(cluster.why(parents, most)).toContain(`w1: ${most} tasks like it sleep there`);
+    expect(cluster.why(parents, most)).toContain(`w1: ${most} similar tasks sleeping`);
     cluster.setQueue({}, false, "slow");
     expect(cluster.letters(first)).toBe("a");
   });
@@ -221,7 +221,9 @@ describe("who may submit and wait", () => {
     const { cluster, parent } = withParent(attempts(2));
     const first = cluster.child(parent, { waits: false, spec: { delayMs: 9_000 } });
     for (let i = 1; i < limits.childrenMax; i++) cluster.child(parent, { tasks: 0, body: "none" });
-    expect(cluster.tryChild(parent)).toMatchObject({ hint: "Use map: one job of many tasks." });
+    expect(cluster.tryChild(parent)).toMatchObject({
+      hint: "Use map to create one job with many tasks.",
+    });
     cluster.cancel(first);
     cluster.end(parent, error);
     expect(cluster.tryChild(parent)).toMatchObject({ ok: true, isNew: true });
@@ -347,7 +349,7 @@ describe("the end of a parent", () => {
     const child = cluster.child(parent);
     cluster.cancel(parent);
     expect([cluster.why(child), cluster.used(worker)]).toEqual([
-      "It has ended: its parent did not succeed.",
+      "It has finished: its parent did not succeed.",
       2_000,
     ]);
     for (const job of [parent, child]) cluster.end(job, endReasons.cancelled.code);

@@ -58,7 +58,10 @@ export function checkChild(
     return refuse("invalid", "A child cannot have a unique name.", { hint });
   }
   if ((spec.childOf?.depth ?? 0) > limits.childDepthMax) {
-    return refuse("too_deep", `Children can be nested at most ${limits.childDepthMax} levels deep.`);
+    return refuse(
+      "too_deep",
+      `Children can be nested at most ${limits.childDepthMax} levels deep.`,
+    );
   }
   if ((family?.children.size ?? 0) >= limits.childrenMax) {
     const hint = "Use map to create one job with many tasks.";

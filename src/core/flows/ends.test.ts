@@ -57,7 +57,7 @@ describe("asking", () => {
     cluster.end(job, error, 1);
     cluster.wait(86_400_000);
     expect(cluster.why(job, 1)).toBe(
-      `It failed 2 times, last because its code threw an error, and is held for a manual retry: skein task retry ${job.id}/1. In 6 days it ends as failed.`,
+      `It failed 2 times, most recently because its code threw an error, and is held for a manual retry: skein task retry ${job.id}/1. Otherwise it fails permanently in 6 days.`,
     );
     expect(retry(cluster, job)).toEqual({ ok: true, retried: 1 });
     cluster.end(job, 0, 1);
@@ -102,7 +102,7 @@ describe("asking", () => {
     expect(Math.max(...sizes)).toBe(limits.sliceTasksMax);
     expect([job.ended, cluster.why(job, 999_999)]).toEqual([
       "failed",
-      "It has ended: it waited too long in its queue.",
+      "It has finished: it waited too long in its queue.",
     ]);
   });
 });
@@ -117,9 +117,9 @@ describe("unique names", () => {
       cluster.submit(unique()),
       cluster.submit(unique()),
     ];
-    expect(cluster.why(second)).toBe(`Job ${third.id} took its place.`);
+    expect(cluster.why(second)).toBe(`It was replaced by job ${third.id}.`);
     expect(cluster.why(third)).toContain(
-      `${first.id} (noop) to end, which has the same unique name`,
+      `${first.id} (noop) to finish, which has the same unique name`,
     );
     cluster.end(first, error);
     expect(cluster.letters(third)).toBe("a");

@@ -21,7 +21,7 @@ test("only so many results wait on a worker, other jobs run, and the job is sent
   for (const { task } of tasks) waits(task);
   expect([cluster.letters(job).slice(-2), cluster.letters(small)]).toEqual(["ar", "a"]);
   cluster.end(small);
-  expect(cluster.why(job, limits.asleepMax)).toContain("wait there for the store");
+  expect(cluster.why(job, limits.asleepMax)).toContain("whose results are waiting for the store");
   cluster.report(own, job, tasks.slice(1));
   expect(aheadDepth(cluster.state, job)).toBe(0);
   cluster.report(own, job, tasks.slice(0, 1));

@@ -37,9 +37,13 @@ export function checkWait(
 }
 
 export function strangerWait(what: string): Refusal {
-  return refuse("cannot_wait", `A task can wait only for its own children, and ${what} is not one of them.`, {
-    hint: "Move the remaining work into a job that runs `after` that one, and submit it with `detached`.",
-  });
+  return refuse(
+    "cannot_wait",
+    `A task can wait only for its own children, and ${what} is not one of them.`,
+    {
+      hint: "Move the remaining work into a job that runs `after` that one, and submit it with `detached`.",
+    },
+  );
 }
 
 /** Lets the attempt sleep, if the job is an unfinished child that it does not wait for yet. */

@@ -24,7 +24,7 @@ describe("a round that succeeds", () => {
     cluster.endWith(job, 2, {});
     cluster.endWith(job, 0, {});
     expect([cluster.letters(job), cluster.outcomes(), cluster.used(1)]).toEqual(["waw", [], 0]);
-    expect(cluster.why(job)).toMatch("it waits for 1 other member.");
+    expect(cluster.why(job)).toMatch("It is waiting for 1 other member.");
     cluster.lose(1);
     cluster.endWith(job, 1, {});
     expect(cluster.outcomes().map(({ task, value }) => [task, value])).toEqual([
@@ -72,7 +72,7 @@ describe("a round that breaks", () => {
     cluster.end(job, error.code, 1);
     expect(cluster.seen("cancel")).toMatchObject([{ worker: 3, first: 2, reason: roundOver.code }]);
     const over = "Round 1 of its gang is over, because rank 1 ended: its code threw an error.";
-    expect(cluster.why(job, 0)).toBe(`${over} It waits for 1 other member to stop.`);
+    expect(cluster.why(job, 0)).toBe(`${over} It is waiting for 1 other member to stop.`);
     expect(cluster.why(job, 2)).toBe(`${over} It is being stopped on worker w3.`);
     cluster.end(job, roundOver.code, 2);
     expect(cluster.seen("attempt")).toMatchObject([
@@ -87,7 +87,7 @@ describe("a round that breaks", () => {
     const retry = { attempts: 2, backoffMs: 2_000, backoffMaxMs: 2_000, finalErrors: [] };
     const { cluster, job } = running({ retry });
     cluster.endAll(job, error.code);
-    expect(cluster.why(job, 2)).toMatch(/^Its gang failed 1 of 2 times, and starts again in \d s/);
+    expect(cluster.why(job, 2)).toMatch(/^Its gang failed 1 of 2 times, and will restart in \d s/);
     cluster.wait(2_000);
     cluster.endAll(job, error.code);
     expect(cluster.letters(job)).toBe("FCC");
@@ -125,7 +125,7 @@ describe("a round that breaks", () => {
     const { cluster, job } = running();
     cluster.end(job, endReasons.noInput.code, 1);
     cluster.endAll(job, roundOver.code);
-    expect(cluster.why(job, 1)).toMatch("It waits for an input");
+    expect(cluster.why(job, 1)).toMatch("It is waiting for an input");
     cluster.wait(limits.noInputDelayMs);
     expect(cluster.letters(job)).toBe("aaa");
   });
@@ -135,7 +135,7 @@ describe("a round that breaks", () => {
     const pauses = Array.from({ length: 10 }, () => {
       cluster.giveBack(job, 0);
       cluster.endAll(job, roundOver.code);
-      const seconds = Number(/starts again in (\d+) s/.exec(cluster.why(job))?.[1] ?? 0);
+      const seconds = Number(/will restart in (\d+) s/.exec(cluster.why(job))?.[1] ?? 0);
       cluster.wait(seconds * 1_000);
       return seconds;
     });

@@ -15,12 +15,12 @@ const minute = limits.reserveAfterMs;
 describe("a gang is refused", () => {
   test.each([
     [1, {}, "invalid", "A gang needs at least 2 tasks, and this one has 1."],
-    [1_025, {}, "too_large", "A gang has at most 1024 tasks, not 1025."],
+    [1_025, {}, "too_large", "A gang can have at most 1024 tasks, not 1025."],
     [
       4,
       { concurrency: { key: "db", limit: 3 } },
       "invalid",
-      'The 4 tasks of a gang run at once, but key "db" allows only 3.',
+      'The 4 tasks of a gang run concurrently, but key "db" allows only 3.',
     ],
   ])("with %i tasks and %j", (tasks, spec, code, message) => {
     const cluster = new GangCluster(assertState);
@@ -63,7 +63,7 @@ describe("a gang starts", () => {
     const other = cluster.submit();
     const job = cluster.gang(4);
     expect(cluster.why(job)).toBe(
-      "Its gang needs room for 4 tasks at once; 3 have it. In 60 s it reserves workers.",
+      "Its gang needs capacity for 4 concurrent tasks, and there is capacity for 3. It will start reserving workers in 60 s.",
     );
     cluster.end(other);
     const starts = cluster.seen("start").map(({ count, attempt }) => [count, attempt]);
@@ -114,7 +114,7 @@ describe("a gang starts", () => {
       "No worker in the cluster can run it. old: too old to run gangs.",
     );
     cluster.host("new");
-    expect(cluster.why(job)).toMatch("all workers together can hold only 32");
+    expect(cluster.why(job)).toMatch("all workers together can fit only 32");
   });
 
   test("never behind other attempts, however short its last round was", () => {
@@ -156,7 +156,7 @@ describe("a gang that can never start", () => {
     const job = cluster.gang(6);
     cluster.wait(2 * minute);
     expect(cluster.why(job)).toBe(
-      "Its gang needs room for 6 tasks at once, but all workers together can hold only 4.",
+      "Its gang needs capacity for 6 concurrent tasks, but all workers together can fit only 4.",
     );
     expect([stuckOf(cluster), isStuck(cluster.state, job, new Map())]).toEqual([[job], true]);
     expect(changeOf(cluster, job)).toMatchObject([{ kind: "worker", amounts: { cpu: 2_000 } }]);
@@ -168,7 +168,9 @@ describe("a gang that can never start", () => {
     cluster.setQueue({ runningMax: 3 });
     const job = cluster.gang(4);
     cluster.wait(2 * minute);
-    expect(cluster.why(job)).toBe('Its gang runs 4 tasks at once, but queue "q" allows only 3.');
+    expect(cluster.why(job)).toBe(
+      'Its gang runs 4 tasks concurrently, but queue "q" allows only 3.',
+    );
     expect([stuckOf(cluster), cluster.state.gangs.reserving]).toEqual([[job], 0]);
     expect(changeOf(cluster, job)).toEqual([{ kind: "runningMax", queue: "q", to: 4 }]);
     cluster.setQueue({ runningMax: 4 });
@@ -207,7 +209,7 @@ describe("a gang that has waited for a minute", () => {
     const job = cluster.gang(4);
     cluster.wait(minute);
     expect(job.gang?.reserved).toEqual([1, 2]);
-    expect(cluster.why(job)).toMatch("0 have it. It has reserved 2 workers.");
+    expect(cluster.why(job)).toMatch("there is capacity for 0. It has reserved 2 workers.");
     expect(cluster.why(stream, 100)).toMatch(`w1, w2: reserved for the gang ${job.id}.`);
     expect(streamsPast(cluster, stream, job)).toBe(true);
     expect([cluster.state.reserved.has(1), job.gang?.reserved]).toEqual([false, null]);
@@ -221,8 +223,8 @@ describe("a gang that has waited for a minute", () => {
     const job = cluster.gang(3, spec);
     cluster.wait(minute);
     cluster.end(stream);
-    expect(cluster.why(stream, 100)).toMatch(`The gang ${job.id} has waited long`);
-    expect(cluster.why(job)).toMatch("allows only 4, and runs 3 now.");
+    expect(cluster.why(stream, 100)).toMatch(`Gang ${job.id} has been waiting for a long`);
+    expect(cluster.why(job)).toMatch("allows only 4, and is already running 3.");
     expect(job.gang?.reserved).toEqual([]);
     expect(streamsPast(cluster, stream, job)).toBe(true);
   });
@@ -244,7 +246,7 @@ describe("a gang that has waited for a minute", () => {
     const other = cluster.submit({ tasks: 4 });
     const [first, second] = [cluster.gang(3), cluster.gang(3)];
     cluster.wait(minute);
-    expect(cluster.why(second)).toMatch(`The gang ${first.id} reserves before it.`);
+    expect(cluster.why(second)).toMatch(`Gang ${first.id} is ahead of it in reserving workers.`);
     const urgent = cluster.gang(4, { priority: 1 });
     cluster.wait(minute);
     expect(cluster.state.gangs.reserving).toBe(urgent.number);
@@ -309,7 +311,7 @@ describe("a gang and other jobs", () => {
     const before = cluster.submit({ tasks: 2 });
     const job = cluster.gang(2, { after: [{ job: before.id, mode: "each" }] });
     cluster.end(before);
-    expect(cluster.why(job)).toBe("It waits until all members of its gang can start.");
+    expect(cluster.why(job)).toBe("It is waiting until all members of its gang can start.");
     cluster.end(before, 0, 1);
     expect(cluster.letters(job)).toBe("aa");
   });

@@ -70,9 +70,13 @@ function checkSettings(state: State, name: string, settings: HookSettings): Refu
   const made = specOfHook(state, name, settings);
   if (!made.ok) return made;
   if (!made.spec.gang) return undefined;
-  return refuse("invalid", `Task ${made.spec.task} is a gang, but a hook's job has only one task.`, {
-    hint: "Specify a task that submits the gang.",
-  });
+  return refuse(
+    "invalid",
+    `Task ${made.spec.task} is a gang, but a hook's job has only one task.`,
+    {
+      hint: "Specify a task that submits the gang.",
+    },
+  );
 }
 
 /** A pause outlasts new settings, and so do the occurrences that wait. */

@@ -70,7 +70,8 @@ function checkTime(job: Job): Refusal | undefined {
   if (job.tasks.count !== 1 || job.open || job.gang) {
     return only("has several tasks", "Cancel it and submit it again.");
   }
-  if (isSuspended(job, 0)) return only("is suspended", "A wait that has already started keeps its deadline.");
+  if (isSuspended(job, 0))
+    return only("is suspended", "A wait that has already started keeps its deadline.");
   if (isAsking(job, 0)) return only("is held after a failure", "Retry it to run it now.");
   return undefined;
 }

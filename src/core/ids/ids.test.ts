@@ -221,6 +221,6 @@ test("a job that runs, has ended, is held or is not named refuses a new time", (
   shop.report(shop.w1, job, [{ task: 0, code: endReasons.error.code }]);
   expect(refusal(job)).toMatch(/^conflict: .* is held/);
   shop.ask({ kind: "cancelJob", job: job.number, reason: "cancelled" });
-  expect(refusal(job)).toMatch(/^conflict: .* has ended/);
+  expect(refusal(job)).toMatch(/^conflict: .* has finished/);
   expect(refusal(shop.submit({ spec: { delayMs: hour } }))).toMatch(/not a named job/);
 });

@@ -70,7 +70,7 @@ describe("an idempotency key", () => {
     Object.defineProperty(cluster.state.userKeys, "size", { value: limits.userKeysMax });
     expect(cluster.trySubmit({ key: userKey("one") })).toMatchObject({
       code: "overloaded",
-      message: expect.stringContaining("11 new keys a second"),
+      message: expect.stringContaining("11 new keys per second"),
       hint: expect.stringContaining("without `key`"),
     });
   });

@@ -148,7 +148,8 @@ function checkUnique(spec: JobSpec): Refusal | undefined {
 
 function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
   const { state } = turn;
-  if (state.jobNumbers.has(request.id)) return refuse("conflict", `The id ${request.id} is already in use.`);
+  if (state.jobNumbers.has(request.id))
+    return refuse("conflict", `The id ${request.id} is already in use.`);
   const name = request.spec.queue;
   const queue = state.queues.get(name);
   if (request.strictQueues && !queue) {

@@ -42,7 +42,7 @@ test("an outlier waits uncharged for its siblings, also across snapshots, and th
   reload(cluster);
   cluster.wait(3_600_000);
   expect(cluster.why(job())).toBe(
-    "It used more than 1 GiB. It runs again with 2 GiB when 2 other tasks have ended.",
+    "It used more than 1 GiB. It will run again with 2 GiB when 2 other tasks have finished.",
   );
   expect([end(1, 0), end(2, 0)]).toEqual(["bSa 1", "aSS 2"]);
   reload(cluster);
@@ -84,7 +84,7 @@ test.each([null, { key: "db", limit: 2 }])(
     expect([end(0), end(1), end(2)]).toEqual(["baarrr 1", "bbaarr 1", "bbbarr 1"]);
     reload(cluster);
     expect(cluster.why(job(), 5)).toBe(
-      "3 tasks of its job used more than 1 GiB. It starts with 2 GiB when 1 other task has ended.",
+      "3 tasks of its job used more than 1 GiB. It will start with 2 GiB when 1 other task has finished.",
     );
     const other = cluster.submit({ spec: { needs, retry, concurrency } });
     expect(cluster.letters(other)).toBe("a");

@@ -115,7 +115,8 @@ export const workerFilters: readonly WorkerFilter[] = [
     refuses(state, _job, _own, worker) {
       if (isOpen(state, worker)) return undefined;
       if (worker.state === "suspect") return "not responding for a few seconds";
-      if (worker.state === "draining" || worker.state === "drained") return "not accepting new tasks";
+      if (worker.state === "draining" || worker.state === "drained")
+        return "not accepting new tasks";
       if (worker.state !== "active") return worker.state;
       return "not registered with the new leader yet";
     },

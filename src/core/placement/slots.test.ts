@@ -41,7 +41,7 @@ test("a parent that sleeps leaves the only slot to its child", () => {
 test("a gang spreads over as many workers as their limits demand", () => {
   const { cluster } = limited(2);
   const gang = cluster.submit({ tasks: 3, spec: { ...small, gang: true } });
-  expect(cluster.why(gang)).toContain("all workers together can hold only 2");
+  expect(cluster.why(gang)).toContain("all workers together can fit only 2");
   cluster.worker("w2", { cpu: 2_000 }, { slotsMax: 2, protocol: 99 });
   expect(cluster.letters(gang)).toBe("aaa");
 });

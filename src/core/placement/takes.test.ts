@@ -18,14 +18,16 @@ function joinWith(takes: Takes, level = 7) {
 test("a worker that names queues takes only their jobs, and the others wait for another worker", () => {
   const { cluster, letters, stuck, whys } = joinWith({ queues: ["mail"] });
   expect([letters, stuck]).toEqual(["rarr", 3]);
-  expect(whys[0]).toBe("No worker in the cluster can run it. w: takes only queue mail.");
+  expect(whys[0]).toBe("No worker in the cluster can run it. w: accepts only queue mail.");
   expect(cluster.workerOf(cluster.worker("any", { cpu: 8_000 })).activeCount).toBe(3);
 });
 
 test("a worker with a range of priorities skips the jobs below and above it", () => {
   const { letters, whys } = joinWith({ priorityMin: 5, priorityMax: 10 });
   expect(letters).toBe("rrar");
-  expect([whys[0], whys[3]].join()).toMatch(/no priority below 5.*no priority above 10/);
+  expect([whys[0], whys[3]].join()).toMatch(
+    /does not accept priorities below 5.*does not accept priorities above 10/,
+  );
 });
 
 test("a worker that chooses its jobs waits until no older master could ignore that", () => {

@@ -163,12 +163,12 @@ describe.each(["queue", "key"])("the rate of a %s", (of) => {
     cluster.wait(200);
     const who = of === "queue" ? 'Queue "q"' : 'Key "api"';
     expect(cluster.why(job, 1)).toBe(
-      `${who} starts 100 tasks a minute; the next one may start in 0.4 s.`,
+      `${who} is limited to 100 tasks per minute; the next one may start in 0.4 s.`,
     );
     expect(outlook(cluster.state, job, 1, cluster.time).change).toEqual([]);
     expect(outlook(cluster.state, job, 301, cluster.time).forecast).toEqual({
       ms: 180_400,
-      text: `It starts in 4 min at the earliest. ${who} starts 100 tasks a minute, and 300 tasks must start before it.`,
+      text: `It will start in 4 min at the earliest. ${who} is limited to 100 tasks per minute, and 300 tasks must start before it.`,
     });
   });
 });

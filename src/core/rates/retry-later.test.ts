@@ -44,7 +44,7 @@ describe("a task that is told to retry later", () => {
       expect.objectContaining({ kind: "attempt", charged: false }),
     );
     expect(cluster.why(job)).toBe(
-      "It was told to retry later, and runs again in 30 s. This does not count as a failure.",
+      "It asked to be retried later, and will run again in 30 s. This does not count as a failure.",
     );
     cluster.wait(29_999);
     expect(letters(job)).toBe("b");
@@ -110,7 +110,7 @@ describe("a paused key", () => {
     expect(letters(first, running, next, other)).toBe("bara");
     reload();
     expect(cluster.why(cluster.job(next.number))).toBe(
-      'The key "stripe" is paused until 22:14:21 UTC, because job 00000000 was told to retry later.',
+      'Key "stripe" is paused until 22:14:21 UTC, because job 00000000 asked to be retried later.',
     );
     expect(outlook(cluster.state, cluster.job(next.number), 0, cluster.time).forecast?.ms).toBe(
       60_000,

@@ -55,9 +55,13 @@ export function checkSave(
   }
   const last = job.saves?.byTask.get(request.task)?.at(-1);
   if (last?.attempt !== request.attempt || last.step <= request.step) return undefined;
-  return refuse("conflict", `Checkpoint ${request.step} is out of order: checkpoint ${last.step} is already saved.`, {
-    hint: "Save checkpoints in increasing order, and wait for each save to finish before starting the next.",
-  });
+  return refuse(
+    "conflict",
+    `Checkpoint ${request.step} is out of order: checkpoint ${last.step} is already saved.`,
+    {
+      hint: "Save checkpoints in increasing order, and wait for each save to finish before starting the next.",
+    },
+  );
 }
 
 /** A running task is never told to try again, because the queued work that takes the room may wait for it. */

@@ -160,9 +160,12 @@ function checkChange(
   }
   if (!service && state.services.size >= limits.servicesMax) {
     const hint = "Remove one: skein service remove NAME";
-    return refuse("too_large", `A cluster can have at most ${limits.servicesMax} services.`, { hint });
+    return refuse("too_large", `A cluster can have at most ${limits.servicesMax} services.`, {
+      hint,
+    });
   }
-  if (spec && state.jobNumbers.has(id)) return refuse("conflict", `The id ${id} is already in use.`);
+  if (spec && state.jobNumbers.has(id))
+    return refuse("conflict", `The id ${id} is already in use.`);
   if (spec && JSON.stringify(spec).length > limits.partBytesMax) {
     const hint = "Put large values in files, and deploy them with --dir.";
     return refuse("too_large", "The command and its variables are too long.", { hint });
@@ -188,7 +191,9 @@ function checkRollback(
   if (!version) {
     const kept = versions.map(({ number }) => `v${number}`).join(", ");
     const hint = `skein service get ${name}`;
-    return refuse("not_found", `${name} has no v${change.version}. Available versions: ${kept}.`, { hint });
+    return refuse("not_found", `${name} has no v${change.version}. Available versions: ${kept}.`, {
+      hint,
+    });
   }
   const conflict = functionConflict(state, name, version.functions ?? []);
   if (conflict === undefined) return undefined;

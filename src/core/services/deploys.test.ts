@@ -89,7 +89,7 @@ describe("a deploy", () => {
     expect(again("v1", 1)).toEqual({ ok: true, version: 1, changed: false });
     expect(again("v2", 2)).toEqual({ ok: true, version: 2, changed: true });
     expect(cluster.service().record.next).toBe(3);
-    expect(cluster.outcome(2)).toBe("conflict: web v2 has been replaced. Now v3 is wanted.");
+    expect(cluster.outcome(2)).toBe("conflict: web v2 has been replaced. The target is now v3.");
   });
 
   it("of a service that sleeps is tried with one replica", () => {
@@ -99,7 +99,7 @@ describe("a deploy", () => {
     expect(cluster.picture()).toBe("v1/0 starting a");
     cluster.settle();
     expect([cluster.picture(), cluster.outcome(1)]).toEqual(["", "done"]);
-    expect(cluster.explained().verdict).toBe("web v1 sleeps until somebody calls it.");
+    expect(cluster.explained().verdict).toBe("web v1 is scaled to zero until it is called.");
     cluster.ask({ kind: "scaleService", name: "web", wanted: 20, why: "calls wait" });
     expect(cluster.replicas()).toHaveLength(8);
   });
@@ -139,7 +139,7 @@ describe("a bad version", () => {
     cluster.end(cluster.replica(2, 0), endReasons.notReady.code, { message, tail: "hello" });
     expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready a");
     expect(cluster.outcome(2)).toBe(
-      `start_failed: web v2 did not start: ${message} v1 still runs.`,
+      `start_failed: web v2 did not start: ${message} v1 is still running.`,
     );
   });
 
@@ -155,7 +155,7 @@ describe("a bad version", () => {
     }
     expect(cluster.picture()).toBe("v1/0 starting a");
     expect(cluster.outcome(2)).toContain(
-      "it ended 3 times, last with `Error: DATABASE_URL fehlt ä`.",
+      "it ended 3 times, most recently with `Error: DATABASE_URL fehlt ä`.",
     );
   });
 
@@ -201,14 +201,12 @@ describe("a bad version", () => {
     cluster.set({ code: command("one"), routes }, "one");
     cluster.say(cluster.replica(1, 0, "one"), "ready", square);
     expect(cluster.set({ code: command("v1"), routes })).toMatchObject({
-      message: "The service one already has the route /.",
+      message: "Service one already has the route /.",
     });
     cluster.set({ code: command("v1") });
     cluster.say(cluster.replica(1, 0), "ready", square);
     expect(cluster.picture()).toBe("v1/0 stopping a");
-    expect(cluster.outcome(1)).toMatch(
-      /^conflict: .* the service one already has the function square/,
-    );
+    expect(cluster.outcome(1)).toMatch(/^conflict: .* service one already has the function square/);
   });
 });
 
@@ -228,7 +226,7 @@ describe("a deploy without room", () => {
     expect(cluster.picture()).toBe("v1/0 ready a, v1/1 ready a, v1/2 ready a, v2/0 waiting");
     cluster.wait(limits.versionRoomMs);
     expect(cluster.outcome(2)).toContain(
-      "no worker had room for it for 15 minutes. v1 still runs.",
+      "no worker had capacity for it for 15 minutes. v1 is still running.",
     );
   });
 
@@ -238,7 +236,7 @@ describe("a deploy without room", () => {
     expect(cluster.picture()).toBe("v1/0 ready a, v2/0 waiting");
     const { verdict, change } = cluster.explained();
     expect(verdict).toContain(
-      "deployed: no replica is ready. The first replica waits for room on a worker",
+      "deployed: no replica is ready. The first replica is waiting for capacity on a worker",
     );
     expect(change[0]?.command).toBe("skein service set web --stop-first");
   });
@@ -246,7 +244,9 @@ describe("a deploy without room", () => {
   it("is done when as many replicas are ready as fit", () => {
     const cluster = served(5, 3);
     expect(cluster.outcome(1)).toBe("done");
-    expect(cluster.explained().verdict).toMatch(/^web is short: 3 of 5 replicas are ready/);
+    expect(cluster.explained().verdict).toMatch(
+      /^web has too few replicas: 3 of 5 replicas are ready/,
+    );
   });
 });
 
@@ -285,7 +285,7 @@ describe("a rollback", () => {
       expect(cluster.replicas().filter(takesCalls).length).toBeGreaterThan(1),
     );
     expect(cluster.replicas().map(({ version }) => version)).toEqual([1, 1]);
-    expect(cluster.outcome(2)).toBe("conflict: web v2 was taken back. Now v1 is wanted.");
+    expect(cluster.outcome(2)).toBe("conflict: web v2 was rolled back. The target is now v1.");
   });
 
   it("skips versions that failed, and typing it twice does not return to the bad version", () => {

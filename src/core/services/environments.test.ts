@@ -53,6 +53,6 @@ test("a deploy fails when each worker has failed to build it, and the old versio
   expect(cluster.outcome(2)).toBe("pending");
   expect(fail()).not.toBe(first);
   expect(cluster.outcome(2)).toBe(
-    "start_failed: web v2 did not start: its environment could not be built (npm: exit code 1 | 404 nextt | See the log). v1 still runs.",
+    "start_failed: web v2 did not start: its environment could not be built (npm: exit code 1 | 404 nextt | See the log). v1 is still running.",
   );
 });

@@ -109,14 +109,16 @@ function replicaReason({ record }: Service, replica: Replica, time: number): str
     const why = ends === 0 ? "is waiting for its files" : ended;
     return `${who} ${why}, and will restart in ${seconds(since - time)}.`;
   }
-  if (worker?.state === "suspect") return `${where} may be unreachable: the worker is not responding.`;
+  if (worker?.state === "suspect")
+    return `${where} may be unreachable: the worker is not responding.`;
   if (state === "starting") {
     const before = ends === 0 ? "" : ` It previously ${ended}.`;
     return `${where} has been starting for ${seconds(time - since)}.${before}`;
   }
   if (state === "sick")
     return `${where} has been failing its health checks for ${seconds(time - since)}.`;
-  if (state === "replacing") return `${where} is unhealthy, and will be stopped when its replacement is ready.`;
+  if (state === "replacing")
+    return `${where} is unhealthy, and will be stopped when its replacement is ready.`;
   if (state === "ready")
     return `${where} will be stopped when its replacement is ready: the worker is draining.`;
   if (state === "stopping") return `${where} is stopping.`;
@@ -158,7 +160,10 @@ function changesFor(
     const text = "Stop the old version first. Calls wait while the new one starts.";
     change.push({ text, command: `skein service set ${name} --stop-first` });
   }
-  return [...change, { text: "Add a worker with enough capacity for it.", command: "skein worker" }];
+  return [
+    ...change,
+    { text: "Add a worker with enough capacity for it.", command: "skein worker" },
+  ];
 }
 
 function seconds(ms: number): string {

@@ -87,7 +87,9 @@ function expectSettled(cluster: ServiceCluster, name: string): void {
   );
   expect(free).toEqual([]);
   const { verdict, reasons } = cluster.explained(name);
-  expect([verdict, ...reasons].join(" ")).toMatch(/waits for room|No worker|sleeps/);
+  expect([verdict, ...reasons].join(" ")).toMatch(
+    /is waiting for capacity|No worker|scaled to zero/,
+  );
 }
 
 describe("a random history", () => {

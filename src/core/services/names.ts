@@ -11,8 +11,13 @@ const namesShown = 20;
 export function unknownService(state: State, name: string): Refusal {
   const names = [...state.services.keys()].toSorted(byText);
   const known =
-    names.length === 0 ? "There are no services." : `Available services: ${listed(names, namesShown)}.`;
-  return refuse("unknown_service", `No service or function is named ${JSON.stringify(name)}. ${known}`);
+    names.length === 0
+      ? "There are no services."
+      : `Available services: ${listed(names, namesShown)}.`;
+  return refuse(
+    "unknown_service",
+    `No service or function is named ${JSON.stringify(name)}. ${known}`,
+  );
 }
 
 export function routeConflict(

@@ -61,7 +61,9 @@ export function deployOutcome(
   }
   const runs = replicasOf(state, service).some((one) => one.version === current && isHealthy(one));
   const rest =
-    current === 0 ? "" : ` v${current} ${runs ? "is still running" : "remains the current version"}.`;
+    current === 0
+      ? ""
+      : ` v${current} ${runs ? "is still running" : "remains the current version"}.`;
   const message = `${name} v${version} did not start: ${text}.${rest}`;
   if (kind === "conflict") return refuse("conflict", message, { hint: renameHint });
   const hint = kind === "no_room" ? `skein worker list` : `skein logs ${name} --version ${version}`;

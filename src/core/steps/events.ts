@@ -60,9 +60,13 @@ function checkTarget({ id, spec, tasks }: Job, task: number | undefined): Refusa
     });
   }
   if (task === undefined && tasks.count > 1) {
-    return refuse("invalid", `Job ${id} has ${tasks.count} tasks, but an event is delivered to only one.`, {
-      hint: `Specify the task, as in \`skein job send ${id}/0\`, or with "task" in the body.`,
-    });
+    return refuse(
+      "invalid",
+      `Job ${id} has ${tasks.count} tasks, but an event is delivered to only one.`,
+      {
+        hint: `Specify the task, as in \`skein job send ${id}/0\`, or with "task" in the body.`,
+      },
+    );
   }
   if ((task ?? 0) < tasks.count) return undefined;
   return refuse("not_found", `There is no task ${id}/${task ?? 0}.`);

@@ -136,9 +136,13 @@ export function resetTries(turn: Turn, job: Job, task: number): void {
 function checkAsk(turn: Turn, job: Job, task: number, ask: StepAsk): Refusal | undefined {
   if (!isWaitType(ask.type) && ask.type !== "stopped") return undefined;
   if (job.gang) {
-    return refuse("cannot_wait", `The tasks of ${job.id} form a gang, and gang members cannot wait.`, {
-      hint: "Invoke the gang from a parent task, and wait in the parent.",
-    });
+    return refuse(
+      "cannot_wait",
+      `The tasks of ${job.id} form a gang, and gang members cannot wait.`,
+      {
+        hint: "Invoke the gang from a parent task, and wait in the parent.",
+      },
+    );
   }
   if (ask.type === "stopped") return undefined;
   if ("value" in ask) {
@@ -196,7 +200,9 @@ export function checkRoom(
 ): Refusal | undefined {
   const hint = "Have the task enqueue a successor that continues the work.";
   if (steps.used + records.filter(isCounted).length > limits.stepsMax) {
-    return refuse("too_large", `A task can have at most ${count(limits.stepsMax)} steps.`, { hint });
+    return refuse("too_large", `A task can have at most ${count(limits.stepsMax)} steps.`, {
+      hint,
+    });
   }
   const bytes = records.reduce((sum, { value }) => sum + value.length, steps.bytes);
   // A step's outcome is an effect that has happened. Its attempt begins no other step beyond the limit.
@@ -206,7 +212,9 @@ export function checkRoom(
   if (bytes > limits.stepBytesMax && !areOutcomes) {
     const most = limits.stepBytesMax / 1_048_576;
     const message = `A task's steps and events can have at most ${most} MiB of inline values.`;
-    return refuse("too_large", message, { hint: `Return less data from its steps. Alternatively: ${hint}` });
+    return refuse("too_large", message, {
+      hint: `Return less data from its steps. Alternatively: ${hint}`,
+    });
   }
   const takesMemory = records.some(({ type }) => isWaitType(type) || type === "event");
   if (!takesMemory || 10 * state.bytes <= 11 * limits.stateBytesMax) return undefined;

@@ -117,7 +117,7 @@ describe("a retry from a step", () => {
 
   test.each([
     [caught, "shp", undefined, /invalid: .* "charge", "ship", "e", "notify". Did you mean "ship"/],
-    ["defaults", "a", undefined, /It has recorded none/],
+    ["defaults", "a", undefined, /It has not recorded any/],
     [
       caught,
       "ship",

@@ -57,7 +57,9 @@ function checkName(all: readonly StepRecord[], from: string): Refusal | undefine
   }
   const closest = nearest(from, names);
   return refuse("invalid", `${message} Recorded names: ${quoted(names)}.`, {
-    hint: closest ? `Did you mean ${JSON.stringify(closest)}?` : "Pass one of these names to --from.",
+    hint: closest
+      ? `Did you mean ${JSON.stringify(closest)}?`
+      : "Pass one of these names to --from.",
   });
 }
 

@@ -120,7 +120,7 @@ describe("a suspended task", () => {
     expect(cluster.record(job, sleep("s", day))).toMatchObject({ records: [] });
     cluster.suspend(job);
     cluster.wait(9_999);
-    expect(cluster.why(job)).toMatch(/^It is suspended in the step "s" .* holds no process/);
+    expect(cluster.why(job)).toMatch(/^It is suspended in step "s" .* has no process/);
     cluster.wait(1);
     expect([cluster.recorded, cluster.letters(job)]).toEqual([["over s"], "a"]);
     expect([attemptOf(job.tasks, 0), job.tasks.run?.failures[0]]).toEqual([3, 0]);

@@ -131,9 +131,13 @@ function repeated(turn: Turn, token: Token, isSame: boolean): TokenAnswer {
   if (!isSame) return refuse("conflict", "Another token already has this secret.", { hint });
   const status = tokenStatus(token, turn.wall);
   if (status === "valid" || status === "usedUp") return { ok: true, token };
-  return refuse("conflict", "The token with this secret is no longer valid, and cannot be reinstated.", {
-    hint,
-  });
+  return refuse(
+    "conflict",
+    "The token with this secret is no longer valid, and cannot be reinstated.",
+    {
+      hint,
+    },
+  );
 }
 
 export function addToken(

@@ -184,7 +184,7 @@ describe("named jobs", () => {
     const cluster = new UndoCluster();
     appWorker(cluster, "w", withUndo);
     expect(namedSpec(cluster.state, "other", {}, "")).toMatchObject({
-      message: 'No app has a task "other". There are: trip.',
+      message: 'No app defines task "other". Available tasks: trip.',
     });
     expect(namedSpec(cluster.state, "trip", { gang: true }, "")).toMatchObject({
       message: "A gang cannot have an undo.",
@@ -208,7 +208,7 @@ describe("order", () => {
     expect(labelsOf(undo)[stepLabel]).toBeUndefined();
     expect(cluster.state.orphans.size).toBe(0);
     reload(cluster);
-    expect(waits()).toBe(`job ${undo.id}, the undo of the child ${leaf.id} (leaf), to end`);
+    expect(waits()).toBe(`job ${undo.id}, the undo of the child ${leaf.id} (leaf), to finish`);
     expect(cluster.undosOf(job)).toEqual([]);
     cluster.end(cluster.undoOf(leaf), error.code);
     expect(cluster.undosOf(job)).toHaveLength(1);
@@ -279,8 +279,8 @@ describe("until an undo has succeeded", () => {
     };
     expect(refusal(job)).toContain(`its undo, job ${undo.id}, did not succeed`);
     expect(refusal(undo)).toBe("");
-    expect(refusal(undo)).toContain("has been retried already");
-    expect(refusal(job)).toContain("has not ended");
+    expect(refusal(undo)).toContain("has already been retried");
+    expect(refusal(job)).toContain("has not finished");
     cluster.end(cluster.undoOf(job));
     expect(refusal(undo)).toContain("has succeeded, and runs only once");
     expect(refusal(job)).toBe("");

@@ -49,9 +49,9 @@ describe("the brake says where the silent workers are", () => {
   ])("3 of 4 workers fell silent%s", (where, places) => {
     const { cluster, job, cut } = zoneOf(places);
     cut();
-    const text = `3 of 4 workers fell silent${where}. Their work waits until 22:14:36 UTC.`;
+    const text = `3 of 4 workers stopped responding${where}. Their work will not be reassigned until 22:14:36 UTC.`;
     expect(brakeText(cluster.state, cluster.time)).toBe(text);
-    expect(cluster.why(job)).toBe(`It is with worker w0, which is silent. ${text}`);
+    expect(cluster.why(job)).toBe(`It is assigned to worker w0, which is not responding. ${text}`);
   });
 });
 

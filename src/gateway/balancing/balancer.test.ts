@@ -246,7 +246,7 @@ describe("the line", () => {
     world.clock.pass(10_100);
     expect(calls.map(({ error }) => `${error?.code}: ${error?.message}`)).toEqual([
       "service_down: It ended with `bad password hunter2`.",
-      "service_down: web has no replica that takes this call.",
+      "service_down: web has no replica that can accept this call.",
     ]);
   });
 });
@@ -275,9 +275,9 @@ describe("a call that fails", () => {
     ["a GET", {}, true, undefined],
     ["a POST with a key", { ...post, hasIdempotencyKey: true }, true, undefined],
     ["a repeatable function", { ...post, fn: "safe" }, true, undefined],
-    ["a POST", post, true, /^web\/\d ended while it had this POST. It may have been carried out/],
-    ["another function", { ...post, fn: "unsafe" }, true, /this call of unsafe. It may have/],
-    ["a large PUT", { method: "PUT" }, false, /more than 64 KiB/],
+    ["a POST", post, true, /^web\/\d exited while handling this POST. It may have been executed/],
+    ["another function", { ...post, fn: "unsafe" }, true, /this call to unsafe. It may have/],
+    ["a large PUT", { method: "PUT" }, false, /larger than 64 KiB/],
   ])("is sent again after a break only if it may be: %s", (_, request, hasBody, message) => {
     const functions = ["safe", "unsafe"].map((name) => ({ name, repeatable: name === "safe" }));
     const world = new World({ replicas: replicas(2), version: { functions } });
@@ -324,7 +324,7 @@ describe("a call that fails", () => {
     world.clock.pass(3_600_000);
     expect([late.sent, late.error?.message]).toEqual([
       [0],
-      "web/0 did not begin to answer within 2 s.",
+      "web/0 did not start responding within 2 s.",
     ]);
     expect(stream.error).toBeUndefined();
   });

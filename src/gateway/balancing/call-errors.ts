@@ -11,13 +11,18 @@ const namesShownMax = 20;
 
 export function unknownService(name: string, names: readonly string[]): SkeinError {
   const there =
-    names.length === 0 ? "No services are running." : `Available services: ${listed(names, namesShownMax)}.`;
+    names.length === 0
+      ? "No services are running."
+      : `Available services: ${listed(names, namesShownMax)}.`;
   const message = `No service or function is named ${JSON.stringify(name.slice(0, 128))}. ${there}`;
   return new SkeinError("unknown_service", message);
 }
 
 export function serviceRemoved({ entry }: Service): SkeinError {
-  return new SkeinError("unknown_service", `${entry.name} was removed while this call was waiting.`);
+  return new SkeinError(
+    "unknown_service",
+    `${entry.name} was removed while this call was waiting.`,
+  );
 }
 
 /** `busy` are the replicas that would get the call if they had room. */

@@ -45,8 +45,8 @@ it("says why a trim freed nothing, until one has", async () => {
   await journal.trim(3);
   expect(journal.notes).toEqual([
     "A member is old.",
-    "etcd did not free what the last trim deleted: " +
-      "etcd refused: etcdserver: permission denied (code 7). The next trim tries again.",
+    "etcd failed to free the space from the last trim: " +
+      "etcd rejected the request: etcdserver: permission denied (code 7). The next trim will retry.",
   ]);
   await journal.trim(3);
   expect(journal.notes).toEqual(["A member is old."]);

@@ -189,7 +189,9 @@ class Reply {
     stream.on("response", (headers) => {
       const type = headers["content-type"] ?? "";
       if (headers[":status"] !== 200 || !type.startsWith("application/grpc")) {
-        const { message, cause } = unavailable(`responded with HTTP ${headers[":status"]}, not gRPC`);
+        const { message, cause } = unavailable(
+          `responded with HTTP ${headers[":status"]}, not gRPC`,
+        );
         this.#settle(new NotGrpc(message, { cause }));
         stream.close(constants.NGHTTP2_CANCEL);
       } else this.#readStatus(headers);

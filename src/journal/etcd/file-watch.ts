@@ -68,7 +68,8 @@ export class FileWatch {
     const hosts = (full.length > 0 ? full : this.#files).map(({ endpoint }) => hostOf(endpoint));
     const defragment = `etcdctl --endpoints=${hosts.join()} defrag`;
     if (this.#isRefusing) {
-      const text = "etcd is rejecting writes: its quota is exhausted, and it has raised the NOSPACE alarm.";
+      const text =
+        "etcd is rejecting writes: its quota is exhausted, and it has raised the NOSPACE alarm.";
       const disarm = `etcdctl --endpoints=${hosts[0]} alarm disarm`;
       return [{ kind: "file_full", text, todo: `Free space: ${defragment} && ${disarm}` }];
     }

@@ -6,7 +6,7 @@ import { checkEtcdVersion, refusedAtOpening, versionNotes } from "./preflight.ts
 describe("the version of etcd", () => {
   it("is refused where it loses what it acknowledged, or never had what is needed", () => {
     for (const version of ["3.5.0", "3.5.2", "3.3.27", "2.3.8"]) {
-      expect(() => checkEtcdVersion(version, 3)).toThrow(/cannot hold a journal/);
+      expect(() => checkEtcdVersion(version, 3)).toThrow(/is not supported for the journal/);
     }
     for (const version of ["3.4.0", "3.4.23", "3.5.3", "3.5.30", "3.6.0-rc.1", "3.7.1", "4.0.0"]) {
       checkEtcdVersion(version, 3);
@@ -15,19 +15,19 @@ describe("the version of etcd", () => {
 
   it("is refused where a single member acknowledges before its log is on the disk", () => {
     for (const version of ["3.4.20", "3.5.3", "3.5.4"]) {
-      expect(() => checkEtcdVersion(version, 1)).toThrow(/with one member it can lose/);
+      expect(() => checkEtcdVersion(version, 1)).toThrow(/with a single member, it can lose/);
       checkEtcdVersion(version, 3);
-      expect(versionNotes(version, 0).join()).toContain("if it has one member");
+      expect(versionNotes(version, 0).join()).toContain("if it has a single member");
     }
     for (const version of ["3.4.21", "3.5.5", "3.6.0"]) checkEtcdVersion(version, 1);
   });
 
   it("is noted where a full etcd refuses reads and trims", () => {
     for (const version of ["3.4.19", "3.5.6"]) {
-      expect(versionNotes(version, 3).join()).toContain("refuses reads and trims");
+      expect(versionNotes(version, 3).join()).toContain("rejects reads and trims");
     }
     for (const version of ["3.4.20", "3.5.7"]) {
-      expect(versionNotes(version, 3).join()).not.toContain("refuses reads and trims");
+      expect(versionNotes(version, 3).join()).not.toContain("rejects reads and trims");
     }
   });
 
@@ -54,6 +54,6 @@ describe("a refusal of etcd when a journal is opened", () => {
     const denied = new EtcdRefusal(7, "etcdserver: permission denied");
     expect(refusedAtOpening(denied, place).message).toContain('user "me"');
     const full = new EtcdRefusal(8, "etcdserver: mvcc: database space exceeded");
-    expect(refusedAtOpening(full, place).message).toContain("its quota is used up");
+    expect(refusedAtOpening(full, place).message).toContain("its quota is exhausted");
   });
 });

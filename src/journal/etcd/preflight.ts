@@ -129,7 +129,8 @@ function memberNotes(members: number): string[] {
   return [`etcd has ${members} member${members === 1 ? "" : "s"}; ${lives}`];
 }
 
-const troubleNote = ({ error }: Trouble): string => `An endpoint did not respond: ${error.message}.`;
+const troubleNote = ({ error }: Trouble): string =>
+  `An endpoint did not respond: ${error.message}.`;
 
 /** Makes the error permanent if the peer is not etcd or is not trusted, because retrying would not help. */
 function notEtcd(error: unknown): unknown {

@@ -21,8 +21,8 @@ describe("the URL of a journal in etcd", () => {
 
   it("says what is wrong with it, and never repeats a password", () => {
     for (const [rest, why] of [
-      ["a:2379", "names no prefix"],
-      ["a:2379/", "names no prefix"],
+      ["a:2379", "has no key prefix"],
+      ["a:2379/", "has no key prefix"],
       ["a/skein", "is not host:port"],
       ["a:2379,/skein", "is not host:port"],
       ["me:secret@a:notaport/skein", "is not host:port"],
@@ -37,7 +37,7 @@ describe("the URL of a journal in etcd", () => {
   });
 
   it("is known to the registry", async () => {
-    await expect(openJournal("etcd://host:2379")).rejects.toThrow("names no prefix");
+    await expect(openJournal("etcd://host:2379")).rejects.toThrow("has no key prefix");
     await expect(openJournal("etcds://host/x")).rejects.toThrow("is not host:port");
   });
 });

@@ -43,7 +43,9 @@ async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSigna
   const binding = { isOffered: false, isDone: false };
   const checkBinding = (holds: boolean): void => {
     if (!bindsChannel || holds) return;
-    throw Object.assign(new Error("the server does not support channel binding"), { code: "UNBOUND" });
+    throw Object.assign(new Error("the server does not support channel binding"), {
+      code: "UNBOUND",
+    });
   };
   const password = (): string => {
     checkBinding(binding.isOffered);

@@ -30,7 +30,11 @@ export async function findJournal(database: Database): Promise<string | undefine
   const journalId = await findOwner(database);
   if (journalId === undefined || (await selectEnds(database))) return journalId;
   const why = `a move to the schema ${database.schemaName} has not finished`;
-  throw unusable(database.address, why, "Rerun `skein journal move` on the machine where the move started");
+  throw unusable(
+    database.address,
+    why,
+    "Rerun `skein journal move` on the machine where the move started",
+  );
 }
 
 /** Like `findJournal`, but also finds a journal for which a move has only reserved the schema. */

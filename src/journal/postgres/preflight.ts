@@ -31,7 +31,8 @@ export async function preflight(database: Database, trustsDurability: boolean): 
     throw unusable(address, why, `Run \`ALTER TABLE ${table} SET LOGGED\``);
   }
   if (found.isFlushing) return [];
-  if (trustsDurability) return ["PostgreSQL is running with fsync=off, which the URL allows with durability=trust."];
+  if (trustsDurability)
+    return ["PostgreSQL is running with fsync=off, which the URL allows with durability=trust."];
   throw unusable(
     address,
     "the server is running with fsync=off, so a power failure would lose acknowledged work",

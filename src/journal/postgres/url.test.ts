@@ -42,11 +42,11 @@ test.for<[string, object]>([
 });
 
 test.for<[string, RegExp]>([
-  ["postgres://ana:hunter2/app", /malformed.*Write it like/],
-  ["postgres://db.invalid/app?user=ana@server&password=hunter2", /write @ as %40/],
+  ["postgres://ana:hunter2/app", /malformed.*Use the form/],
+  ["postgres://db.invalid/app?user=ana@server&password=hunter2", /encode @ as %40/],
   ["postgres://db.invalid/app?password=a&hunter2", /unknown parameter/],
   ["postgres://ana:hunter2@a.invalid,b.invalid/app", /with one host/],
-  ["postgres://ana:hunter2@/app", /names no host/],
+  ["postgres://ana:hunter2@/app", /has no host/],
   ["postgres://ana:hunter2@db.invalid:99999/app", /1 to 65535/],
   [`${base}?ssl_mode=require`, /unknown parameter "ssl_mode"/],
   [`${base}?sslmode=yes`, /Use disable, allow/],
@@ -54,7 +54,7 @@ test.for<[string, RegExp]>([
   [`${base}?skein_schema=a"b`, /lowercase letters/],
   [`${base}?skein_schema=public`, /not `public`/],
   [`${base}?sslrootcert=/absent`, /sslrootcert cannot be read/],
-  [`${base}?sslrootcert=package.json`, /not in PEM form/],
+  [`${base}?sslrootcert=package.json`, /not in PEM format/],
 ])("%s is refused with the remedy, and without its password", ([url, remedy]) => {
   expect(outcomeOf(url)).toMatch(remedy);
   expect(outcomeOf(url)).not.toContain("hunter2");

@@ -94,7 +94,11 @@ function protection(given: Given, env: Environment) {
     try {
       return file ? readFileSync(file, "utf8") : undefined;
     } catch {
-      throw unusable(address, `the file in ${name} cannot be read`, "Check its path and permissions");
+      throw unusable(
+        address,
+        `the file in ${name} cannot be read`,
+        "Check its path and permissions",
+      );
     }
   };
   if (env["SKEIN_JOURNAL_CA"] && env["SKEIN_JOURNAL_CA_FILE"]) {

@@ -121,7 +121,7 @@ describe("a SQLite journal whose file is moved away under it", () => {
     const journal = await open();
     const { head } = await fill(journal, { count: 3 });
     renameSync(path, join(folder, "elsewhere.db"));
-    await expect(journal.usage()).rejects.toThrow(/deleted or moved away.*journal\.db\.saved/);
+    await expect(journal.usage()).rejects.toThrow(/deleted or moved.*journal\.db\.saved/);
     await expect(journal.append(3, nextBatch(journal, head))).rejects.toThrow(/no longer the file/);
     const saved = await open(`${path}.saved`);
     expect(await saved.head()).toEqual(head);

@@ -44,7 +44,9 @@ export function checkPlace(path: string, fileSystemType?: number): FileSystem {
 
 function checkFile(path: string): void {
   if (!statSync(path).isFile()) {
-    throw unusablePath(path, "it is not a regular file", { todo: "Specify a file, not a directory" });
+    throw unusablePath(path, "it is not a regular file", {
+      todo: "Specify a file, not a directory",
+    });
   }
   try {
     accessSync(path, constants.R_OK | constants.W_OK);
@@ -60,7 +62,12 @@ export function unusablePath(
   why: string,
   { todo, cause }: { todo: string; cause?: unknown },
 ): JournalHalt {
-  return new JournalHalt("preflight", { what: `cannot open a journal at ${path}`, why, todo, cause });
+  return new JournalHalt("preflight", {
+    what: `cannot open a journal at ${path}`,
+    why,
+    todo,
+    cause,
+  });
 }
 
 /**

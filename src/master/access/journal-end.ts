@@ -60,6 +60,7 @@ export function inTime<T>(wait: Promise<T>, clock: Clock): Promise<T> {
 }
 
 function silent(cause?: unknown): SkeinError {
-  const message = "This master cannot verify the token, because it cannot read the latest journal entries.";
+  const message =
+    "This master cannot verify the token, because it cannot read the latest journal entries.";
   return new SkeinError("stalled", message, { cause, retryAfter: 1 });
 }

@@ -23,4 +23,5 @@ export function openWebhook(token: string, hook: Hook): WebhookSecrets | null | 
   return url === undefined || secret === undefined ? undefined : { url, secret };
 }
 
-export const lostWebhook = "The key that encrypted its URL was replaced by a restore or a key rotation.";
+export const lostWebhook =
+  "The key that encrypted its URL was replaced by a restore or a key rotation.";

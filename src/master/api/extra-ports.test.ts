@@ -60,7 +60,7 @@ describe("the proxy port", () => {
       expect((await ask({ ...headers, origin: "https://other.example" })).status).toBe(403);
       for (const [what, other] of others) {
         expect((await ask(other)).json).toMatchObject({
-          detail: expect.stringContaining(`does not admit ${what}`),
+          detail: expect.stringContaining(`does not accept ${what}`),
           hint: expect.stringContaining("--via URL"),
         });
       }

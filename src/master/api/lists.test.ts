@@ -234,14 +234,15 @@ describe("a cursor", () => {
     const [job] = items(await jobs(""));
     const cursor = cursorOf(await jobs("label.n=1", { limit: "1" }));
     expect((await jobs("label.n=1", { cursor, limit: "2" })).status).toBe(200);
-    const other = "400 bad_request cursor: it belongs to another query. Use the same path, filter";
+    const other =
+      "400 bad_request cursor: the cursor belongs to a different query. Use the same path, filter";
     expect(problem(await jobs("label.n=2", { cursor }))).toContain(other);
     expect(problem(await jobs("label.n=1", { cursor, sort: "created" }))).toContain(other);
     expect(problem(await list("/v1/workers", { cursor }))).toContain(other);
     const tasks = `/v1/jobs/${String(job?.["id"])}/tasks`;
     expect(problem(await list(tasks, { filter: "label.n=1", cursor }))).toContain(other);
     for (const bad of ["AAAA", "ü", "-1", "x".repeat(5_000)]) {
-      expect(problem(await jobs("", { cursor: bad }))).toContain("not a valid cursor");
+      expect(problem(await jobs("", { cursor: bad }))).toContain("invalid cursor");
     }
   });
 
@@ -266,19 +267,17 @@ describe("a list is refused", () => {
   test("with a filter that says nothing, and says what would", async () => {
     const answer = await jobs("stat:failed");
     expect(problem(answer)).toBe(
-      '400 bad_request filter: there is no field "stat" here. Did you mean state? ' +
-        "Fields here: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
+      '400 bad_request filter: unknown field "stat". Did you mean state? ' +
+        "Valid fields: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
     );
-    expect(answer.json["errors"]).toEqual([
-      { pointer: "/filter", detail: 'there is no field "stat" here' },
-    ]);
+    expect(answer.json["errors"]).toEqual([{ pointer: "/filter", detail: 'unknown field "stat"' }]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");
     expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("the limit is 2,000");
   });
 
   test("with fields that its items do not have", async () => {
     expect(problem(await list("/v1/workers", { fields: "id,stat" }))).toContain(
-      'fields: there is no field "stat" here. Did you mean state?',
+      'fields: unknown field "stat". Did you mean state?',
     );
   });
 });

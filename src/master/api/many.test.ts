@@ -39,7 +39,7 @@ describe("a bulk cancel", () => {
       items: [b, a].map((id) => ({ id, ok: true })),
     });
     const wrong = await cancel({ filter, expectedCount: 3 });
-    expect(problem(wrong)).toContain("409 count_differs 2 jobs match, not 3: nothing was done.");
+    expect(problem(wrong)).toContain("409 count_differs 2 jobs match, not 3. Nothing was changed.");
     expect((await world.get(`/v1/jobs/${a}`)).json["state"]).toBe("waiting");
     const done = await cancel({ filter, expectedCount: 2, reason: "not needed" });
     expect(done.json).toMatchObject({ matched: 2, done: 2, dryRun: false });
@@ -89,7 +89,7 @@ test("a flood is listed to its end, cancelled while it goes on, and retried once
   const rest = await list("/v1/jobs", { limit: "1000", cursor: cursorOf(first) });
   expect([items(first).length, items(rest).length]).toEqual([1_000, 100]);
   expect((await world.get("/v1/status")).json["verdict"]).toMatch(
-    /Queue "default" fills fast: 1100 of its waiting jobs came in .* the cluster's own token/,
+    /Queue "default" is filling up quickly: 1100 of its waiting jobs were submitted in .* the cluster's own token/,
   );
   const filter = "queue:default";
   const flood = { isOn: true };
@@ -196,7 +196,9 @@ describe("attempts", () => {
     const path = "/v1/workers/w1/attempts";
     expect(names(await list(path))).toEqual(["1.1 assigned", "0.1 succeeded"]);
     const early = await world.call("DELETE", "/v1/workers/w1");
-    expect(problem(early)).toContain("409 conflict Worker w1 is active. Only a lost or gone");
+    expect(problem(early)).toContain(
+      "409 conflict Worker w1 is active. Only a worker that is lost or gone",
+    );
     await lose(worker);
     expect(names(await list(path))).toEqual(["1.1 lost", "0.1 succeeded"]);
     expect((await world.get("/v1/workers/w1")).json).toMatchObject({
@@ -232,7 +234,7 @@ describe("tasks of all jobs", () => {
     expect((await tasks("state:failed,ready", { cursor })).names).toEqual([`${a}/0`]);
     const on = await tasks("worker:w1");
     expect([on.names, on.answer.json["total"]]).toEqual([[`${a}/1`], 1]);
-    expect(on.answer.json["partial"]).toContain("omits ended tasks");
+    expect(on.answer.json["partial"]).toContain("omits finished tasks");
     expect((await tasks("worker:w1 state:failed")).answer.json).toMatchObject({ total: 0 });
     expect((await tasks("worker:w1 state:assigned")).answer.json["partial"]).toBeUndefined();
     expect((await tasks("worker:w2")).answer.json).toMatchObject({ items: [], total: 0 });

@@ -26,7 +26,7 @@ async function keyedCluster() {
 test("without --listen a master makes no key, and does not speak of other machines", async () => {
   const dir = newFolder();
   const master = await listening(dir, { listen: undefined });
-  await master.shows("/v1/status", /A restart of the master loses nothing\."/);
+  await master.shows("/v1/status", /Restarting the master loses nothing\."/);
   const files = readdirSync(dir, { recursive: true, encoding: "utf8" });
   expect(files.filter((name) => /tls|listening/.test(name))).toEqual([]);
   expect((await master.call("/v1/whoami")).json).toMatchObject({ pin: null });
@@ -51,7 +51,7 @@ test("a lost or damaged certificate is made again, and the key is noted only onc
     if (damage === undefined) rmSync(file);
     else writeFileSync(file, damage);
     await using master = await listening(dir);
-    await master.shows("/v1/status", /If the master's disk dies, the cluster is gone/);
+    await master.shows("/v1/status", /If the master's disk fails, the cluster is lost/);
     expect(pinOf(readFileSync(file, "utf8"))).toBe(pin);
     expect((await master.call(keyEvents)).json["items"]).toHaveLength(1);
   }
@@ -64,9 +64,9 @@ test("a missing, damaged or foreign key is refused, and the right one still work
   await expect(listening(dir)).rejects.toThrow(/tls.key is missing/);
   expect(readdirSync(dir)).not.toContain("tls.key");
   writeFileSync(keyFile(dir), key.subarray(0, 99));
-  await expect(listening(dir)).rejects.toThrow(/tls.key is damaged/);
+  await expect(listening(dir)).rejects.toThrow(/tls.key is corrupt/);
   writeFileSync(keyFile(dir), newKey());
-  await expect(listening(dir)).rejects.toThrow(/not the one that the journal names/);
+  await expect(listening(dir)).rejects.toThrow(/not match the key recorded in the journal/);
   writeFileSync(keyFile(dir), key);
   expect(await (await listening(dir)).call("/v1/whoami", asAna)).toMatchObject({ status: 200 });
 });
@@ -105,7 +105,7 @@ test("a master with a directory of its own joins by TLS, and has the leader's ke
 test("a token from an invitation never becomes a cluster's own", async () => {
   const [dir, token] = [newFolder(), newToken(undefined)];
   const refusal = await listening(dir, { token }).catch(String);
-  expect(refusal).toMatch(/SKEIN_TOKEN is a person's/);
+  expect(refusal).toMatch(/SKEIN_TOKEN belongs to a user/);
   expect(refusal).not.toContain(token);
   expect(readdirSync(dir)).not.toContain("token");
 });

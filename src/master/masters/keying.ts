@@ -62,7 +62,8 @@ export function takeKey(
     throw new SkeinError("data_unusable", message, { hint: keyAdvice });
   }
   const todo = "Copy tls.key and token from the leader's data directory, then start this master";
-  const onOtherKey = () => halt(new Error(`the cluster's key has changed and no longer matches ${file}. ${todo}`));
+  const onOtherKey = () =>
+    halt(new Error(`the cluster's key has changed and no longer matches ${file}. ${todo}`));
   const whileNoted = sharing(master, wanted.shared);
   master.keyWatch = new KeyWatch({
     loop,

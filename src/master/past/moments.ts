@@ -101,10 +101,7 @@ export class Moments {
       throw inFuture(`Batch ${when.index}`, `the newest batch is ${present.index}`);
     }
     if (when.wall > present.wall + aheadMs) {
-      throw inFuture(
-        iso(when.wall),
-        `${this.#owner.master}'s clock shows ${iso(present.wall)}`,
-      );
+      throw inFuture(iso(when.wall), `${this.#owner.master}'s clock shows ${iso(present.wall)}`);
     }
     const index = await this.#files.indexAt(when.wall);
     if (index === undefined) throw await outOfReach(this.#sources, 0);

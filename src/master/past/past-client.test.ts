@@ -129,7 +129,7 @@ test("a question that gets no turn is refused before its client gives up", async
   const late = ask("answer");
   await isStarted();
   clock.pass(pastLimits.pastTurnMs);
-  await expect(late).rejects.toThrow("kept this one waiting");
+  await expect(late).rejects.toThrow("This query waited");
   client.stop();
   await before;
 });

@@ -172,14 +172,10 @@ export class PastClient {
   #ended(): SkeinError {
     const { master } = this.#options.owner;
     const why = this.#isStopped ? "the master is shutting down" : "it may have run out of memory";
-    return new SkeinError(
-      "overloaded",
-      `The history reader process on ${master} exited: ${why}.`,
-      {
-        hint: "Query another master, or specify a shorter time range.",
-        retryAfter: 5,
-      },
-    );
+    return new SkeinError("overloaded", `The history reader process on ${master} exited: ${why}.`, {
+      hint: "Query another master, or specify a shorter time range.",
+      retryAfter: 5,
+    });
   }
 }
 

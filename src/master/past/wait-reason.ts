@@ -43,7 +43,8 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
     input: "for an input that its worker could not fetch",
     stopping: "for its job to be stopped",
     unused: "for its service to need another replica",
-    gang: word === "ready" ? "for capacity for its entire gang" : "for the other members of its gang",
+    gang:
+      word === "ready" ? "for capacity for its entire gang" : "for the other members of its gang",
     queue: `on the concurrency limit of queue "${queue}"`,
     concurrency: `on the concurrency limit of ${key}`,
     later: "because it asked to be retried later",

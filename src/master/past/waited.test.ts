@@ -76,7 +76,7 @@ test("a task waits behind older tasks, then for room, and its wait ends when it 
   cluster.wait(24 * second);
   cluster.report(w1, job, [{ task: 0, micros: 24_000_000 }]);
   cluster.wait(8 * second);
-  const reasons = ['24 behind older tasks of queue "film"', "8 for a worker with 8 GiB free"];
+  const reasons = ['24 behind older tasks in queue "film"', "8 for a worker with 8 GiB free"];
   expect(await cluster.waits(job, 2)).toEqual(reasons);
   cluster.report(w1, job, [{ task: 1, micros: 8_000_000 }]);
   cluster.wait(500 * second);
@@ -101,7 +101,7 @@ test("the time behind another job, in a paused queue and without a worker is tol
   cluster.setQueue({}, true);
   cluster.wait(4 * second);
   expect(await cluster.waits(job)).toEqual([
-    "4 for job 00000000 to end",
+    "4 for job 00000000 to finish",
     '12 for the paused queue "q" to be resumed',
     "16 for a worker with 2 gpu",
   ]);
@@ -113,26 +113,26 @@ test("a rate is one reason, although its countdown changes", async () => {
   const job = cluster.submit({ tasks: 2 });
   cluster.wait(32 * second);
   expect(cluster.letters(job)).toBe("aa");
-  expect(await cluster.waits(job, 1)).toEqual(['32 for the rate of queue "q"']);
+  expect(await cluster.waits(job, 1)).toEqual(['32 on the rate limit of queue "q"']);
 });
 
 test.each<[string, Submitted["spec"], (cluster: Recorded) => void]>([
-  ["for its delay to pass", { delayMs: 60 * second }, (cluster) => cluster.hosts(1)],
+  ["for its delay to elapse", { delayMs: 60 * second }, (cluster) => cluster.hosts(1)],
   ["for a worker to join", {}, () => {}],
-  ["for a worker that takes work", {}, (cluster) => cluster.lose(cluster.host("w1"))],
-  ["for room for its whole gang", { gang: true }, (cluster) => cluster.hosts(2).submit()],
+  ["for a worker that accepts work", {}, (cluster) => cluster.lose(cluster.host("w1"))],
+  ["for capacity for its entire gang", { gang: true }, (cluster) => cluster.hosts(2).submit()],
   [
     "for a worker with label zone=b",
     { needs: { amounts: { cpu: 1_000 }, required: { zone: "b" }, preferred: {} } },
     (cluster) => cluster.hosts(1),
   ],
   [
-    'behind tasks of a higher priority in queue "q"',
+    'behind higher-priority tasks in queue "q"',
     {},
     (cluster) => cluster.hosts(1).submit({ tasks: 5, spec: { priority: 1 } }),
   ],
   [
-    'for the limit of running tasks of queue "q"',
+    'on the concurrency limit of queue "q"',
     {},
     (cluster) => {
       cluster.setQueue({ runningMax: 1 });
@@ -140,7 +140,7 @@ test.each<[string, Submitted["spec"], (cluster: Recorded) => void]>([
     },
   ],
   [
-    'for the limit of running tasks of key "db"',
+    'on the concurrency limit of key "db"',
     { concurrency: { key: "db", limit: 1 } },
     (cluster) => cluster.hosts(4).submit({ spec: { concurrency: { key: "db", limit: 1 } } }),
   ],
@@ -170,7 +170,7 @@ test("backoff counts, and the hours in which an earlier attempt ran do not", asy
   cluster.wait(24 * second);
   expect(await cluster.waits(job, 0, runs)).toEqual([
     "8 for a worker to join",
-    "24 in backoff before it was tried again",
+    "24 in backoff before a retry",
   ]);
 });
 
@@ -191,7 +191,7 @@ test("a silence and a history that begins later are named, and an unknown end is
   cluster.wait(32 * second);
   expect(await cluster.waits(job)).toEqual([
     "8 for reasons that the history no longer shows",
-    "20 for a master to lead",
+    "20 for a leader to be elected",
     "4 for a worker to join",
   ]);
   cluster.begins = Infinity;

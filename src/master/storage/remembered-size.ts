@@ -38,7 +38,11 @@ export function rememberedSize(
   }
   if (known === undefined || known >= least[store]) return known;
   // A guess could delete what somebody wanted to keep.
-  throw new SkeinError("data_unusable", `The file ${file} does not contain a valid size for the ${store}.`, {
-    hint: `Start the master with ${flag}, or delete the file to use the default.`,
-  });
+  throw new SkeinError(
+    "data_unusable",
+    `The file ${file} does not contain a valid size for the ${store}.`,
+    {
+      hint: `Start the master with ${flag}, or delete the file to use the default.`,
+    },
+  );
 }

@@ -75,7 +75,8 @@ export class WorkerSessions {
   stop(): void {
     this.#liveness.stop();
     this.#ports.blobs?.deposed();
-    for (const { connection } of [...this.#sessions.values()]) connection.close("the master is shutting down");
+    for (const { connection } of [...this.#sessions.values()])
+      connection.close("the master is shutting down");
   }
 
   // ── queries from the API ───────────────────────────────────────────────────────────────

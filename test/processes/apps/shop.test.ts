@@ -81,7 +81,7 @@ async function waitsForPayment(id: number): Promise<void> {
   const { id: job } = await skein.job("order", String(id)).view();
   const why = async () => (await terminal.ok(`skein why ${job}`, asAdmin())).stdout;
   await expect.poll(() => stateOf(id)).toBe("reserved");
-  await expect.poll(why).toContain('It waits for the event "paid"');
+  await expect.poll(why).toContain('It is waiting for the event "paid"');
 }
 
 describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm registry", () => {

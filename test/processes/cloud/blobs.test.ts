@@ -142,7 +142,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await endProcess(up, "SIGTERM");
 
     expect(await refusal({}, "")).toContain("has no --store");
-    expect(await refusal(bucketKeys, seaweed.storeUrl())).toContain(`keeps data in ${url}`);
+    expect(await refusal(bucketKeys, seaweed.storeUrl())).toContain(`stores data in ${url}`);
   });
 
   test.skipIf(!findEtcd())(

@@ -107,7 +107,7 @@ export class CheckpointCluster {
   async expectAllWork({ client }: { readonly client: Client }): Promise<void> {
     for (const [id, outcomes] of this.#ended)
       expect(await outcomesOf(client, id)).toEqual(outcomes);
-    expect(JSON.stringify(await client.status())).not.toContain("archive lacks");
+    expect(JSON.stringify(await client.status())).not.toContain("archive is missing");
   }
 
   async nextDay(): Promise<void> {

@@ -264,7 +264,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     cluster.skippedMs += dayMs;
     await expect
       .poll(() => ((cluster.skippedMs += 200), problemsOf(old)))
-      .toContain("the journal is not trimmed: The bucket is away. Bring it back.");
+      .toContain("the journal cannot be trimmed: The bucket is away. Bring it back.");
     await cluster.work(old);
     await old.stop();
     expect(await cluster.trimmed()).toBe(older?.index);
@@ -273,7 +273,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     });
 
     const starting = cluster.start();
-    await expect.poll(() => cluster.log).toContain("waits for a cluster checkpoint");
+    await expect.poll(() => cluster.log).toContain("waiting for a cluster checkpoint");
     bucket.before = (_, key) => segments.some((each) => each.key === key) && away();
     const empty = await starting;
     await cluster.untilCheckpoint();
@@ -298,9 +298,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await cluster.query(`${damage}'${newest?.archive.key}'`);
     await cluster.query(`update parts set key = 'aside' where key = '${older?.snapshot.key}'`);
     await expect(cluster.start()).rejects.toMatchObject({
-      message: expect.stringMatching(
-        /No cluster checkpoint can be used: .*wrong bytes.*is missing/,
-      ),
+      message: expect.stringMatching(/No cluster checkpoint can be used: .*is corrupt.*is missing/),
       hint: expect.stringContaining("restore a backup"),
     });
     await cluster.query(`update parts set key = '${older?.snapshot.key}' where key = 'aside'`);
@@ -435,9 +433,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       };
       fill();
       await expect(cluster.start({ dataDir })).rejects.toMatchObject({
-        message: expect.stringMatching(
-          /too small for the cluster checkpoint: it needs .* are free/,
-        ),
+        message: expect.stringMatching(/too small for the cluster checkpoint: it needs .* is free/),
         hint: expect.stringContaining("a larger disk"),
       });
       rmSync(filler);
@@ -445,7 +441,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       await untilWholeHistory(master, 2);
       fill();
       cluster.skippedMs += dayMs;
-      await expect.poll(() => cluster.log).toMatch(/checkpoints have to wait.*too small/);
+      await expect.poll(() => cluster.log).toMatch(/checkpoints are delayed.*too small/);
       rmSync(filler);
       await cluster.untilCheckpoint();
       await cluster.expectAllWork(master);

@@ -314,7 +314,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
   test.for<[string, RegExp]>([
     [
       "drop schema S cascade; create schema S; create table S.cluster (n int)",
-      /Halt.*something else.*skein_schema/,
+      /Halt.*other objects.*skein_schema/,
     ],
     ["update S.cluster set layout = 99", /Halt.*layout 99.*Upgrade Skein/],
     ["alter table S.parts set unlogged", /Halt.*parts SET LOGGED/],
@@ -374,7 +374,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     onTestFinished(() => standby[Symbol.asyncDispose]());
     onTestFinished(() => postgres.set("synchronous_standby_names", ""));
     expect(await refusalOf(standby.journalUrl({ schema }))).toMatch(
-      /^EngineUnavailable.*name the primary/,
+      /^EngineUnavailable.*point to the primary/,
     );
     await standby.stop();
     const cancelled = async (call: Promise<unknown>) => {

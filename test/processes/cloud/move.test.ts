@@ -53,7 +53,9 @@ async function backUp({ url, token }: ProcessCluster): Promise<string> {
 /** Runs a cluster on the folder until its status says that all is stored. Then kills it, and deletes the folder. */
 async function storeAndDelete(options: Partial<ProcessClusterOptions>): Promise<void> {
   await using cluster = await start(options);
-  await until(async () => /may vanish/.test((await cluster.masters[0]?.status())?.survives ?? ""));
+  await until(async () =>
+    /Can lose every machine/.test((await cluster.masters[0]?.status())?.survives ?? ""),
+  );
 }
 
 async function expectResult(cluster: ProcessCluster): Promise<void> {
@@ -143,10 +145,10 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       await postgres.query("drop schema once cascade");
     }
     await expect(moveJournal({ dataDir, url: postgres.journalUrl(), log })).rejects.toThrow(
-      "begun to move to once",
+      "is already being moved to once",
     );
     await moveJournal({ dataDir, url, log });
-    await expect(moveJournal({ dataDir: twin, url, log })).rejects.toThrow("has taken the schema");
+    await expect(moveJournal({ dataDir: twin, url, log })).rejects.toThrow("has claimed schema");
     await expect(moveJournal({ dataDir: late, url, log })).rejects.toThrow("already has a cluster");
     await using _stillOpen = await openJournal(`sqlite:${late}/journal.db`);
     await expect(moveBack({ dataDir, log })).rejects.toThrow("already in PostgreSQL");

@@ -122,7 +122,7 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
       writeFileSync(gate, "");
       expect((await late.results())[0]).toHaveLength(50_000);
       await expect.poll(own.status).toMatchObject({
-        verdict: expect.stringMatching(/^Skein takes \d+ % of its 16.* so submits are refused/),
+        verdict: expect.stringMatching(/^Skein is using \d+ % of its 16.* so submits are rejected/),
         database: { logBytes: 0 },
         store: { checkpoint: { index: expect.any(Number) } },
       });
@@ -138,11 +138,13 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
 
   test("says that every machine may vanish, unless a blob is too large for the database", async () => {
     await using own = await machine({ journalUrl: postgres.journalUrl() });
-    await expect.poll(own.page).toMatch(/Every machine and disk may vanish: PostgreSQL has all/);
+    await expect
+      .poll(own.page)
+      .toMatch(/Can lose every machine and disk except the database's: PostgreSQL has all/);
     expect(await own.page()).toMatch(/database +postgres.* of 10.*\ncheckpoint +none yet/);
     const job = await own.skein.map(noise, [{ length: 17 * mib }, { length: mib }]);
     await job.wait();
-    await expect.poll(own.page).toMatch(/would lose 1 blob that only they hold.*--store/);
+    await expect.poll(own.page).toMatch(/would lose 1 blob stored only on them.*--store/);
     const metrics = await (await own.get("/metrics")).text();
     expect(metrics).toContain('skein_only_on_machines{kind="blobs"} 1');
     const status = await own.status();
@@ -170,7 +172,7 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
     expect(found.map((one) => Object.values(one).join(" "))).toEqual([
       expect.stringMatching(/^database ok .*no cluster yet/),
       expect.stringMatching(/^database bad .*Check the user and the password/),
-      expect.stringMatching(/^database bad .*Check that PostgreSQL runs/),
+      expect.stringMatching(/^database bad .*Check that PostgreSQL is running/),
       expect.stringMatching(/^bucket bad .*ECONNREFUSED/),
     ]);
     expect(JSON.stringify(found)).not.toContain(postgresPassword);
@@ -192,11 +194,11 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
       spawnSync("dd", ["if=/dev/zero", `of=${filler}`, "bs=64k"]);
       await expect.poll(own.submit, { interval: 10 }).toMatchObject({
         code: "journal_full",
-        detail: expect.stringMatching(/Give the database a larger disk/),
+        detail: expect.stringMatching(/Increase the database's disk/),
       });
       writeFileSync(gate, "");
       await expect.poll(() => existsSync(`${gate}.passed`)).toBe(true);
-      await expect.poll(own.page).toMatch(/Give the database a larger disk/);
+      await expect.poll(own.page).toMatch(/Increase the database's disk/);
       expect((await own.get("/livez")).status).toBe(200);
       rmSync(filler);
       expect((await job.results())[0]).toHaveLength(50_000);
@@ -209,9 +211,7 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
 test("on SQLite, a bucket saves the blobs but not the cluster, and the status says both", async () => {
   await using own = await machine({ objects: { bucket: new MemoryStore() } });
   await (await own.skein.map(noise, [{ length: mib }])).wait();
-  await expect
-    .poll(own.page)
-    .toMatch(/would lose the cluster.* Every worker may vanish: the bucket has all blobs/);
+  await expect.poll(own.page).toMatch(/would lose the cluster.* Can lose every worker: all blobs/);
   expect(await own.status()).toMatchObject({
     store: { onlyOnMachines: { state: true, blobs: 0 } },
   });

@@ -57,13 +57,13 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     expect(await rowOf("given")).not.toMatch(new RegExp(`${right.token}|PRIVATE`));
     const folder = newFolder();
     for (const [secrets, message] of [
-      [{ ...right, token: wrong.token }, "SKEIN_TOKEN is not the token of the cluster"],
-      [{ ...right, key: wrong.key }, "SKEIN_KEY is not the key of the cluster"],
+      [{ ...right, token: wrong.token }, "SKEIN_TOKEN does not match the token of the cluster"],
+      [{ ...right, key: wrong.key }, "SKEIN_KEY does not match the key of the cluster"],
       [{}, "SKEIN_TOKEN is not set"],
       [{ token: right.token }, "SKEIN_KEY is not set"],
       [mixed, "SKEIN_WORKER_TOKEN is not a token for"],
-      [{ newKey: true }, "--new-key needs both"],
-      [{ ...right, key: wrong.key, newKey: true }, "--new-key needs both"],
+      [{ newKey: true }, "--new-key requires both"],
+      [{ ...right, key: wrong.key, newKey: true }, "--new-key requires both"],
     ] as const) {
       await expect(start("given", secrets, folder)).rejects.toThrow(message);
     }
@@ -102,7 +102,7 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
       second.call("/v1/whoami", bearing(one.sharedTokens[0].token)),
     );
     expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([401, 200]);
-    await expect(start("renewed", old)).rejects.toThrow("SKEIN_TOKEN is not the token");
+    await expect(start("renewed", old)).rejects.toThrow("SKEIN_TOKEN does not match the token");
   });
 
   test.each([
@@ -133,9 +133,9 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
       textIn(ofOther, "journal"),
     ];
     const before = files();
-    await expect(start("unused", {}, ofSqlite)).rejects.toThrow("a journal of its own");
-    await expect(start("unused", {}, ofOther)).rejects.toThrow("has none");
-    await expect(start("third", {}, ofOther)).rejects.toThrow("has another");
+    await expect(start("unused", {}, ofSqlite)).rejects.toThrow("its own journal");
+    await expect(start("unused", {}, ofOther)).rejects.toThrow("contains no cluster");
+    await expect(start("third", {}, ofOther)).rejects.toThrow("contains a different one");
     expect([await exists("unused"), files()]).toEqual([false, before]);
   });
 

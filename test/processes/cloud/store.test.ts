@@ -224,13 +224,13 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     const input = "\u0390".repeat(5_000);
     const large = await master.skein.map(shout, [input]);
     await expect.poll(() => master.cached()).toContain(hashOf(JSON.stringify(input.toUpperCase())));
-    await expect.poll(() => master.status()).toContain("so large values wait");
+    await expect.poll(() => master.status()).toContain("so large values cannot be stored yet");
     expect(await master.skein.run(shout, "small")).toBe("SMALL");
     expect(await large.view()).toMatchObject({ ended: null });
     await postgres.query(`alter table ${schema}.parts drop constraint no`);
     expect(await large.results()).toEqual([input.toUpperCase()]);
     expect(await master.skein.client.task(large.id, 0)).toMatchObject({ attempt: 1 });
-    await expect.poll(() => master.status()).not.toContain("so large values wait");
+    await expect.poll(() => master.status()).not.toContain("so large values cannot be stored yet");
   });
 
   test.each(["before a put", "after a put", "before a delete", "after a delete"])(
@@ -288,11 +288,11 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
   test("a master without the cluster's bucket halts, and does not start again", async () => {
     const [first, second] = [await lead(), await start({ objects: { bucket: new MemoryStore() } })];
     await handOver(first, second);
-    const lacks = "The cluster keeps data in s3://memory, but this master has no --store.";
+    const lacks = "The cluster stores data in s3://memory, but this master has no --store.";
     expect(await first.closed).toBe(lacks);
     await expect(start()).rejects.toThrow(lacks);
     const objects = { bucket: new MemoryStore("s3://other") };
-    await expect(start({ objects })).rejects.toThrow("was given s3://other");
+    await expect(start({ objects })).rejects.toThrow("is configured with s3://other");
   });
 
   test("with a copy of the database on the same bucket, neither cluster deletes anything there", async () => {

@@ -59,7 +59,7 @@ test.each([
   ["ctx.task", numbered, 1],
   ["ctx.labels", labelled, 200],
   ["ctx.kept", keeping, 1],
-  ["more than 4 KiB", shell("yes | head -c 4097"), 1],
+  ["larger than 4 KiB", shell("yes | head -c 4097"), 1],
   ["not text", shell("printf '\\377'"), 1],
 ] as const)("a result is not cached after: %s", async (words, task, perSlot) => {
   const job = await mapped(task, ["a", "a", "a", "a"], { cache, perSlot });
@@ -127,5 +127,5 @@ test("a task whose only copy has left with its worker runs again", async () => {
   const { worker } = await skein.client.task((await run()).id, 0);
   expect((await run()).cache?.reused).toBe(1);
   await cluster.workers.find(({ info }) => info.id === worker)?.[Symbol.asyncDispose]();
-  await expect.poll(async () => (await run()).why).toContain("lost, freed or out of reach");
+  await expect.poll(async () => (await run()).why).toContain("lost, freed or unreachable");
 });

@@ -33,10 +33,10 @@ test("a device stays taken while a process of its slot lives, also for the next 
   const waitsFor = async (names: string, hung: ReturnType<typeof hang>) => {
     const job = await skein.submit(echo, null, { needs: { gpu: 2 } });
     const why = async () => (await skein.client.why(job.id, 0)).verdict;
-    await expect.poll(why).toContain(`It waits for gpu ${names} on worker w`);
+    await expect.poll(why).toContain(`It is waiting for gpu ${names} on worker w`);
     const kills = hung.mock.calls.length;
     await expect.poll(() => hung.mock.calls.length).toBeGreaterThan(kills);
-    expect(await why()).toContain("It waits for gpu");
+    expect(await why()).toContain("It is waiting for gpu");
     hung.mockRestore();
     expect(await skein.job(job.id).results()).toMatchObject([{ stdout: "a,b\n" }]);
   };

@@ -45,7 +45,7 @@ test("a version keeps its environment, and serves on when the build of the next 
     "skein serve web.mjs --prepare 'echo no such package >&2; echo giving up >&2; exit 3'",
   );
   expect(failed.stderr.replaceAll(/\s+/g, " ")).toMatch(
-    /v3 did not start: .*exit code 3.*no such package.*giving up.*v2 still runs/,
+    /v3 did not start: .*exit code 3.*no such package.*giving up.*v2 is still running/,
   );
   expect(await page()).toBe("built given");
   expect(await why()).toContain("no such package");

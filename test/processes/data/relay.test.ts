@@ -104,7 +104,7 @@ describe("on several machines", () => {
     let isInvited = false;
     huge.sent.on("continue", () => (isInvited = true));
     expect(await text(await huge.response)).toMatch(
-      /507.*No worker has room for 75 GiB\. The most room is on w\d: [\d.]+ MiB\./,
+      /507.*No worker has enough space for 75 GiB\. The most free space is on w\d: [\d.]+ MiB\./,
     );
     expect(isInvited).toBe(false);
     const talk = send("PUT", "/v1/data/talk.mp4", asks);
@@ -233,13 +233,13 @@ describe("on several machines", () => {
     const { id } = await submit(client, film, { needs: { required: { link: "slow" } } });
     const why = async () => (await client.why(id, 0)).verdict;
     const where = "The copies are on w1, w2, which were lost";
-    await expect.poll(why, patient).toContain(`It waits for film.mp4. ${where}`);
+    await expect.poll(why, patient).toContain(`It is waiting for film.mp4. ${where}`);
     expect(await text(await send("GET", "/v1/data/talk.mp4").response)).toContain(where);
     await expect
       .poll(async () => (await client.status()).verdict, patient)
-      .toContain("no copy that can be read. Start w1 or w2 again.");
+      .toContain("no readable copy. Restart w1 or w2.");
     cluster.startWorker("w1");
-    await expect.poll(why, patient).toMatch(/It fetches film\.mp4: [\d.]+ \w+ of 38 MiB/);
+    await expect.poll(why, patient).toMatch(/It is fetching film\.mp4: [\d.]+ \w+ of 38 MiB/);
   });
 
   test("a drain says how much is being copied", async () => {

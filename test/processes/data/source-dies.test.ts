@@ -21,10 +21,10 @@ test("tasks wait and say for what when the only source dies, and finish when it 
     await said.ended(patient.timeout);
     return said.stdout.replaceAll(/\s+/g, " ");
   };
-  await expect.poll(why, patient).toMatch(/It fetches file: .* of 32 MiB, from w/);
+  await expect.poll(why, patient).toMatch(/It is fetching file: .* of 32 MiB, from w/);
 
   await cluster.killWorker("w0");
-  await expect.poll(why, patient).toMatch(/It waits for file\. The only copy is on w0/);
+  await expect.poll(why, patient).toMatch(/It is waiting for file\. The only copy is on w0/);
 
   cluster.startWorker("w0");
   for (const job of jobs) expect(await job.results()).toEqual([file.hash]);

@@ -41,7 +41,7 @@ function wrongReplicas(
   if (own >= replicas.wanted || ready.length > replicas.wanted) return "has too many replicas";
   const roomy = world.workers.find(({ plan }) => hasRoom(services, plan, job, ready));
   if (roomy) return `lacks a replica, although ${roomy.node} has room`;
-  return /waits for room|[Nn]o worker/.test(why)
+  return /is waiting for capacity|[Nn]o worker/.test(why)
     ? ""
     : "lacks a replica, and `why` does not say so";
 }

@@ -72,7 +72,7 @@ test("lists, metrics, the timeline and why show a task that a deploy has removed
   expect(text).toContain('skein_app_workers{app="shop",version="v2"} 1');
   expect(text).toContain("skein_app_unoffered_tasks 1");
   const events = await world.get("/v1/events?filter=kind:app.changed");
-  expect(events.text).toContain("Version v2 of shop came with 1 task, in place of v1");
+  expect(events.text).toContain("Version v2 of shop was deployed with 1 task, replacing v1");
 });
 
 test("each order has the current timeouts, and each attempt shows its version", async () => {
@@ -132,13 +132,13 @@ test("each run of a schedule by name reads the current policy, and a deploy does
   const digest = { task: "digest", options: { priority: 2 } };
   await deploy(["digest"]);
   expect(said(await put({ task: "digets" }))).toContain('Did you mean "digest"?');
-  expect(said(await put({}))).toContain("either a spec or the name of a task");
+  expect(said(await put({}))).toContain("either a spec or a task");
   expect((await put(digest)).json).toMatchObject({ changed: true, app: "shop" });
   await deploy([{ name: "digest", queue: "mail", priority: 9 }], "v2");
   expect((await put(digest)).json).toMatchObject({ changed: false });
   expect((await run()).json).toMatchObject({ queue: "mail", priority: 2, schedule: "s" });
   await deploy(["other"], "v3");
-  expect(said(await run())).toContain("no longer has");
+  expect(said(await run())).toContain("no longer defines");
 });
 
 test("a named job belongs to its name: anybody who submits may cancel it, and it outlasts its sender's token", async () => {

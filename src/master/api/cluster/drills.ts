@@ -46,9 +46,13 @@ async function successorOf(master: Master): Promise<string> {
   });
   if (texts.length > 0) {
     const trouble = texts.slice(0, pastLimits.troublesEachMax).join(" ");
-    throw new SkeinError("conflict", `The leader does not hand over while a trouble is open. ${trouble}`, {
-      hint: "Fix that first, or omit --leader. A trouble stays open for a minute after its cause is resolved.",
-    });
+    throw new SkeinError(
+      "conflict",
+      `The leader does not hand over while a trouble is open. ${trouble}`,
+      {
+        hint: "Fix that first, or omit --leader. A trouble stays open for a minute after its cause is resolved.",
+      },
+    );
   }
   // A standby reports its progress only a few times a second, and needs a moment to dial a new leader.
   for (let waited = 0; !isAlone && waited < limits.suspectAfterMs; waited += lookMs) {
@@ -57,9 +61,13 @@ async function successorOf(master: Master): Promise<string> {
     if (standby) return standby.id;
     await delay(lookMs);
   }
-  throw new SkeinError("conflict", `${master.identity.id} is the leader, and no standby is up to date.`, {
-    hint: "`skein master list` shows the masters. Start another one, or omit --leader.",
-  });
+  throw new SkeinError(
+    "conflict",
+    `${master.identity.id} is the leader, and no standby is up to date.`,
+    {
+      hint: "`skein master list` shows the masters. Start another one, or omit --leader.",
+    },
+  );
 }
 
 export async function handleEndDrill(

@@ -55,7 +55,7 @@ describe("GET /v1/masters", () => {
     const index = world.master.loop.durableIndex;
     expect(json).toMatchObject({
       term: 1,
-      survives: "Nothing survives: the journal is in memory.",
+      survives: "Nothing survives a restart: the journal is in memory.",
     });
     expect(json["items"]).toMatchObject([
       { id: "m1", state: "leading", term: 1, applied: index, lag: 0, clockMs: 0 },
@@ -115,7 +115,7 @@ describe("POST /v1/masters/step-down", () => {
   test("is refused when nobody, or not that one, stands by", async () => {
     const alone = await stepDown({});
     expect([alone.status, alone.json["code"]]).toEqual([409, "conflict"]);
-    expect(alone.json["detail"]).toContain("no other master stands by");
+    expect(alone.json["detail"]).toContain("there is no standby");
     world.others.live = [standby("m2")];
     for (const to of ["m3", "m1"]) {
       const { status, json } = await stepDown({ to });
@@ -179,7 +179,7 @@ describe("a read", () => {
     expect((json["journal"] as { index: number }).index).toBeGreaterThanOrEqual(next);
     const far = await world.get("/v1/status?atLeast=1000000");
     expect([far.status, far.json["code"]]).toEqual([503, "stalled"]);
-    expect(far.json["detail"]).toContain("Batch 1000000 is not applied here");
+    expect(far.json["detail"]).toContain("Batch 1000000 was not applied within");
     expect((await world.get("/v1/status?atLeast=soon")).status).toBe(400);
   });
 

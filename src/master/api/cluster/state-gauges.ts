@@ -240,9 +240,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   const { usage, archive } = master;
   const one = (name: string, help: string, read: () => number) =>
     registry.gauge({ name, help }, () => [[read()]]);
-  one("skein_term", "The latest term known to this master.", () =>
-    see(({ term }) => term),
-  );
+  one("skein_term", "The latest term known to this master.", () => see(({ term }) => term));
   one("skein_journal_index", "Index of the last batch that this master has applied.", () =>
     see(({ index }) => index),
   );
@@ -282,11 +280,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
     "Batches that this master's archive has not yet written to disk.",
     () => Math.max(0, see(({ index }) => index) - archive.watermark),
   );
-  one(
-    "skein_archive_queued_bytes",
-    "Bytes queued for the archive.",
-    () => archive.queuedBytes,
-  );
+  one("skein_archive_queued_bytes", "Bytes queued for the archive.", () => archive.queuedBytes);
   one("skein_archive_ok", "1 while the archive can be written.", () =>
     archive.trouble === undefined ? 1 : 0,
   );
@@ -380,7 +374,10 @@ function addProcess({ registry }: Metrics, master: GaugeSources): void {
     () => [[process.memoryUsage.rss()]],
   );
   registry.gauge(
-    { name: "process_start_time_seconds", help: "Start time of this master, since the Unix epoch." },
+    {
+      name: "process_start_time_seconds",
+      help: "Start time of this master, since the Unix epoch.",
+    },
     () => [[startedWall / 1_000]],
   );
 }

@@ -100,7 +100,8 @@ export function addStoreMetrics({ registry }: Metrics, master: StoreSources): vo
       return at === undefined ? undefined : Date.parse(at) / 1_000;
     },
   );
-  const help = "Data missing from the store: the number of blobs and payloads, and 1 for the state.";
+  const help =
+    "Data missing from the store: the number of blobs and payloads, and 1 for the state.";
   registry.gauge({ name: "skein_only_on_machines", help, labels: ["kind"] }, () =>
     Object.entries(storeView(master)?.onlyOnMachines ?? {}).map(([kind, n]) => [Number(n), kind]),
   );

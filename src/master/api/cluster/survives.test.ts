@@ -17,26 +17,26 @@ test("a journal in memory is lost at a reboot, and that is said", () => {
   const journal = { engine: "sqlite", inMemory: "tmpfs" };
   const master = { journal, loop: { leads: true }, peers: { live: () => [] }, leadership: {} };
   expect(survives(master as unknown as Master)).toMatch(
-    /All is lost at a reboot: the journal is in memory \(tmpfs\)\.$/,
+    /All data will be lost on reboot: the journal is in memory \(tmpfs\)\.$/,
   );
 });
 
 test.each([
-  [words("memory", 2), "Nothing survives: the journal is in memory."],
+  [words("memory", 2), "Nothing survives a restart: the journal is in memory."],
   [
     words("sqlite", 0),
-    "Losing the master's machine would lose the cluster: it has one master, on SQLite. A restart of the master loses nothing.",
+    "Losing the master's machine would lose the cluster: it has one master, on SQLite. Restarting the master loses nothing.",
   ],
-  [words("sqlite", 2), "Can lose 2 of 3 masters, and no machine: all masters share one disk."],
+  [words("sqlite", 2), "Can lose 2 of 3 masters, but no machine: all masters share one disk."],
   [
     words("sqlite", 1, undefined, false),
-    "Can lose 1 of 2 masters, and no machine: all masters share one disk. " +
-      "The cluster cannot replace a leader that is stopped but not dead.",
+    "Can lose 1 of 2 masters, but no machine: all masters share one disk. " +
+      "The cluster cannot replace a leader whose process is frozen but has not exited.",
   ],
   [words("etcd", 1, 3), "Can lose 1 of 2 masters and 1 of 3 etcd members."],
   [
     words("etcd", 2, 5),
-    "Can lose 2 of 3 masters and 2 of 5 etcd members. Can lose 1 of their disks: a stored payload is on 2 of them.",
+    "Can lose 2 of 3 masters and 2 of 5 etcd members. Can lose 1 of their disks: each payload is stored on 2 of them.",
   ],
   [words("etcd", 0, 1), "Can lose no master and no etcd member."],
   [words("etcd", 1, 0), "Can lose 1 of 2 masters; the number of etcd members is unknown."],
@@ -75,20 +75,20 @@ test("a cluster on several machines counts machines, not processes", () => {
   expect(onMachines("bc")).toBe("Can lose 1 of 3 machines.");
   expect(onMachines("b")).toBe("Can lose 1 of 2 machines, if all 3 etcd members are up.");
   expect(onMachines("abbc")).toBe("Can lose 1 of 3 machines.");
-  expect(onMachines("bc", { members: 1 })).toMatch(/etcd can lose no member/);
+  expect(onMachines("bc", { members: 1 })).toMatch(/etcd cannot lose any member/);
 });
 
 test.each([
   [{ exposed: 1 }, "losing one machine can lose data: 1 blob is on one machine only"],
   [{ missing: 1_200 }, "1,200 blobs cannot be read"],
-  [{ isCurrent: false }, "the copies of blobs are still being counted"],
+  [{ isCurrent: false }, "blob copies are still being counted"],
 ])("no machine can be spared while the blobs are %j", (blobs, why) => {
-  expect(onMachines("bc", { blobs })).toBe(`Masters run on 3 machines, but ${why}.`);
+  expect(onMachines("bc", { blobs })).toBe(`Masters are running on 3 machines, but ${why}.`);
 });
 
 test("three masters do not hide a member of etcd that is out, as after a change of its address", () => {
   expect(onMachines("bc", { silentMembers: ["https://c:2379"] })).toBe(
-    "Masters run on 3 machines, but etcd does not answer at https://c:2379, so the next loss may stop the cluster.",
+    "Masters are running on 3 machines, but etcd is not responding at https://c:2379, so another failure may stop the cluster.",
   );
 });
 
@@ -106,14 +106,20 @@ function withStore(given: object): string {
 }
 
 test.each([
-  [{}, /^Every machine and disk may vanish: PostgreSQL has all .* while the one master is away\.$/],
+  [
+    {},
+    /^Can lose every machine and disk except the database's: PostgreSQL has all .* while the only master is down\.$/,
+  ],
   [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* without 1 of 2 masters\.$/],
-  [{ database: { security: "plain" } }, /The database's own disk must stay\./],
+  [{ database: { security: "plain" } }, /except the database's:/],
   [{ unstored: 2 }, /^Losing all machines would lose 2 blobs .* A bucket/],
-  [{ isNeeded: true }, /^Keep the disks for now: the store still lacks the first checkpoint\.$/],
-  [{ lacking: 3, unstored: 1 }, /^Keep the disks .* 3 large values.* 1 blob\.$/],
-  [{ lacking: undefined }, /^Keep the disks .* still counting/],
-  [{ isCurrent: false }, /^Keep the disks .* still counting/],
+  [
+    { isNeeded: true },
+    /^Do not discard any disks yet: the store is still missing the first checkpoint\.$/,
+  ],
+  [{ lacking: 3, unstored: 1 }, /^Do not discard any disks .* 3 large values.* 1 blob\.$/],
+  [{ lacking: undefined }, /^Do not discard any disks .* still checking/],
+  [{ isCurrent: false }, /^Do not discard any disks .* still checking/],
   [{ engine: "sqlite", place: "bucket", unstored: 1 }, /lose the cluster.* still lacks 1 blob/],
 ])("with a store and %j, the status says %s", (facts, said) => {
   expect(withStore(facts)).toMatch(said);

@@ -32,7 +32,9 @@ export function survives(master: Master): string {
     words,
     ...(master.keyWatch && journal.engine === "sqlite" ? [oneDisk] : []),
     ...(store ? [wordsForBucket(store)] : []),
-    ...(stopped ? ["The cluster cannot replace a leader whose process is frozen but has not exited."] : []),
+    ...(stopped
+      ? ["The cluster cannot replace a leader whose process is frozen but has not exited."]
+      : []),
     ...(journal.inMemory === undefined
       ? []
       : [`All data will be lost on reboot: the journal is in memory (${journal.inMemory}).`]),

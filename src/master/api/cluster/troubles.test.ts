@@ -54,7 +54,7 @@ test("a full journal is bad and a paused queue only a warning, and both get into
     { kind: "trouble.ended", level: "info", trouble: { since: ofDisk[0]?.trouble?.since } },
   ]);
   expect(ofDisk[1]?.text).toMatch(
-    /^This ended after 24 s: The \w+ of m1 is 99 % full, so no task starts/,
+    /^Resolved after 24 s: The \w+ of m1 is 99 % full, so no task starts/,
   );
   expect(events.filter(({ queue }) => queue === "film")).toMatchObject([
     {
@@ -73,7 +73,7 @@ test("the status tells of a missing master only once it has been away for longer
   expect((await overview()).attention).toEqual([
     {
       level: "warn",
-      text: "Master m2 is away: the leader does not hear from it. No other master stands by.",
+      text: "Master m2 is down: the leader cannot reach it. No other master stands by.",
       hint: "skein master list",
       link: "/masters",
     },

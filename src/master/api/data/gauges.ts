@@ -35,7 +35,10 @@ export function addDataMetrics(registry: Registry, master: Sources): void {
     },
   );
   registry.gauge(
-    { name: "skein_blob_bytes", help: "Bytes of the blobs in use, counting each blob once; 0 on a standby." },
+    {
+      name: "skein_blob_bytes",
+      help: "Bytes of the blobs in use, counting each blob once; 0 on a standby.",
+    },
     () => [[blobs.summary().bytes]],
   );
   registry.gauge(
@@ -56,7 +59,10 @@ function addWorkers(registry: Registry, { blobs }: Sources): void {
     each(({ bytes }) => bytes),
   );
   registry.gauge(
-    named("skein_worker_room_bytes", "Remaining capacity for blob copies on each worker, in bytes."),
+    named(
+      "skein_worker_room_bytes",
+      "Remaining capacity for blob copies on each worker, in bytes.",
+    ),
     each(({ room }) => room.bytes),
   );
   registry.totals(

@@ -41,40 +41,38 @@ test("the status tells a repair that is coming from one that has no place", () =
   const withRoom = (hasRoom: boolean) =>
     said({ single: 12, singleHashes: ["h"], workers: [worker("w1", 9e9)] }, hasRoom);
   expect(withRoom(false)).toEqual([
-    "12 of 812 blobs have only one copy: no second machine has room.",
+    "12 of 812 blobs have only one copy: no other machine has enough space.",
   ]);
   expect(withRoom(true)).toEqual([
-    "12 of 812 blobs have only one copy: second copies are being made.",
+    "12 of 812 blobs have only one copy: replication is in progress.",
   ]);
-  expect(said({ single: 1 }).join()).toContain("only one copy: no worker takes copies now.");
+  expect(said({ single: 1 }).join()).toContain("only one copy: no worker is accepting copies.");
   expect(said({})).toEqual([]);
 });
 
 test("the status says which workers bring missing blobs back, and advises a removal only if none can", () => {
   const without = (...missingHashes: string[]) => said({ missing: 2, missingHashes }).join();
-  expect(without("x", "y")).toBe(
-    "2 of 812 blobs have no copy that can be read. Start b or c again.",
-  );
+  expect(without("x", "y")).toBe("2 of 812 blobs have no readable copy. Restart b or c.");
   expect(without("x", "z")).toMatch(/ Start b, c, d again\.$/);
   expect(without("h", "z")).toMatch(/ Start d again\.$/);
   expect(without("h")).toMatch(/no worker is known to have one\..*job 4f2a91c0 .* `skein data rm`/);
 });
 
 test("on full disks the status names the jobs that take the most room", () => {
-  expect(said({ isFull: true }).join()).toContain("take the most room: 4f2a91c0 (2.0 GiB).");
+  expect(said({ isFull: true }).join()).toContain("Jobs using the most space: 4f2a91c0 (2.0 GiB).");
 });
 
 test("an input that fits on no worker is told apart from one that another worker can take", () => {
   const [small, large] = [worker("w1", 1e9), worker("w2", 31e9)];
-  expect(roomText(8e9, small, [small, large])).toBe("It has 7.5 GiB, and w1 has room for 954 MiB.");
+  expect(roomText(8e9, small, [small, large])).toBe("It is 7.5 GiB, and w1 has 954 MiB free.");
   expect(roomText(80e9, small, [small, large])).toMatch(
-    /fits on no worker.*on w2: 29 GiB.*skein data rm JOB/,
+    /does not fit on any eligible worker.*on w2: 29 GiB.*skein data rm JOB/,
   );
 });
 
 test("a transfer names two of many peers", () => {
   const from = ["w2", "w5", "a", "b", "c", "d", "e", "f"];
   expect(fetchText("genome.fa", { bytes: 412 * 2 ** 20, size: 2 ** 30, from })).toBe(
-    "It fetches genome.fa: 412 MiB of 1.0 GiB, from w2, w5 and 6 others.",
+    "It is fetching genome.fa: 412 MiB of 1.0 GiB, from w2, w5 and 6 others.",
   );
 });

@@ -76,7 +76,9 @@ test("a running flow is cancelled, its waiter is told why, and it goes when its 
   const grandchild = await submitAs(world, await running(world, child));
   await succeed(world, grandchild);
   await succeed(world, child);
-  expect(said(await remove(child))).toBe(`409 Job ${id} has not ended, and needs job ${child}.`);
+  expect(said(await remove(child))).toBe(
+    `409 Job ${id} has not finished and depends on job ${child}.`,
+  );
   const waiting = world.get(`/v1/jobs/${id}?wait=20000`);
   expect((await remove(id)).json).toEqual({ id, jobs: 3, pending: 1 });
   const reason = expect.stringContaining("it was deleted");
@@ -119,9 +121,7 @@ test("only its owner or an operator deletes a job, nobody a version of a service
     { kind: "job.created" },
   ]);
   const version = await replicaOf(world, "ana");
-  expect(said(await remove(version.id.slice(0, 16)))).toMatch(
-    /^409 .* a version of the service web/,
-  );
+  expect(said(await remove(version.id.slice(0, 16)))).toMatch(/^409 .* a version of service web/);
 });
 
 test("a filter deletes a whole chain, spares later jobs, and names what another job needs", async () => {
@@ -153,7 +153,7 @@ test("a queue keeps its jobs for its own time, and failed ones for theirs", asyn
   const kept = { keepMs: hour, keepFailedMs: 24 * hour };
   expect((await set(kept)).json).toMatchObject(kept);
   expect((await world.get("/v1/events")).text).toContain(
-    "keeps jobs for 1h, and failed ones for 1d",
+    "retains jobs for 1h, and failed ones for 1d",
   );
   const mail = { queue: "mail", ...once };
   const sent = await world.submit([1], { key: "a" }, mail);
@@ -246,7 +246,7 @@ test.each(["inputs", "steppedTasks"] as const)(
 test("an archive with a gap does not say that a job which it lacks is gone", async () => {
   world.archive.skipTo(world.archive.added + 1);
   expect((await remove("0123456789abcdef")).json["code"]).toBe("archive_gone");
-  const partial = expect.stringContaining("archive lacks");
+  const partial = expect.stringContaining("archive is missing");
   expect((await world.post("/v1/jobs:delete", { filter: "task:a" })).json["note"]).toEqual(partial);
   expect((await world.get("/v1/tasks/order/jobs/7")).json).toMatchObject({ partial });
 });

@@ -143,15 +143,15 @@ describe("the timeline in pages", () => {
       "worker.joined: Worker w1 has joined",
       "worker.draining: Worker w1 is draining: new disk",
       "worker.draining: Worker w1 is drained and has no tasks left",
-      "worker.back: Worker w1 is back and takes work",
-      "worker.suspect: Worker w1 is not responding and gets no new work",
-      "worker.back: Worker w1 is back and takes work",
+      "worker.back: Worker w1 is back and accepting work",
+      "worker.suspect: Worker w1 is not responding and receives no new work",
+      "worker.back: Worker w1 is back and accepting work",
       "worker.lost: Worker w1 is lost: it was silent for 15 s",
-      "queue.changed: Queue film was created, is paused (<b>)",
-      "queue.changed: Queue film is resumed, has weight 7",
+      "queue.changed: Queue film was created, was paused (<b>)",
+      "queue.changed: Queue film was resumed, has weight 7",
       "queue.changed: Queue default was created",
       `job.created: Job ${job} "echo" was submitted: 1 task`,
-      `job.cancelled: Job ${job} is stopped: somebody cancelled it`,
+      `job.cancelled: Job ${job} was stopped: it was cancelled by a user`,
       `job.ended: Job ${job} is cancelled: 1 task, 1 cancelled`,
     ]);
   });
@@ -162,7 +162,7 @@ describe("the timeline in pages", () => {
     }
     expect((await allRows()).slice(1).map(({ text }) => text)).toEqual([
       "Queue api was created, starts 100 tasks in 90 seconds",
-      "Queue api has no rate",
+      "Queue api has no rate limit",
     ]);
   });
 });
@@ -243,7 +243,7 @@ describe("a position that cannot be gone on from", () => {
     const { status, json } = await world.get("/v1/events?after=nonsense", {
       headers: { accept: "text/event-stream" },
     });
-    expect([status, json["detail"]]).toEqual([400, "after: a position is written index.n"]);
+    expect([status, json["detail"]]).toEqual([400, "after: a position must have the form index.n"]);
   });
 
   test("of another journal resets it at once", async () => {
@@ -255,7 +255,7 @@ describe("a position that cannot be gone on from", () => {
 
   test("beyond the last batch resets it when that batch does not come", async () => {
     const stream = await open("/v1/events", { "last-event-id": "9000.1" });
-    expect(await messagesUntil(stream, "reset")).toContain("There is no batch 9000 here");
+    expect(await messagesUntil(stream, "reset")).toContain("Batch 9000 is not available");
   });
 
   test("below what is kept resets it, and the stream goes on with what comes", async () => {
@@ -264,7 +264,7 @@ describe("a position that cannot be gone on from", () => {
     await world.master.archive.prune({ rowsMax: 3 });
     const seen = follow({ after: first?.id ?? "" });
     await expect.poll(() => only(seen, "reset").length).toBe(1);
-    expect(only(seen, "reset")[0]?.data["why"]).toContain("some rows are gone");
+    expect(only(seen, "reset")[0]?.data["why"]).toContain("some rows are missing");
     await world.register("later");
     await expect
       .poll(() => rowsIn(seen).map(({ text }) => text))
@@ -298,8 +298,12 @@ describe("topics", () => {
 
   test("that there are not are refused before the stream begins, with those that there are", async () => {
     for (const [topics, status, text] of [
-      ["timeline,weather", 400, 'there is no "weather"; there are timeline, overview, jobs'],
-      ["", 400, "name at least one"],
+      [
+        "timeline,weather",
+        400,
+        'unknown topic "weather"; valid topics are timeline, overview, jobs',
+      ],
+      ["", 400, "specify at least one"],
       ["job:ffff", 404, "There is no job ffff"],
       [Array(33).fill("job:1").join(), 404, "There is no job 1"],
     ] as const) {

@@ -46,7 +46,10 @@ export async function parseTopics(
       jobs.add(await find(word.slice(jobPrefix.length)));
     } else {
       const known = [...eventTopics, "job:ID"].join(", ");
-      throw new SkeinError("bad_request", `topics: unknown topic "${word}"; valid topics are ${known}`);
+      throw new SkeinError(
+        "bad_request",
+        `topics: unknown topic "${word}"; valid topics are ${known}`,
+      );
     }
   }
   if (topics.size + jobs.size > 0) return { topics, jobs };

@@ -36,7 +36,10 @@ function targetOf(
 ): HookTarget {
   if (task !== undefined && url === undefined) {
     if (secret === undefined) return { kind: "task", task };
-    throw invalid("Only a webhook can have a secret, but this hook runs a task.", "Omit the secret.");
+    throw invalid(
+      "Only a webhook can have a secret, but this hook runs a task.",
+      "Omit the secret.",
+    );
   }
   if (task !== undefined || url === undefined) {
     const hint = "Specify one of them. To use both, create two hooks.";

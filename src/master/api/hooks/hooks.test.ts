@@ -54,15 +54,15 @@ async function failWithLine(line: string, payloads: string[] = []): Promise<void
 test.each([
   [{ on: ["job.exploded"], url }, '"job.failed" or'],
   [{ on: [], url }, "at least 1 item"],
-  [{}, "either a task or the URL"],
-  [{ task: "refund", url }, "either a task or the URL"],
+  [{}, "either a task or a webhook URL"],
+  [{ task: "refund", url }, "either a task or a webhook URL"],
   [{ task: "refnd" }, 'Did you mean "refund"?'],
   [{ task: url }, "task must be"],
-  [{ task: "refund", secret }, "Only a webhook has a secret"],
-  [{ on: ["trouble.began"], for: ["order"], url }, "no event of jobs"],
-  [{ url: "chat.example.test/hunter2" }, "not an HTTP address"],
-  [{ url: "file:///hunter2" }, "not an HTTP address"],
-  [{ url: "https://ana:hunter2@chat.example.test" }, "cannot have a user's name"],
+  [{ task: "refund", secret }, "Only a webhook can have a secret"],
+  [{ on: ["trouble.began"], for: ["order"], url }, "no job events"],
+  [{ url: "chat.example.test/hunter2" }, "not a valid HTTP URL"],
+  [{ url: "file:///hunter2" }, "not a valid HTTP URL"],
+  [{ url: "https://ana:hunter2@chat.example.test" }, "cannot contain a username"],
   [{ url: url + "x".repeat(2_048) }, "at most 2048"],
   [{ url, secret: "hunter2" }, "24 to 64 bytes in base64"],
 ])("a hook that could not work is refused, without its URL or secret: %#", async (body, text) => {
@@ -75,7 +75,7 @@ test.each([
 
 test("a body that is not JSON is not quoted", async () => {
   const answer = await world.call("PUT", "/v1/hooks/h", { body: '{"url":hunter2}' });
-  expect(said(answer)).toContain("is not JSON");
+  expect(said(answer)).toContain("is not valid JSON");
   expect(answer.text).not.toContain("hunter2");
 });
 
@@ -108,7 +108,7 @@ test("a producer cannot make a task read another job by imitating a hook's input
   await world.post("/v1/enqueue", { jobs }, await holder(world, "producer", "web"));
   const id = String((await world.get("/v1/tasks/refund/jobs/7")).json["id"]);
   const work = await world.get("/v1/attempt/hook", await running(world, id));
-  expect(said(work)).toBe(`422 No hook has made job ${id}.`);
+  expect(said(work)).toBe(`422 Job ${id} was not created by a hook.`);
 });
 
 /** What the order to a worker says about the job's input. */
@@ -152,7 +152,7 @@ test.each([
   const id = String((await world.post("/v1/jobs", body, byHook ? pass : {})).json["id"]);
   expect(await isHookInOrder(id)).toBe(false);
   const work = await world.get("/v1/attempt/hook", await running(world, id));
-  expect(said(work)).toBe(`422 No hook has made job ${id}.`);
+  expect(said(work)).toBe(`422 Job ${id} was not created by a hook.`);
 });
 
 test("a hook's task is told that the failed job has been deleted", async () => {
@@ -207,7 +207,7 @@ test("only the attempt of a webhook's job gets its URL and secret, and no input"
   );
   const paths = ["/v1/hooks", "/v1/hooks/chat", "/v1/events", "/v1/status", "/metrics", "/v1/jobs"];
   paths.push(...["", "/tasks/0", "/tasks/0/why"].map((rest) => `/v1/jobs/${job}${rest}`));
-  expect(said(copy)).toMatch(/^422 No hook has made job/);
+  expect(said(copy)).toMatch(/^422 Job \w+ was not created by a hook/);
   const answers = [set, ...(await Promise.all(paths.map((path) => world.get(path))))];
   expect(answers.filter(({ status }) => status !== 200).map(said)).toEqual([]);
   const all = [
@@ -257,7 +257,7 @@ test("a hook whose owner has no token, or whose URL another key has sealed, is a
   await propose(world.master, { kind: "changeHook", name: "chat", change, ...who });
   const { text } = await world.get("/v1/status");
   expect(text).toContain("Hook refund has stopped. Its owner, ana,");
-  expect(text).toContain("Hook chat has stopped. A restore or a new key");
+  expect(text).toContain("Hook chat has stopped. The key that encrypted its URL");
   await fail(world, await world.submit([1]));
   expect(said(await workOf("chat"))).toMatch(/^409 .*cannot call its webhook/);
 });

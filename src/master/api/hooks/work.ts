@@ -66,7 +66,8 @@ export async function handleHookWork(
     const job = runningJob(state, pass);
     if (!job) throw toError(attemptOver(pass));
     // A producer chooses inputs, and could otherwise make a task fetch the data of any job.
-    if (!isHookJob(job)) throw new SkeinError("invalid", `Job ${job.id} was not created by a hook.`);
+    if (!isHookJob(job))
+      throw new SkeinError("invalid", `Job ${job.id} was not created by a hook.`);
     // Only the core makes jobs of this kind, so no user's code gets the secrets.
     const isWebhook = job.spec.code.kind === "webhook";
     const hook = isWebhook ? state.hooks.get(job.spec.hook ?? "") : undefined;

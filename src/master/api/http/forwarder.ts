@@ -83,7 +83,8 @@ export class Forwarder {
   }
 
   #send(response: ServerResponse, leader: string): void {
-    if (this.#open >= openMax) throw new Error(`${openMax} other requests are already being forwarded`);
+    if (this.#open >= openMax)
+      throw new Error(`${openMax} other requests are already being forwarded`);
     const { method, url: path, headers: given } = response.req;
     const headers = { ...endToEnd(given), [forwardedHeader]: this.#proof };
     const onward = send({ agent: this.#agentFor(leader), method, path, headers });
@@ -137,7 +138,8 @@ export class Forwarder {
   #fail(response: ServerResponse, cause: Error): void {
     if (response.headersSent) return;
     const message = `This master is a standby, and the leader did not respond to the forwarded request: ${cause.message}.`;
-    const hint = "Retry the request with the same key, because the change may already have been applied.";
+    const hint =
+      "Retry the request with the same key, because the change may already have been applied.";
     response.setHeader("connection", "close");
     sendRawProblem(response, new SkeinError("unreachable", message, { hint }), this.#newId());
   }

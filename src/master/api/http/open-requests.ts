@@ -24,6 +24,8 @@ export class OpenRequests {
 /** Aborts when the client has left, so that its question about the past does not take a turn. */
 export function untilClosed(reply: FastifyReply): AbortSignal {
   const left = new AbortController();
-  reply.raw.once("close", () => left.abort(new SkeinError("bad_request", "The client has disconnected.")));
+  reply.raw.once("close", () =>
+    left.abort(new SkeinError("bad_request", "The client has disconnected.")),
+  );
   return left.signal;
 }

@@ -150,7 +150,10 @@ function headersOf(name: RouteName, route: Route): Json[] {
   if (name === "payload") return [header("Range", "One range of bytes.")];
   if (!hasTag(route)) return [];
   const known = header("If-None-Match", "The ETag of the client's cached response.");
-  const wait = header("Prefer", "wait=30 waits up to 30 seconds for the job to finish, like ?wait.");
+  const wait = header(
+    "Prefer",
+    "wait=30 waits up to 30 seconds for the job to finish, like ?wait.",
+  );
   return name === "job" ? [known, wait] : [known];
 }
 
@@ -235,7 +238,10 @@ const problemSchema: Json = {
       items: { type: "object" },
       description: "For key_reused: the files of that job's command",
     },
-    ended: { type: "boolean", description: "For unauthorized: the token was revoked or has expired" },
+    ended: {
+      type: "boolean",
+      description: "For unauthorized: the token was revoked or has expired",
+    },
     waits: { type: "boolean", description: "For a task's pass: retry until the request succeeds" },
     failure: { type: "string", description: "For start_failed: ended, not_ready or no_room" },
     errors: {

@@ -36,7 +36,9 @@ export async function packInstallation(root: string, version: string): Promise<O
   });
   const { manifest, shrinkwrap, files } = JSON.parse(listing.toString()) as Contents; // The build wrote it.
   if (manifest.version !== version) {
-    throw new Error(`version ${manifest.version} is installed, but this master is running ${version}`);
+    throw new Error(
+      `version ${manifest.version} is installed, but this master is running ${version}`,
+    );
   }
   const leftOut: string[] = [];
   async function* entries() {

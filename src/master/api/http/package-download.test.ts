@@ -130,7 +130,7 @@ test("changed code is not served, and requests do not make the master pack again
 test("a master does not serve a version that was installed over its own", async () => {
   const { get, warnings } = await serving(checkout().root, "0.9.0");
   expect((await get()).status).toBe(503);
-  expect(warnings[0]).toContain("version 1.0.0 is installed, but this master runs 0.9.0");
+  expect(warnings[0]).toContain("version 1.0.0 is installed, but this master is running 0.9.0");
 });
 
 test("a reader that leaves while the package is packed gets nothing, and the next one gets it", async () => {

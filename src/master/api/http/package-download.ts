@@ -46,7 +46,9 @@ export class PackageDownload {
       response.setHeader("cache-control", "no-store");
       if (bytes) return send(bytes, method, response);
       response.writeHead(503, { "content-type": "text/plain; charset=utf-8" });
-      response.end(`This master failed to package its installation. See its log for details. ${todo}\n`);
+      response.end(
+        `This master failed to package its installation. See its log for details. ${todo}\n`,
+      );
     });
     return true;
   }

@@ -60,7 +60,7 @@ describe("with a token", () => {
   test("a master that is being stopped says so", async () => {
     world.master.isLeaving = true;
     const { status, text } = await world.get("/readyz");
-    expect([status, text]).toEqual([503, "unready\nleaving: this master is being stopped\n"]);
+    expect([status, text]).toEqual([503, "unready\nleaving: this master is shutting down\n"]);
   });
 
   test("a master whose loop has stopped is not ready, and alive all the same", async () => {
@@ -74,7 +74,7 @@ describe("with a token", () => {
   test("a standby is ready while it knows a leader and is not far behind", async () => {
     const { loop } = world.master;
     await new Promise((resolve) => loop.resign(null, resolve));
-    expect((await world.get("/readyz")).text).toContain("leader: no master is known to lead");
+    expect((await world.get("/readyz")).text).toContain("leader: there is no known leader");
     world.others.newsAgeMs = limits.readyLagMs;
     expect((await world.get("/readyz")).text).toContain("lag: its state may be 5.0 s old");
   });

@@ -125,10 +125,7 @@ function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | und
   const { code, statusCode } = error as Error & { code?: string; statusCode?: number };
   if (code === "FST_ERR_CTP_BODY_TOO_LARGE") {
     const most = request.routeOptions.bodyLimit;
-    return new SkeinError(
-      "too_large",
-      `The body exceeds this route's limit of ${most} bytes.`,
-    );
+    return new SkeinError("too_large", `The body exceeds this route's limit of ${most} bytes.`);
   }
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
     return new SkeinError("unsupported_media", "The request's content type is not supported.");

@@ -117,7 +117,9 @@ function olderCopy(seen: number, index: number): SkeinError {
 function tooFar(index: number, applied: number): SkeinError {
   const seconds = limits.atLeastMs / 1_000;
   const message = `Batch ${index} was not applied within ${seconds} s: this master is at batch ${applied}.`;
-  return new SkeinError("stalled", message, { hint: "Try another master, which may have applied it." });
+  return new SkeinError("stalled", message, {
+    hint: "Try another master, which may have applied it.",
+  });
 }
 
 // ── moments ──────────────────────────────────────────────────────────────────────────────
@@ -167,9 +169,13 @@ export function askedMoment(
 
 function noMoments({ method, url }: FastifyRequest): SkeinError {
   const path = url.split("?", 1)[0]?.slice(0, 200);
-  return new SkeinError("bad_request", `${method} ${path} does not support point-in-time queries.`, {
-    hint:
-      "`at` is supported on GET /v1/status, and on the list, detail and why routes of jobs, tasks, workers, queues, services and schedules. " +
-      "Results, errors and logs never change, so request them without it.",
-  });
+  return new SkeinError(
+    "bad_request",
+    `${method} ${path} does not support point-in-time queries.`,
+    {
+      hint:
+        "`at` is supported on GET /v1/status, and on the list, detail and why routes of jobs, tasks, workers, queues, services and schedules. " +
+        "Results, errors and logs never change, so request them without it.",
+    },
+  );
 }

@@ -34,7 +34,7 @@ beforeAll(async () => {
     JSON.stringify({ message: "exit code 1", tail: `starting\nENOSPC: frame ${task}\n` });
   await world.work(w3, failedJob, (task) => ({ code: endReasons.exit.code, text: error(task) }));
   await world.work(w1, failedJob);
-  const text = "Worker w3 is failing tasks that other workers finish.";
+  const text = "Worker w3 is failing tasks that succeed on other workers.";
   const trouble = { name: "WorkerFailing", about: "w3", level: "warn", text, hint: null } as const;
   await propose(world.master, {
     kind: "setTrouble",
@@ -66,13 +66,15 @@ test("the report on an incident counts its harm, and says what to do and what ha
   const id = (await incidents())[0]?.id;
   const said = await report(`incident=${id}`);
   const job = failedJob.slice(0, 8);
-  expect(said.text).toBe("Worker w3 is failing tasks that other workers finish.");
+  expect(said.text).toBe("Worker w3 is failing tasks that succeed on other workers.");
   expect(said.todo.map(({ command }) => command)).toEqual([
     "skein worker cordon w3",
     null,
     `skein job retry ${job}`,
   ]);
-  expect(said.harm).toEqual([`4 attempts failed. 4 tasks of job ${job} (echo) failed for good.`]);
+  expect(said.harm).toEqual([
+    `4 attempts failed. 4 tasks of job ${job} (echo) failed permanently.`,
+  ]);
   expect(said.jobs?.map((one) => [one.id, one.created >= said.since])).toEqual([[failedJob, true]]);
   expect(said.proof).toEqual([
     "w3 failed 4 of 4 attempts. Other workers failed 0 of 4 attempts of the same tasks.",
@@ -81,7 +83,7 @@ test("the report on an incident counts its harm, and says what to do and what ha
     { count: 4, message: expect.stringContaining("exit code 1: ENOSPC: frame ") as string },
   ]);
   expect(said.before.map(({ text }) => text).join()).toMatch(/w3\b.* joined/);
-  expect(said.unknown).toEqual(["Only the errors can tell why tasks failed on w3."]);
+  expect(said.unknown).toEqual(["Only the errors can explain why tasks failed on w3."]);
 });
 
 test("the report on a quiet span says what happened in it, and where the history begins", async () => {
@@ -96,7 +98,7 @@ test("the report on a quiet span says what happened in it, and where the history
 test.each([
   ["incident=99999", 404, "There is no incident"],
   ["incident=abc", 404, "There is no incident"],
-  ["incident=1&since=1", 400, "has its own span"],
+  ["incident=1&since=1", 400, "already defines its time range"],
   ["since=2999-01-01T00:00Z", 400, "begins in the future"],
   ["since=2020-01-02T00:00Z&until=2020-01-01T00:00Z", 400, "ends before it begins"],
   ["since=99999", 400, "in the future"],
@@ -129,6 +131,6 @@ describe("without a history", () => {
     expect(said.findings).toMatchObject([{ kind: "WorkerFailing" }]);
     expect(said.todo.map(({ command }) => command)).toEqual(["skein worker cordon w3", null]);
     expect(said.harm).toEqual([]);
-    expect(said.unknown[0]).toMatch(/^Harm, .* were not counted\. The history of m1 /);
+    expect(said.unknown[0]).toMatch(/^Impact, .* were not analyzed\. The history of m1 /);
   });
 });

@@ -126,7 +126,9 @@ async function spanOf(
   const since = (await wallOf(context, query.since)) ?? until - defaultMs;
   if (since <= until) return { since, until };
   const what = since > now ? "begins in the future" : "ends before it begins";
-  throw new SkeinError("bad_request", `The time range ${what}.`, { hint: "Specify an earlier start time." });
+  throw new SkeinError("bad_request", `The time range ${what}.`, {
+    hint: "Specify an earlier start time.",
+  });
 }
 
 async function wallOf(

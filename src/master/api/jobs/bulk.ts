@@ -156,7 +156,10 @@ export function joined(...notes: (string | undefined)[]): string | undefined {
 
 function leftToOwners(jobs: number): string | undefined {
   if (jobs === 0) return undefined;
-  const which = jobs === 1 ? "1 job submitted by another user was" : `${jobs} jobs submitted by other users were`;
+  const which =
+    jobs === 1
+      ? "1 job submitted by another user was"
+      : `${jobs} jobs submitted by other users were`;
   return `${which} skipped, because only an operator's filter matches other users' jobs. A submitter can change a named job by its id.`;
 }
 

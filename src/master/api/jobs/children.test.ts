@@ -219,7 +219,7 @@ test("a skipped submit names the earlier job, and a retry does not replace a new
   const skip = { ...withSpec({ ...unique, overlap: "skip" }), inputs: [2] };
   expect((await world.post("/v1/jobs", skip)).json).toMatchObject({ id: newer, skipped: true });
   expect(said(await world.post(`/v1/jobs/${old}/retry`))).toBe(
-    `409 Job ${newer} has the same unique name, "ci/main", and has not ended.`,
+    `409 Job ${newer} has the same unique name, "ci/main", and has not finished.`,
   );
   expect(await jobsThat(world, "unique:ci/main state:unfinished")).toEqual([newer]);
 });

@@ -55,7 +55,10 @@ export function requestSubmit(
         if (archived.size === request.archived.size) answered(answer);
         else requestSubmit(context, { ...request, archived }, bytes, answered);
       },
-      () => answered(refuse("stalled", "The job it depends on could not be looked up. Retry the request.")),
+      () =>
+        answered(
+          refuse("stalled", "The job it depends on could not be looked up. Retry the request."),
+        ),
     );
   });
 }
@@ -103,7 +106,9 @@ async function upstream(context: ApiContext, ref: string): Promise<Upstream | un
       ({ id, ended, spec: { serves } }) => {
         if (!serves) return { id, ended: ended as string };
         const message = `Job ${ref} is a version of service ${serves.service}, so it never succeeds.`;
-        throw new SkeinError("invalid", message, { hint: "Depend on another job, or remove the dependency." });
+        throw new SkeinError("invalid", message, {
+          hint: "Depend on another job, or remove the dependency.",
+        });
       },
       ({ id, state }) => ({ id, ended: state ?? "" }),
     );

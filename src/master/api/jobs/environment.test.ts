@@ -85,9 +85,9 @@ test("a repeat with the same key finds its job from another folder, unless somet
   };
   const { json } = await from("/a");
   expect((await from("/b")).json).toMatchObject({ id: json["id"], isNew: false });
-  expect((await from("/b", { input: 2 })).text).toContain("with other inputs");
-  expect((await from("/b", { priority: 1 })).text).toContain("with other options");
-  expect((await from("/b", { prepare: "false" })).text).toContain("with another environment");
+  expect((await from("/b", { input: 2 })).text).toContain("with different inputs");
+  expect((await from("/b", { priority: 1 })).text).toContain("with different options");
+  expect((await from("/b", { prepare: "false" })).text).toContain("with a different environment");
 });
 
 test("a schedule keeps the files of its layers, and a run keeps them after the schedule has gone", async () => {

@@ -23,7 +23,9 @@ export function hashLayers(sent: z.output<typeof environmentSchema>): JobEnviron
   const layers = sent.layers.map((layer) => {
     if (layer.files.length > limits.commandFilesMax) {
       const message = `Layer ${layer.name} has more than ${limits.commandFilesMax} files or directories.`;
-      throw new SkeinError("too_large", message, { hint: "Send their parent directory instead, which counts as one." });
+      throw new SkeinError("too_large", message, {
+        hint: "Send their parent directory instead, which counts as one.",
+      });
     }
     const files = layer.files.map((one) => [one.name, one.hash, one.encoding, !!one.executable]);
     before = hash("sha256", JSON.stringify([before, files, layer.prepare, sent.revision]));

@@ -101,7 +101,7 @@ describe("a job", () => {
     const job = await world.submit([1, 2]);
     expect((await world.get(`/v1/jobs/${job}`)).json).toMatchObject({ reason: null });
     const cancelled = await world.post(`/v1/jobs/${job}/cancel`, { reason: "not needed" });
-    const reason = "somebody cancelled it: not needed";
+    const reason = "it was cancelled by a user: not needed";
     expect(cancelled.json).toMatchObject({ state: "cancelled", counts: { cancelled: 2 }, reason });
     expect((await world.post(`/v1/jobs/${job}/cancel`)).status).toBe(200);
   });

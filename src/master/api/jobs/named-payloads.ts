@@ -71,7 +71,8 @@ async function makeLasting(master: Master, hashes: readonly string[]): Promise<v
   );
   if (due.length > 0 && !loop.leads) throw notLeading(master);
   if (due.some((hash) => blobs.readers(hash).length === 0 && !copies.has(hash))) {
-    const message = "A file in this request is not in the store yet, and its worker is unavailable.";
+    const message =
+      "A file in this request is not in the store yet, and its worker is unavailable.";
     throw new SkeinError("worker_away", message, {
       hint: "Start that worker, or upload the file again.",
     });

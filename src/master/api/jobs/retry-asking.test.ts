@@ -70,7 +70,7 @@ test("one task is retried alone, and a late repeat does not retry it again", asy
 test("the retry of a job that asks answers with that job, also when it is repeated after the end", async () => {
   const job = await world.submit([0], {}, asking);
   const retry = (key: string, at = world) => at.post(`/v1/jobs/${job}/retry`, {}, keyed(key));
-  expect(said(await retry("early"))).toBe(`409 Job ${job} has not ended.`);
+  expect(said(await retry("early"))).toBe(`409 Job ${job} has not finished.`);
   await fail(world, job);
   expect((await retry("a")).json).toMatchObject({ id: job });
   await running(world, job, 0, 2);
@@ -97,7 +97,7 @@ test("more tasks than one slice holds are all retried, though the leader is lost
   loop.request = (decision, bytes, done) => {
     const isSecond = "first" in decision && firsts.push(decision.first) === 2;
     if (!isSecond) return request(decision, bytes, done);
-    done({ ok: false, code: "not_leading", message: "Another master leads." } as never);
+    done({ ok: false, code: "not_leading", message: "Another master is the leader." } as never);
   };
   const retry = () => world.post(`/v1/jobs/${job}/retry`, {}, keyed("a"));
   expect((await retry()).json).toMatchObject({ code: "not_leading" });
@@ -119,6 +119,6 @@ test("a retry by filter takes jobs that ask and jobs that have failed, and the a
   expect(json).toMatchObject({ done: 2, items: [{ id: asks, job: asks }, { id: failed }] });
   await running(world, asks, 0, 2);
   expect(await listed(world, "/v1/events", "kind:user.asked by:olga")).toMatchObject([
-    { text: `olga retried what asked in ${asks}`, job: asks },
+    { text: `olga retried held tasks in ${asks}`, job: asks },
   ]);
 });

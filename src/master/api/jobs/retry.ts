@@ -202,7 +202,9 @@ function specOfRetry({ scheduled, ...spec }: JobSpec): JobSpec {
 
 function nameIsTaken({ id, unique }: JobView): SkeinError {
   const message = `Job ${id} has the same unique name, ${JSON.stringify(unique)}, and has not finished.`;
-  return new SkeinError("conflict", message, { hint: "Wait for it to finish, or cancel it first." });
+  return new SkeinError("conflict", message, {
+    hint: "Wait for it to finish, or cancel it first.",
+  });
 }
 
 interface Retried {

@@ -115,7 +115,7 @@ describe("a submit", () => {
     [{ priority: 2_000 }, "priority must be at most 1000"],
     [{ task: undefined }, "task is missing"],
     [{ labels: { shot: 1 } }, "labels.shot must be a string"],
-    [{ retry: { attempts: 1.5 } }, "retry.attempts must be a whole number"],
+    [{ retry: { attempts: 1.5 } }, "retry.attempts must be an integer"],
     [{ onFailure: "wait" }, 'onFailure must be "continue" or "stop" or "ask"'],
     [{ queue: "a b" }, "queue must be letters, digits and _ . : @ # -, at most 128"],
     [{ needs: { amounts: { cpu: 0 } } }, "needs.amounts: at least one amount above 0"],
@@ -199,13 +199,13 @@ describe("an idempotency key", () => {
     const code = { ...commandSpec.code, argv: ["false"] };
     expect(await submit({ ...commandSpec, code })).toMatchObject({
       code: "key_reused",
-      detail: `${since} other code.`,
-      hint: "Use another key.",
+      detail: `${since} different code.`,
+      hint: "Use a different key.",
       job: id,
     });
-    expect(await submit(commandSpec, [2])).toMatchObject({ detail: `${since} other inputs.` });
+    expect(await submit(commandSpec, [2])).toMatchObject({ detail: `${since} different inputs.` });
     const options = { ...commandSpec, priority: 3 };
-    expect(await submit(options)).toMatchObject({ detail: `${since} other options.` });
+    expect(await submit(options)).toMatchObject({ detail: `${since} different options.` });
   });
 
   test("of the user's own may end in a number, and is not taken for a client's", async () => {

@@ -305,7 +305,9 @@ function difference(known: JobSpec, spec: JobSpec): string {
   if (environmentHash(known) !== environmentHash(spec)) return "a different environment";
   const options = (one: JobSpec): unknown =>
     JSON.parse(JSON.stringify({ ...withoutLocal(one), traceparent: undefined, by: undefined }));
-  return isDeepStrictEqual(options(known), options(spec)) ? "different inputs" : "different options";
+  return isDeepStrictEqual(options(known), options(spec))
+    ? "different inputs"
+    : "different options";
 }
 
 function ago(ms: number): string {

@@ -181,7 +181,7 @@ describe("a piece in which a bit has changed", () => {
     const found = await look();
     expect(textsOf(found)).toEqual(["a", "c"]);
     expect(found.partial).toBe(
-      "7 bytes of task 0, attempt 1, from byte 7 are damaged, and no master that answers has them whole",
+      "7 bytes of task 0, attempt 1, at offset 7 are corrupt, and no reachable master has an intact copy",
     );
   });
 });

@@ -66,7 +66,7 @@ describe("logs that workers have pushed", () => {
     const found = await read();
     expect(found.text).toBe("one\nthree\n");
     expect(found.missing).toBe(
-      "[skein] 9 bytes are missing here, from byte 9: no master that answers has them\n",
+      "[skein] 9 bytes are missing at offset 9: no reachable master has them\n",
     );
     expect(found.end).toBe(a.length + b.length + c.length);
     expect((await read(`?from=${a.length}`)).header).toContain("9 bytes are missing");
@@ -78,7 +78,7 @@ describe("logs that workers have pushed", () => {
     await world.work(worker, job, () => ({ text: "1", logBytes: 10 }));
     await push(stdout("one\n"), 0, pieceFlags.ends);
     const words =
-      "[skein] 6 of the 10 bytes that it printed are lost: a disk was full, or a machine lost power\n";
+      "[skein] 6 of the 10 bytes of its output were lost: a disk was full, or a machine lost power\n";
     expect(await read()).toMatchObject({ status: 200, text: "one\n", missing: words });
     expect(await read("?grep=two")).toMatchObject({ text: "", missing: words });
   });
@@ -107,7 +107,7 @@ describe("logs that workers have pushed", () => {
     const other = await world.get(`${path}?grep=a&cursor=${cursor}`);
     expect([other.status, other.json["detail"]]).toEqual([
       400,
-      expect.stringContaining("another query"),
+      expect.stringContaining("a different query"),
     ]);
     for (const bad of ["x", "W10", Buffer.from('["x",1]').toString("base64url")]) {
       expect((await world.get(`${path}?cursor=${bad}`)).status).toBe(400);
@@ -120,7 +120,7 @@ describe("logs that workers have pushed", () => {
     world.others.addresses = ["http://127.0.0.1:1"];
     const { json } = await world.get(`/v1/jobs/${job}/logs`);
     expect(json).toMatchObject({ items: [{ text: "a" }], partial: expect.stringContaining(":1") });
-    expect((await read()).missing).toContain("no answer from the masters at http://127.0.0.1:1");
+    expect((await read()).missing).toContain("no response from the masters at http://127.0.0.1:1");
   });
 });
 

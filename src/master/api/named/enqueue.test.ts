@@ -94,7 +94,7 @@ test("a bad member fails by itself, and says why", async () => {
   const deep = JSON.parse(`${"[".repeat(300)}${"]".repeat(300)}`) as unknown;
   const bad: [member: object, code: string, detail: RegExp][] = [
     [{ task: "odrer" }, "unknown_task", /Did you mean "order"/],
-    [{ task: undefined }, "invalid", /task of a job is missing/],
+    [{ task: undefined }, "invalid", /task name is missing/],
     [{ id: "" }, "invalid", /is empty/],
     [{ id: "x".repeat(256) }, "invalid", /more than 255/],
     [{ id: ".." }, "invalid", /URLs/],

@@ -78,11 +78,15 @@ export async function findArchived<Caller extends CallerRef>(
   // The archive keeps a deleted job until its attempts have stopped, and until the batch that says so is durable.
   const deleting = await readState(master, deletingNow);
   const rows = await master.archive.callerJobs(asked).catch((cause: unknown) => {
-    throw new SkeinError("stalled", "The archive cannot determine whether a job with this id exists.", {
-      hint: "Retry the request. If the error persists, check the archive with `skein status`.",
-      retryAfter: 1,
-      cause,
-    });
+    throw new SkeinError(
+      "stalled",
+      "The archive cannot determine whether a job with this id exists.",
+      {
+        hint: "Retry the request. If the error persists, check the archive with `skein status`.",
+        retryAfter: 1,
+        cause,
+      },
+    );
   });
   for (const [i, caller] of callers.entries()) {
     const row = rows[i];

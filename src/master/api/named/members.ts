@@ -191,7 +191,10 @@ export function readAt(at: unknown, wall: number): number {
 
 function notTooFar(what: string, atWall: number, wall: number): number {
   if (atWall - wall <= limits.enqueueAheadMaxMs) return atWall;
-  throw invalid(`${what} is more than 5 years in the future.`, "Check the unit, or use a schedule.");
+  throw invalid(
+    `${what} is more than 5 years in the future.`,
+    "Check the unit, or use a schedule.",
+  );
 }
 
 function policyOf(fields: Fields, known: Reading["policies"]): GivenOptions {

@@ -95,7 +95,10 @@ async function readStored(
   const pieces = isKnown && (await finder.open({ hash, size }, AbortSignal.timeout(storedMs)));
   if (!pieces) {
     // Only the leader knows whether a worker with a copy may return.
-    throw (master.loop.leads ? finder.mayReturn(hash) : notLeading(master)) ?? gone(job, "no longer exists");
+    throw (
+      (master.loop.leads ? finder.mayReturn(hash) : notLeading(master)) ??
+      gone(job, "no longer exists")
+    );
   }
   const all: Uint8Array[] = [];
   for await (const piece of pieces) all.push(Buffer.from(piece));

@@ -67,7 +67,7 @@ test.each(["cancel", "delete"])(
   "a submitter is told of the jobs that a %s by filter leaves to their owners",
   async (verb) => {
     const ask = () => world.post(`/v1/jobs:${verb}`, { filter: "task:order" }, ana);
-    const note = expect.stringMatching(/^1 job of another name is left alone.* by its id/);
+    const note = expect.stringMatching(/^1 job submitted by another user was skipped.* by its id/);
     expect((await ask()).json).toMatchObject({ matched: 0, note });
     expect(await tryAll(ana, named)).toEqual(all("done"));
     await expect.poll(async () => (await ask()).json["note"]).toBeUndefined();

@@ -42,7 +42,11 @@ async function missingJob(
   const [later] = rows.toSorted((a, b) => a.number - b.number);
   if (!later) return new SkeinError("not_found", `There was no job ${ref} at ${time}.`);
   const created = new Date(later.created).toISOString();
-  return new SkeinError("not_found", `Job ${ref} was submitted at ${created}, after the requested time.`, {
-    hint: "Specify a later time.",
-  });
+  return new SkeinError(
+    "not_found",
+    `Job ${ref} was submitted at ${created}, after the requested time.`,
+    {
+      hint: "Specify a later time.",
+    },
+  );
 }

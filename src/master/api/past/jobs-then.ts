@@ -42,13 +42,9 @@ export function jobsThen(
 ): ListPage<JobView> {
   const listing = readJobsListing(query, wall);
   if (query.preview || listing.terms.some(({ field }) => field === "error")) {
-    throw new SkeinError(
-      "bad_request",
-      "Past states do not include job inputs or errors.",
-      {
-        hint: "Omit either the point in time, or `preview` and the `error` filter term.",
-      },
-    );
+    throw new SkeinError("bad_request", "Past states do not include job inputs or errors.", {
+      hint: "Omit either the point in time, or `preview` and the `error` filter term.",
+    });
   }
   const all = listing.terms.map((term) => withWholeIds(state, term));
   const { terms, states } = splitStates(all, jobStates);

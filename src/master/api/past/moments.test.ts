@@ -189,14 +189,14 @@ test("an assigned task is not said to run or to be queued, and a filter by runni
   const { json } = await getThen(`/v1/jobs/${jobs.mixed}/tasks/2/why`);
   expect(json).toMatchObject({
     state: "assigned",
-    verdict: "It runs on worker w1, or is queued there.",
+    verdict: "It is running or queued on worker w1.",
     command: "echo c",
   });
   const running = await getThen(`/v1/jobs/${jobs.mixed}/tasks?filter=state:running`);
   expect(itemsOf(running).map(({ task }) => task)).toEqual([2, 3]);
   expect(running.json["partial"]).toContain("`running` means `assigned`");
   const byWorker = await getThen(`/v1/jobs/${jobs.mixed}/tasks?filter=worker:w1`);
-  expect(byWorker.json["partial"]).toContain("omits the tasks that had ended");
+  expect(byWorker.json["partial"]).toContain("omits tasks that had finished");
 });
 
 test("the pages of a list at a moment add up to the list", async () => {
@@ -253,7 +253,7 @@ test("every other route refuses a moment, and changes nothing", async () => {
   for (const [name, { method, path, may }] of others) {
     if (!may.includes("admin") && !may.includes("master")) continue;
     const answer = await world.call(method, withAt(path.replace(/\/:\w+/g, "/abcd"), then.batch));
-    expect(said(answer), name).toMatch(/^400 .* cannot answer for a moment\.$/);
+    expect(said(answer), name).toMatch(/^400 .* does not support point-in-time queries\.$/);
     expect(answer.json["hint"]).toContain("/v1/status");
   }
   expect(lastBatch()).toBe(before);
@@ -271,9 +271,9 @@ test.each(["yesterday", "", "0", "1&at=2", "2026-02-30T10:00:00Z", "2026-11-17T1
 test.each([
   ["/v1/status?at=999999", "400 Batch 999999 is in the future"],
   ["/v1/status?at=2001-01-01T00:00:00Z", "410 The history of m1 begins"],
-  ["/v1/jobs/abcd?at=1&wait=10", "400 A request for a moment cannot wait"],
+  ["/v1/jobs/abcd?at=1&wait=10", "400 A request for a past state cannot wait"],
   ["/v1/jobs?at=1&filter=stat:failed", "400 filter"],
-  ["/v1/jobs?at=1&fields=nothing", "400 fields: there is no field"],
+  ["/v1/jobs?at=1&fields=nothing", "400 fields: unknown field"],
   ["/v1/workers/w3?at=1", ": There is no worker w3."],
   ["/v1/services/web?at=1", "404 As of "],
 ])("%s is refused in a way that a client can tell from an old master's", async (path, text) => {
@@ -331,10 +331,10 @@ describe("once the jobs of that moment are retired", () => {
 
   test("a job that was not in memory is told apart: it had ended, came later, or never was", async () => {
     const ended = await world.get(withAt(`/v1/jobs/${jobs.done}/tasks/0`, lastBatch()));
-    expect(said(ended)).toMatch(`404 Job ${jobs.done} had ended before 20`);
+    expect(said(ended)).toMatch(`404 Job ${jobs.done} had finished before 20`);
     expect(ended.json["hint"]).toContain(`skein job get ${jobs.done}`);
     const later = await getThen(`/v1/jobs/${jobs.later}`);
-    expect(said(later)).toMatch(/^404 Job \w+ was submitted at 20.*, after that moment\.$/);
+    expect(said(later)).toMatch(/^404 Job \w+ was submitted at 20.*, after the requested time\.$/);
     const never = "f".repeat(16);
     expect(said(await getThen(`/v1/jobs/${never}`))).toBe(
       `404 There was no job ${never} at ${then.time}.`,
@@ -345,7 +345,7 @@ describe("once the jobs of that moment are retired", () => {
   test("a list says so if it lacks jobs that had ended", async () => {
     const partialOf = async (path: string, at: number) =>
       (await world.get(withAt(path, at))).json["partial"];
-    expect(await partialOf("/v1/jobs", lastBatch())).toContain("had ended recently");
+    expect(await partialOf("/v1/jobs", lastBatch())).toContain("had recently finished");
     expect(await partialOf("/v1/jobs?filter=state:unfinished", lastBatch())).toBeUndefined();
     expect(await partialOf("/v1/jobs", then.batch)).toBeUndefined();
   });

@@ -76,7 +76,7 @@ describe("the task stream", () => {
     expect(stateNames(view.bars?.state ?? []).filter((state) => state === "failed")).toHaveLength(
       1,
     );
-    expect(view.verdict).toMatch(/^\d+ % idle.*went into attempts that failed or were lost\.$/);
+    expect(view.verdict).toMatch(/^\d+ % idle.*was spent on attempts that failed or were lost\.$/);
   });
 
   test("becomes cells of time when there are more attempts than were asked for", async () => {
@@ -91,7 +91,7 @@ describe("the task stream", () => {
   test("says so when nothing ran", async () => {
     const job = await world.submit([1]);
     const { json } = await world.get(`/v1/jobs/${job}/stream`);
-    expect(json).toMatchObject({ total: 0, verdict: "Nothing ran in this time." });
+    expect(json).toMatchObject({ total: 0, verdict: "Nothing ran in this period." });
   });
 
   test("refuses to be asked for more bars than a browser draws", async () => {
@@ -154,7 +154,7 @@ describe("the overview", () => {
     expect(await verdict()).toBe("Healthy: no worker has joined yet.");
     await world.register("w1");
     await world.post("/v1/workers/w1/cordon");
-    expect(await verdict()).toBe("No worker takes work: w1 takes nothing new.");
+    expect(await verdict()).toBe("No worker is accepting work: w1 is draining or drained.");
   });
 
   test("has what runs, however many jobs came after it", async () => {

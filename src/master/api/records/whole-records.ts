@@ -14,10 +14,15 @@ export async function wholeRecords(
 ): Promise<StepRecord[]> {
   const rows = await archive.steps(job, task, after);
   if (after + rows.length < count || rows.some(({ n }, i) => n !== after + i + 1)) {
-    const why = archive.lacks.length > 0 ? ` It is missing batches ${rangesText(archive.lacks)}.` : "";
-    throw new SkeinError("archive_gone", `The leader's archive is missing some of this task's steps.${why}`, {
-      hint: "Hand over to a master with a complete archive with `skein master step-down`, or cancel the job.",
-    });
+    const why =
+      archive.lacks.length > 0 ? ` It is missing batches ${rangesText(archive.lacks)}.` : "";
+    throw new SkeinError(
+      "archive_gone",
+      `The leader's archive is missing some of this task's steps.${why}`,
+      {
+        hint: "Hand over to a master with a complete archive with `skein master step-down`, or cancel the job.",
+      },
+    );
   }
   return rows.map(({ n: _n, wall: _wall, ...record }) => record);
 }

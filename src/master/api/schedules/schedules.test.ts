@@ -22,17 +22,17 @@ test.each([
   [{ everyMs: 999 }, "An interval of 999 ms is too short"],
   [{ start: "2099-02-01T00:00:00Z", end: "2099-01-01T00:00:00Z" }, "end is before its start"],
   [{ start: "2099-02-01 09:00" }, "must be a time with a zone"],
-  [{ timezone: "UTC" }, "An interval has no time zone"],
-  [{ everyMs: undefined, cron: "0 0 31 2 *" }, "never falls due"],
-  [{ inputs: [1], lines: "1\n" }, "either inputs or lines"],
-  [{ inputs: Array(300).fill("x".repeat(1_000)) }, "The inputs of a schedule have at most"],
-  [{ lines: '@{"value":1,"refs":[{"job":"4f2a"}]}\n' }, "cannot refer to the outputs of a job"],
+  [{ timezone: "UTC" }, "An interval cannot have a time zone"],
+  [{ everyMs: undefined, cron: "0 0 31 2 *" }, "never matches any date"],
+  [{ inputs: [1], lines: "1\n" }, "cannot have both inputs and lines"],
+  [{ inputs: Array(300).fill("x".repeat(1_000)) }, "A schedule's inputs can have at most"],
+  [{ lines: '@{"value":1,"refs":[{"job":"4f2a"}]}\n' }, "cannot refer to a job's outputs"],
   [{ lines: `@{"stored":{"hash":"${gone}","size":1}}\n` }, "is not stored"],
   [{ spec: { task: "t", code: { kind: "function", bundle: gone } } }, "is not stored"],
   [{ spec: { ...commandSpec, after: [] } }, "after"],
   [{ spec: { ...commandSpec, onFailure: "ask" } }, "would block the next runs"],
-  [{ spec: { ...commandSpec, unique: "a" }, overlap: "allow" }, 'cannot have the overlap "allow"'],
-  [{ spec: { ...commandSpec, gang: true } }, "A gang has 2 to"],
+  [{ spec: { ...commandSpec, unique: "a" }, overlap: "allow" }, 'cannot use overlap "allow"'],
+  [{ spec: { ...commandSpec, gang: true } }, "A gang must have 2 to"],
 ])("a schedule that could never run is refused: %#", async (more, text) => {
   const answer = await put({ ...daily, ...more });
   expect(said(answer)).toMatch(/^4\d\d /);
@@ -69,7 +69,7 @@ test("no view and no row of the timeline has the value of a variable", async () 
   expect(set.json).toMatchObject({ env: ["SECRET"], changed: true });
   const paths = ["/v1/schedules", "/v1/schedules/s", "/v1/events"];
   const answers = [set, await run(), ...(await Promise.all(paths.map((one) => world.get(one))))];
-  expect(answers.at(-1)?.text).toContain("Schedule s is set to run echo every 86400 s");
+  expect(answers.at(-1)?.text).toContain("Schedule s was set to run echo every 86400 s");
   for (const { text } of answers) expect(text).not.toContain("hunter2");
 });
 
@@ -110,12 +110,12 @@ test("the list comes in pages, by name", async () => {
 test("ending a person's tokens stops their schedules until somebody else sets them", async () => {
   await put({ ...daily, everyMs: 1_000 }, "s", await holder(world, "submitter", "ana"));
   expect((await endName(world, "ana")).json).toMatchObject({ schedules: ["s"] });
-  const why = "Its owner, ana, no longer has a token that may submit.";
+  const why = "Its owner, ana, no longer has a token that can submit jobs.";
   expect(said(await run())).toBe(`409 ${why}`);
   const status = async () => (await world.get("/v1/status")).text;
   await expect
     .poll(status, { timeout: 60_000 })
-    .toContain(`Schedule s could not make its last run. ${why}`);
+    .toContain(`Schedule s could not start its last run. ${why}`);
   await put(daily, "s", await holder(world, "operator", "olga"));
   expect((await run()).json).toMatchObject({ by: "olga" });
   expect(await status()).not.toContain("Schedule s");

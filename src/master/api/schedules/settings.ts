@@ -88,7 +88,10 @@ function timingOf(
   }
   if (timezone !== undefined) {
     const hint = "For a time of day, use a cron expression.";
-    throw invalid("An interval cannot have a time zone, because it is measured from when it was set.", hint);
+    throw invalid(
+      "An interval cannot have a time zone, because it is measured from when it was set.",
+      hint,
+    );
   }
   return intervalOf(everyMs);
 }

@@ -61,7 +61,7 @@ test("cancelling all jobs leaves versions alone, and says so", async () => {
   expect(json).toMatchObject({
     matched: 1,
     items: [{ id, ok: true }],
-    note: "web@1 is left alone, because only `skein service` changes the versions of services.",
+    note: "web@1 is skipped, because only `skein service` can change service versions.",
   });
 });
 
@@ -94,7 +94,7 @@ test("replicas and free tasks do not count as jobs, tasks or queues in status, o
   expect(text).not.toContain(":services");
   expect(text).not.toMatch(/^skein_(tasks|jobs|task_retries_total)\b.* [1-9]\d*$/m);
   expect((await world.get(`/v1/jobs/${world.job}/tasks/${world.free}/why`)).json).toMatchObject({
-    verdict: "It waits for nothing: the service web has no replica with this number now.",
+    verdict: "It is unused: service web currently has no replica with this number.",
     stuck: false,
   });
 });
@@ -120,7 +120,7 @@ test("why counts the failures of a replica without a limit, since it always star
   await end(world, "ready", endReasons.exit.code);
   const why = async () => (await world.get(`/v1/jobs/${world.job}/tasks/${world.task}/why`)).text;
   await expect.poll(why).toContain("Failure 1");
-  expect(await why()).toContain("Failure 1; it was tried again");
+  expect(await why()).toContain("Failure 1; it was retried");
 });
 
 test("a service that has failed needs attention", async () => {
@@ -129,14 +129,14 @@ test("a service that has failed needs attention", async () => {
   await patch(world, "web", server);
   await end(world, "starting", endReasons.notReady.code, "nothing listens on its port");
   expect((await world.get("/v1/status")).json).toMatchObject({
-    verdict: expect.stringMatching(/Service web has no version that works.*nothing listens/),
+    verdict: expect.stringMatching(/Service web has no working version.*nothing listens/),
     services: { failed: 1 },
   });
 });
 
 test("status and why say when the leader hears from no gateway", async () => {
   await using world = await scaledDown();
-  const sentence = "The leader hears from no gateway, so calls may not reach any service.";
+  const sentence = "No gateway is connected to the leader, so calls may not reach any service.";
   const why = async () => (await world.get("/v1/services/web/why")).json;
   await vi.waitFor(async () => expect((await why())["reasons"]).toContain(sentence), 10_000);
   expect((await why())["change"]).toMatchObject([{ command: "skein gateway" }]);
@@ -180,7 +180,7 @@ test("a removed service leaves only its own sentences, and no cancelled work", a
   await vi.waitFor(() => expect(replicas(world)).toMatchObject([{ state: "stopping" }]));
   await end(world, "stopping");
   const timeline = async () => (await world.get("/v1/events")).text;
-  await expect.poll(timeline).toContain("Service web is gone");
+  await expect.poll(timeline).toContain("Service web was removed");
   expect(await timeline()).toContain("Service web deploys v1");
   expect(await timeline()).not.toMatch(/:services|"job\./);
   const { json } = await world.get("/v1/status");

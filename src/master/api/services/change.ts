@@ -17,7 +17,9 @@ export function toChange(body: Body, clusterToken: string): Change {
   const { code, env, routes, environment, ...rest } = body;
   if (environment && !code) {
     const hint = "Send the code too, or omit both to leave them unchanged.";
-    throw new SkeinError("invalid", "An environment must be deployed together with its code.", { hint });
+    throw new SkeinError("invalid", "An environment must be deployed together with its code.", {
+      hint,
+    });
   }
   if (code) checkCode(code);
   // The variables of a command are secrets too, so they must not reach the journal as part of the code.
@@ -53,7 +55,8 @@ function sealed(variables: Readonly<Record<string, string | null>>, clusterToken
   const entries = Object.entries(variables).map(([name, value]) => {
     if (!envNamePattern.test(name) || value?.includes("\0")) {
       const message = `The variable ${JSON.stringify(name.slice(0, 256))} cannot be passed to a process.`;
-      const hint = "A name may contain only letters, digits and _, and a value must not contain a NUL byte.";
+      const hint =
+        "A name may contain only letters, digits and _, and a value must not contain a NUL byte.";
       throw new SkeinError("invalid", message, { hint });
     }
     return [name, value === null ? null : seal(clusterToken, name, value)] as const;

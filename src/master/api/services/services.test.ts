@@ -77,7 +77,7 @@ describe("a deploy", () => {
     await end(world, "starting", endReasons.notReady.code, "it listens on port 3000");
     const { status, json } = await waiting;
     expect([status, json["code"]]).toEqual([409, "start_failed"]);
-    expect(json["detail"]).toMatch(/web v2 did not start: .*port 3000.* v1 still runs/);
+    expect(json["detail"]).toMatch(/web v2 did not start: .*port 3000.* v1 is still running/);
     expect((await world.get("/v1/services/web")).json).toMatchObject({
       versions: [{ state: "failed" }, { state: "current" }],
     });
@@ -90,7 +90,7 @@ describe("a deploy", () => {
     expect(repeated.json).toMatchObject({ version: 2, changed: true });
     await patch(world, "web", { restart: true });
     const late = await patch(world, "web", other, keyed("ana"));
-    expect(said(late)).toContain("web v2 has been replaced. Now v3 is wanted.");
+    expect(said(late)).toContain("web v2 has been replaced. The target is now v3.");
     expect((await world.get("/v1/services/web")).json).toMatchObject({ next: 3 });
     expect((await patch(world, "web", server, keyed("ana"))).json["code"]).toBe("key_reused");
   });
@@ -136,9 +136,9 @@ describe("a deploy", () => {
     ["cafe", server, "beginning of a job's id"],
     ["My_App", server, "lower-case"],
     ["web", { ...server, routes: ["localhost:80"] }, "port"],
-    ["web", { code: { ...server.code, stdin: "input" } }, "has no input"],
+    ["web", { code: { ...server.code, stdin: "input" } }, "command cannot have input"],
     ["web", { code: { ...server.code, env: { "A=B": "" } } }, '"A=B"'],
-    ["web", { ...server, env: { A: "a\0b" } }, '"A" cannot be given'],
+    ["web", { ...server, env: { A: "a\0b" } }, '"A" cannot be passed'],
     ["web", { replicas: { min: 1, max: 2 } }, "There are no services."],
     ["web?for=1", server, "only waits"],
   ])("to %s of %j is refused, and leaves nothing", async (path, change, why) => {
@@ -156,7 +156,9 @@ test("an unknown name is answered with the names that there are", async () => {
     await world.call("DELETE", "/v1/services/wbe"),
   ]) {
     expect([answer.status, answer.json["code"]]).toEqual([404, "unknown_service"]);
-    expect(answer.json["detail"]).toBe('Nothing here answers to "wbe". There are: web.');
+    expect(answer.json["detail"]).toBe(
+      'No service or function is named "wbe". Available services: web.',
+    );
   }
 });
 
@@ -270,7 +272,7 @@ describe("a gateway", () => {
     const g1 = await holder(world, "gateway", "g1");
     expect((await new FakeGateway(world, "g1").beat({}, g1)).status).toBe(200);
     expect(said(await new FakeGateway(world, "g2").beat({}, g1))).toContain(
-      "not good for gateway g2",
+      "not valid for gateway g2",
     );
     const shared = await holder(world, "gateway", "all", { shared: true });
     expect((await new FakeGateway(world, "g2").beat({}, shared)).status).toBe(200);

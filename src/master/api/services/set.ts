@@ -29,7 +29,10 @@ export async function handleSetService(
   const { params, query, body } = call;
   const isAsking = query.for !== undefined;
   if (isAsking && Object.keys(body).length > 0) {
-    throw new SkeinError("bad_request", "With ?for, the request only waits, so its body must be {}.");
+    throw new SkeinError(
+      "bad_request",
+      "With ?for, the request only waits, so its body must be {}.",
+    );
   }
   // Only the leader hears from gateways, and a standby may not know the version yet.
   if (isAsking && !master.services.term) throw notLeading(master);

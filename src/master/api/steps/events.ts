@@ -62,5 +62,7 @@ function jsonOf(body: Uint8Array, value: unknown = true): string {
   const bytes = Buffer.byteLength(json);
   if (bytes <= limits.jobEventBytesMax) return json;
   const message = `The event is ${sizeText(bytes)}, which exceeds the limit of ${sizeText(limits.jobEventBytesMax)}.`;
-  throw new SkeinError("too_large", message, { hint: "Send an id instead, and load the data in a step." });
+  throw new SkeinError("too_large", message, {
+    hint: "Send an id instead, and load the data in a step.",
+  });
 }

@@ -147,9 +147,9 @@ describe("a retry from a step", () => {
 
   test.each([
     [{ from: "ship it" }, 'succeeded after "ship it": "notify"'],
-    [{ from: "other" }, 'It has: "charge", "ship it", "notify"'],
+    [{ from: "other" }, 'Recorded names: "charge", "ship it", "notify"'],
     [{ from: "charge", fromStart: true }, "--from-start repeats them"],
-    [{ later: "keep" }, "without --from"],
+    [{ later: "keep" }, "requires --from"],
   ])("with %j is refused, and makes no job", async (body, message) => {
     const id = await caught();
     expect((await tryRetry(id, body)).json["detail"]).toContain(message);
@@ -158,7 +158,7 @@ describe("a retry from a step", () => {
 
   test("is refused for a job that has not ended, and for several tasks", async () => {
     const id = await submit([0, 1]);
-    expect((await tryRetry(id, { from: "a" })).json["detail"]).toContain("has not ended");
+    expect((await tryRetry(id, { from: "a" })).json["detail"]).toContain("has not finished");
     for (const task of [0, 1]) await fail(world, id, task);
     expect((await tryRetry(id, { from: "a" })).json["detail"]).toContain("2 tasks to retry");
   });

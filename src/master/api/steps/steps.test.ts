@@ -78,7 +78,7 @@ test("views, why and metrics show a suspension as a wait, and nothing calls it a
     suspended: waits,
   });
   expect((await world.get(`${task}/why`)).json["verdict"]).toMatch(
-    /^It waits for the event "paid" until \d{4}-.*Z\. To send it: skein job send \w{8} paid$/,
+    /^It is waiting for the event "paid" until \d{4}-.*Z\. To send it: skein job send \w{8} paid$/,
   );
   expect((await world.get("/v1/status")).json["tasks"]).toMatchObject({ backoff: 1, waiting: 0 });
   expect((await world.get("/v1/jobs:counts")).json["states"]).toMatchObject({

@@ -61,7 +61,7 @@ test("a hit names its origin, and is no measured run", async () => {
 test("a miss names the job that had other code", async () => {
   const { id } = await ended();
   const why = await (await begin({ code: "d" })).end();
-  expect(why).toMatch(RegExp(`job ${id.slice(0, 4)}\\w* had the same input with other code`));
+  expect(why).toMatch(RegExp(`job ${id.slice(0, 4)}\\w* had the same input but different code`));
 });
 
 test("a hit does not make a result younger", async () => {
@@ -99,7 +99,7 @@ test("a file that goes between a hit and its record makes the next attempt compu
   await expect.poll(() => ask(2)).toMatchObject({ miss: { why: "files" } });
   const { json } = await world.get(`/v1/jobs/${id}/tasks/0`);
   expect(json["attempts"]).toMatchObject([{ reason: "result_lost", charged: false }, {}]);
-  expect(await (await begin()).end()).toContain("were lost, freed or out of reach");
+  expect(await (await begin()).end()).toContain("were lost, freed or unreachable");
 });
 
 test("the API refuses a cached gang", async () => {

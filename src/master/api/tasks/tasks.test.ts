@@ -152,7 +152,7 @@ describe("tasks", () => {
     ]);
     expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json).toMatchObject({
       forecast: { text: "It will be ready in 60 min." },
-      attempts: [{ text: "Its code threw an error: no. Failure 1 of 2; it will be tried again." }],
+      attempts: [{ text: "Its code threw an error: no. Failure 1 of 2; it will be retried." }],
     });
   });
 
@@ -165,7 +165,7 @@ describe("tasks", () => {
       { task: 0, code: failing.code, value: Buffer.from(failing.text) },
     ]);
     await expect.poll(() => world.assigned(worker, job).length).toBe(1);
-    const reason = "its process has ended (killed)";
+    const reason = "its process exited (killed)";
     const how = {
       incarnation: "aaaaaaaaaaaaaaaa",
       reason,
@@ -179,12 +179,12 @@ describe("tasks", () => {
       {
         attempt: 1,
         worker: "w1",
-        text: "Its code threw an error: no. Failure 1 of 3; it was tried again.",
+        text: "Its code threw an error: no. Failure 1 of 3; it was retried.",
       },
       {
         attempt: 2,
         worker: "w1",
-        text: "Its worker was lost: its process has ended (killed). It was not running; the task was rescheduled.",
+        text: "Its worker was lost: its process exited (killed). It was not running; the task was rescheduled.",
       },
     ]);
   });

@@ -22,7 +22,8 @@ const obstacles: Record<UnstoredReason, string> = {
   labels: `its function read ctx.labels, ${unseen}`,
   stepKey: `its function called ctx.stepKey, ${unseen}`,
   skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
-  stdout: "its stdout was larger than 4 KiB or was not text. Write the output to a file in $SKEIN_OUT",
+  stdout:
+    "its stdout was larger than 4 KiB or was not text. Write the output to a file in $SKEIN_OUT",
   stopped: "it was asked to stop while running, so it may not have finished its work",
 };
 

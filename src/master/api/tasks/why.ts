@@ -353,7 +353,9 @@ function attemptText(record: AttemptRecord, { failures, tries, mayAsk, isLast }:
   const of = tries === undefined || failures > tries ? "" : ` of ${tries}`;
   // A permanent failure is an outcome, unless the job has `ask`.
   const asked = (mayAsk && failures >= (tries ?? Infinity)) || !outcomeReason(code).retry;
-  const then = asked ? "it was held for a manual retry" : `it ${isLast ? "will be" : "was"} retried`;
+  const then = asked
+    ? "it was held for a manual retry"
+    : `it ${isLast ? "will be" : "was"} retried`;
   return `${reason}${why}. Failure ${failures}${of}; ${then}.`;
 }
 

@@ -139,7 +139,7 @@ describe("the end of a token", () => {
       for (const session of sessions) session.fallSilent();
       await endName(leader, "w1");
     }
-    for (const { closed } of sessions) expect(await closed).toBe("its token has ended");
+    for (const { closed } of sessions) expect(await closed).toBe("its token is no longer valid");
     expect((await upgrade(standby, "/v1/session", w1)).json).toMatchObject({
       status: 401,
       ended: true,

@@ -40,7 +40,7 @@ describe("a join", () => {
     skipAhead(limits.invitationMs);
     const late = await join(invited);
     expect(said(late)).toMatch(/^401 This invitation ended at \d\d:\d\d/);
-    expect(late.json["hint"]).toContain("`skein invite` on a machine of the cluster.");
+    expect(late.json["hint"]).toContain("`skein invite` on one of the cluster's machines.");
   });
 
   test("whose answer was lost gets it again, even after the last use and the hour", async () => {
@@ -62,7 +62,7 @@ describe("a join", () => {
       ["a", "b", "c"].map((name) => join(invited, stranger(), name)),
     );
     const refused = answers.filter(({ status }) => status !== 200).map(({ json }) => json);
-    const usedUp = { status: 401, detail: "This invitation is used up.", ended: true };
+    const usedUp = { status: 401, detail: "This invitation has no uses left.", ended: true };
     expect(refused).toMatchObject([usedUp, usedUp]);
   });
 
@@ -70,10 +70,12 @@ describe("a join", () => {
     const [invited, old] = [await invitation(world, "worker"), stranger()];
     await join(invited, old);
     const { socket } = await sessionOf(world, old, "borealis");
-    expect(said(await join(invited))).toBe("409 A worker named borealis is connected.");
+    expect(said(await join(invited))).toBe("409 A worker named borealis is already connected.");
     socket.close();
     await expect.poll(async () => (await join(invited)).status).toBe(200);
-    expect(said(await whoami(old))).toContain("when a worker of the same name got a new one.");
+    expect(said(await whoami(old))).toContain(
+      "when a worker with the same name received a new one.",
+    );
   });
 });
 
@@ -88,7 +90,7 @@ describe("a master's join", () => {
       ]);
     }
     for (const other of [stranger(), invited]) {
-      expect(said(await join(invited, other))).toBe("401 This invitation is used up.");
+      expect(said(await join(invited, other))).toBe("401 This invitation has no uses left.");
     }
     expect((await join(await invitation(world, "worker"), own)).status).toBe(409);
     expect((await whoami(own)).status).toBe(401);
@@ -105,9 +107,11 @@ describe("a master's join", () => {
   test("is refused under a running master's name and on SQLite, and takes no use", async () => {
     const invited = await invitation(world, "master");
     const before = stateOf(world);
-    expect(said(await join(invited, stranger(), "m1"))).toBe("409 A master named m1 is connected.");
+    expect(said(await join(invited, stranger(), "m1"))).toBe(
+      "409 A master named m1 is already connected.",
+    );
     Object.assign(world.journal, { engine: "sqlite" });
-    const sentence = /The journal is a file on .+, so no other machine can lead/;
+    const sentence = /The journal is a file on .+, so no other machine can become the leader/;
     expect(said(await join(invited))).toMatch(sentence);
     await expect(invitation(world, "master")).rejects.toThrow(sentence);
     expect(stateOf(world)).toEqual(before);
@@ -170,7 +174,7 @@ describe("tokens", () => {
         await endName(world, name),
         await join(invited, stranger(), name),
       ]) {
-        expect(said(answer)).toBe("422 A token was given where a name belongs.");
+        expect(said(answer)).toBe("422 A token was passed where a name was expected.");
       }
     }
   });

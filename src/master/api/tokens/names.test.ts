@@ -91,7 +91,7 @@ describe("a person", () => {
     expect((await world.get("/v1/tokens", browser)).status).toBe(403);
     const body = { hash: stranger().hash, role: "worker", invitation: true };
     expect(said(await world.post("/v1/tokens", body, browser))).toBe(
-      "403 A browser session cannot make tokens.",
+      "403 A browser session cannot create tokens.",
     );
   });
 
@@ -124,7 +124,7 @@ describe("a worker", () => {
     const before = stateOf(world);
     const byHello = await sessionOf(world, w1, "w2");
     const message =
-      "This token is for the worker w1, not for w2. Start it with --id w1, or join again.";
+      "This token is for worker w1, not for w2. Start it with --id w1, or join again.";
     expect(byHello.told).toEqual([{ kind: "refuse", code: "forbidden", message }]);
     expect(await (await sessionOf(world, w1, "w1", "w2")).closed).toContain(
       "does not match the hello",
@@ -192,7 +192,7 @@ describe("a shared token", () => {
     expect((await sessionOf(world, old, "w1")).told).toMatchObject([{ code: "forbidden" }]);
     expect(said(await world.post("/v1/leave", {}, old))).toMatch(/^403 This token is shared/);
     await endName(world, "old");
-    for (const { closed } of [a, b]) expect(await closed).toBe("its token has ended");
+    for (const { closed } of [a, b]) expect(await closed).toBe("its token is no longer valid");
     const { told } = await sessionOf(world, next, "a");
     expect(told.map(({ kind }) => kind)).toContain("verdict");
   });
@@ -227,7 +227,9 @@ describe("a refusal", () => {
     expect(said(drain)).toBe("403 ci is a submitter; only an operator can drain a worker.");
     const submit = await world.post("/v1/jobs", {}, w1);
     expect(said(submit)).toBe("403 w1 has joined as a worker.");
-    expect(submit.json["hint"]).toContain("To submit from here: `skein invite NAME` on ");
+    expect(submit.json["hint"]).toContain(
+      "To submit jobs from this machine, run `skein invite NAME` on ",
+    );
   });
 
   test("is always counted, and logged without secrets until there are too many", async () => {

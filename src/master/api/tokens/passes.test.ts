@@ -38,9 +38,7 @@ test("a pass submits in the name of whoever deployed, and cannot touch the jobs 
   const job = await submitAs(leader, pass);
   expect((await leader.get(`/v1/jobs/${job}`, ana)).json).toMatchObject({ by: "ana" });
   const foreign = await leader.post(`/v1/jobs/${await submitAs(leader, bob)}/cancel`, {}, pass);
-  expect(said(foreign)).toMatch(
-    /^403 This is the pass of a task or a replica, which cannot change a job/,
-  );
+  expect(said(foreign)).toMatch(/^403 This is a task or replica pass, which cannot change a job/);
 });
 
 test("the pass of a service that the cluster's own token deployed is still only a submitter", async () => {
@@ -140,7 +138,7 @@ test("a pass works only while its person has a token that may submit", async () 
   expect(await statusOf(pass)).toBe(200);
   expect((await endName(leader, "ana")).json).toMatchObject({ services: ["web"], jobsTotal: 0 });
   expect(said(await leader.get("/v1/whoami", pass))).toBe(
-    "401 This pass acts in the name of ana, who no longer has a token that may submit.",
+    "401 This pass acts on behalf of ana, who no longer has a token that can submit jobs.",
   );
   await holder(leader, "viewer", "ana");
   await invitation(leader, "submitter", "ana");

@@ -252,7 +252,7 @@ test("the OpenAPI document and the reference page say who may use a route", asyn
     paths: { "/v1/queues/{queue}": { patch: { security } } },
   });
   expect((await world.get("/v1/reference")).text).toContain(
-    "Allowed for: a submitter, an operator, an admin, the pass of a task or a replica. A submitter may change only the jobs of its own name.",
+    "Allowed for: a submitter, an operator, an admin, a task or replica pass. A submitter may change only the jobs of its own name.",
   );
 });
 

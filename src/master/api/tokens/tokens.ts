@@ -55,9 +55,13 @@ export async function handleLeave(
 ): Promise<RouteResponse<"leave">> {
   const { name, hash } = bearer;
   if (bearer.shared) {
-    throw new SkeinError("forbidden", "This token is shared, so a single worker cannot revoke it.", {
-      hint: `Stop the worker. An admin can revoke the token for all workers with \`skein token revoke ${name}\`.`,
-    });
+    throw new SkeinError(
+      "forbidden",
+      "This token is shared, so a single worker cannot revoke it.",
+      {
+        hint: `Stop the worker. An admin can revoke the token for all workers with \`skein token revoke ${name}\`.`,
+      },
+    );
   }
   context.requests.spare(reply.raw);
   const request = { kind: "endTokens", actor: bearer, name, hash } as const;

@@ -33,11 +33,17 @@ export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): Poo
     return [bad(`Pool ${name} is not adding machines: its \`skein autoscale\` has stopped.`)];
   const up = new Set(members.filter((one) => one.state === "up").map(({ worker }) => worker));
   if (failsToBuild(job, { up }))
-    return [bad(`Pool ${name} is not adding machines for it, because its environment builds are failing.`)];
+    return [
+      bad(
+        `Pool ${name} is not adding machines for it, because its environment builds are failing.`,
+      ),
+    ];
   const room = job.gang && roomWithPool(state, job, { shape: pool.shape, up, max: beat.max });
   if (room !== undefined && room < job.tasks.count) {
     const most = plural(beat.max, "machine");
-    return [bad(`Pool ${name} is not adding machines for it: its maximum of ${most} is not enough.`)];
+    return [
+      bad(`Pool ${name} is not adding machines for it: its maximum of ${most} is not enough.`),
+    ];
   }
   const news = beat.trouble ? [bad(troubleText(name, beat.trouble))] : [];
   const coming = pool.coming(members).map((machine) => machineName(name, machine));

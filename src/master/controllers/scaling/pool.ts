@@ -136,7 +136,9 @@ export class Pool {
       .filter(({ isForeign }) => isForeign)
       .map(({ worker }) => worker.info.id);
     return [
-      ...foreign.map((id) => `${id} joined without --pool ${this.name}, so it will never be removed.`),
+      ...foreign.map(
+        (id) => `${id} joined without --pool ${this.name}, so it will never be removed.`,
+      ),
       ...keptText(members),
       ...(this.#newest?.warning ?? []),
     ];

@@ -64,7 +64,7 @@ describe("a pool grows for a gang", () => {
     const { pass, news, job } = withGang(12, 5);
     expect(pass(300)).toEqual([0]);
     expect(news(job)).toEqual([
-      "Pool gpu adds no machines for it: its maximum of 5 machines is not enough.",
+      "Pool gpu is not adding machines for it: its maximum of 5 machines is not enough.",
     ]);
   });
 
@@ -149,7 +149,7 @@ describe("a pool grows", () => {
     expect(pass(100)).toEqual([1, 2, 3]);
     orders({ asked: [2], adding: [3] });
     expect(news(cluster.replica(1, 4).job)).toEqual([
-      "Pool gpu has asked for 2 machines (gpu-2, gpu-3), which have not joined yet.",
+      "Pool gpu has requested 2 machines (gpu-2, gpu-3), which have not joined yet.",
     ]);
   });
 
@@ -226,7 +226,7 @@ describe("no machine is added for", () => {
     join(1);
     expect(pass(200)).toEqual([1]);
     expect(news(job)).toEqual([
-      "gpu-1 joined without 1 gpu, so the pool does not grow for work that needs it.",
+      "gpu-1 joined without 1 gpu, so the pool will not scale up for work that needs it.",
     ]);
   });
 });
@@ -333,7 +333,9 @@ describe("a pool shrinks", () => {
     pass(1_000);
     orders({ removed: [{ machine: 3, incarnation: "gpu-3-1" }] });
     expect(states()).toEqual(["1 closed", "2 up", "3 away"]);
-    expect(orders().warnings).toContain("gpu-2 joined without --pool gpu, so it is never removed.");
+    expect(orders().warnings).toContain(
+      "gpu-2 joined without --pool gpu, so it will never be removed.",
+    );
   });
 });
 
@@ -366,7 +368,9 @@ describe("one command serves a pool", () => {
 test("a leader knows a limited number of pools, and forgets the silent ones to make room", () => {
   const { cluster, pools } = pool();
   for (let n = 1; n < limits.poolsMax; n++) beatOf(pools, {}, `pool${n}`);
-  expect(() => beatOf(pools, {}, "more")).toThrow("The cluster has 100 pools.");
+  expect(() => beatOf(pools, {}, "more")).toThrow(
+    "The cluster has reached its limit of 100 pools.",
+  );
   cluster.wait(limits.poolLeaseMs);
   expect(beatOf(pools, {}, "more").kind).toBe("serving");
 });

@@ -100,7 +100,13 @@ export class Pools {
     const known = this.#known.get(name) ?? this.#add(name, look);
     if (!known) {
       const hint = "Stop the `skein autoscale` of another pool.";
-      return { answer: refuse("too_large", `The cluster has reached its limit of ${limits.poolsMax} pools.`, { hint }) };
+      return {
+        answer: refuse(
+          "too_large",
+          `The cluster has reached its limit of ${limits.poolsMax} pools.`,
+          { hint },
+        ),
+      };
     }
     const before = known.pool;
     if (!known.lease.take(time, beat)) {

@@ -43,18 +43,18 @@ test.each([
 });
 
 test.each([
-  ["61 * * * *", "UTC", '"61 * * * *" is not a cron expression: 61 is not a minute.'],
+  ["61 * * * *", "UTC", '"61 * * * *" is not a valid cron expression: 61 is not a minute.'],
   ["0 0 * * FOO", "UTC", "FOO is not a day of the week."],
   ["*/0 * * * *", "UTC", "*/0 is not a valid list, range or step for a minute."],
-  ["* * *", "UTC", "it needs 5 fields, or 6 with seconds first, and has 3."],
+  ["* * *", "UTC", "it needs 5 fields, or 6 with seconds first, but has 3."],
   ["0 0 0 1 1 * 2030", "UTC", "and has 7."],
-  ["@reboot", "UTC", "the names are @hourly, @daily"],
-  ["2030-01-01T00:00:00", "UTC", "it has a colon."],
+  ["@reboot", "UTC", "the valid names are @hourly, @daily"],
+  ["2030-01-01T00:00:00", "UTC", "it contains a colon."],
   ["\u001b[2J * * * *", "UTC", "not printable ASCII."],
-  ["0 0 31 2 *", berlin, '"0 0 31 2 *" never falls due.'],
-  ["* * * * *", "Mars/X", 'There is no time zone "Mars/X".'],
-  ["* * * * *", "+02:00", 'There is no time zone "+02:00".'],
-  ["* * * * *", "", 'There is no time zone "".'],
+  ["0 0 31 2 *", berlin, '"0 0 31 2 *" never matches any date.'],
+  ["* * * * *", "Mars/X", 'Unknown time zone "Mars/X".'],
+  ["* * * * *", "+02:00", 'Unknown time zone "+02:00".'],
+  ["* * * * *", "", 'Unknown time zone "".'],
 ])("%j in %j is refused", (text, zone, message) => {
   expect(() => checkCron(cron(text, zone), Date.UTC(2027, 0))).toThrow(message);
 });

@@ -61,7 +61,9 @@ export function checkCron(timing: CronTiming, wall: number): void {
     : 'Specify minute, hour, day, month and day of the week: "30 2 * * MON-FRI".';
   const problem = cronProblem(timing);
   if (problem !== undefined) {
-    throw new SkeinError("invalid", `${text} is not a valid cron expression: ${problem}.`, { hint });
+    throw new SkeinError("invalid", `${text} is not a valid cron expression: ${problem}.`, {
+      hint,
+    });
   }
   if (calendar.after(timing, wall) > 0) return;
   throw new SkeinError("invalid", `${text} never matches any date.`, {
@@ -86,6 +88,7 @@ function cronProblem(timing: CronTiming): string | undefined {
   const value = verdict.value ?? "";
   if (field && /^\w+$/.test(value)) return `${value} is not ${field}`;
   if (field) return `${value} is not a valid list, range or step for ${field}`;
-  if (cron.startsWith("@")) return "the valid names are @hourly, @daily, @weekly, @monthly and @yearly";
+  if (cron.startsWith("@"))
+    return "the valid names are @hourly, @daily, @weekly, @monthly and @yearly";
   return `it needs 5 fields, or 6 with seconds first, but has ${cron.split(" ").length}`;
 }

@@ -40,7 +40,7 @@ test.each([
   ["0 0 9 ? * 2 *", "UTC", "MON-FRI"],
   ["0 12 * * ? *", "UTC", '"0 12 * * ?"'],
   ["*/90 * * * *", "UTC", "--every"],
-  ["TZ=Asia/Tokyo 0 9 * * *", "UTC", "Give one"],
+  ["TZ=Asia/Tokyo 0 9 * * *", "UTC", "Specify only one"],
   ["0 9 * * *", "BST", "Europe/London"],
   ["0 9 * * *", "est", "America/New_York"],
   ["0 9 * * *", "CEST", "Europe/Berlin"],
@@ -51,7 +51,7 @@ test.each([
 
 test("a line that Quartz would read differently keeps its meaning, with a warning", () => {
   expect(read("0 0 9 ? * 2")).toEqual(cron("0 0 9 ? * 2", "UTC"));
-  expect(warningOf(cron("0 0 9 ? * 2", "UTC"))).toContain("For Quartz");
+  expect(warningOf(cron("0 0 9 ? * 2", "UTC"))).toContain("In Quartz");
 });
 
 /** A field with the values that it stands for. A range may wrap around, and a step may have only a start. */

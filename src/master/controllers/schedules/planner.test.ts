@@ -81,7 +81,7 @@ describe("late runs", () => {
     const leader = afterFiveHours("last", 20 * minute);
     expect(leader.runs()).toEqual(["06-01T17:00", "06-01T18:00"]);
     expect(leader.said.slice(1)).toEqual([
-      "Schedule s missed its runs from 2027-06-01 13:00:00 UTC until before 2027-06-01 17:00:00 UTC",
+      "Schedule s missed its runs from 2027-06-01 13:00:00 UTC up to but not including 2027-06-01 17:00:00 UTC",
     ]);
   });
 
@@ -90,7 +90,7 @@ describe("late runs", () => {
     const leader = afterFiveHours("none", minute + 1);
     expect(leader.runs()).toEqual(["06-01T18:00"]);
     expect(leader.said.at(-1)).toBe(
-      "Schedule s skipped its run of 2027-06-01 17:00:00 UTC. It was more than a minute late",
+      "Schedule s skipped its run at 2027-06-01 17:00:00 UTC. It was more than a minute late",
     );
   });
 
@@ -152,7 +152,7 @@ describe("clocks", () => {
     leader.clock.pass(hour);
     expect(leader.runs()).toEqual(["07-05T12:00", "06-01T13:00"]);
     expect(leader.said.at(-1)).toMatch(
-      /waits for 2027-06-01 13:00:00 UTC now, because the leader's clock/,
+      /was rescheduled for 2027-06-01 13:00:00 UTC, because the leader's clock/,
     );
   });
 
@@ -263,7 +263,9 @@ describe("changes", () => {
     end();
     expect(give("2", "viewer")).toMatchObject({ ok: true });
     leader.clock.pass(minute);
-    expect(leader.said.at(-1)).toMatch(/Its owner, ana, no longer has a token that may submit$/);
+    expect(leader.said.at(-1)).toMatch(
+      /Its owner, ana, no longer has a token that can submit jobs$/,
+    );
     end();
     give("3", "submitter");
     leader.clock.pass(minute);

@@ -129,8 +129,12 @@ export function isSilent({ silentMs }: { readonly silentMs: number }): boolean {
 }
 
 function tooMany() {
-  return refuse("overloaded", `The leader has reached its limit of ${limits.gatewaysMax} gateways.`, {
-    hint: "Stop a gateway. A killed gateway is removed after a minute.",
-    retryAfter: 10,
-  });
+  return refuse(
+    "overloaded",
+    `The leader has reached its limit of ${limits.gatewaysMax} gateways.`,
+    {
+      hint: "Stop a gateway. A killed gateway is removed after a minute.",
+      retryAfter: 10,
+    },
+  );
 }

@@ -47,7 +47,10 @@ export function missingGateway({ services }: Pick<Master, "services">): Obstacle
     text: "Start a gateway, or check the network if one is already running.",
     command: "skein gateway",
   };
-  return { text: "No gateway is connected to the leader, so calls may not reach any service.", step };
+  return {
+    text: "No gateway is connected to the leader, so calls may not reach any service.",
+    step,
+  };
 }
 
 /** Looks at the version whose settings the next deploy keeps. */

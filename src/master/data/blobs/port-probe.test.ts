@@ -62,5 +62,5 @@ test.each([
 
 test("an address at which somebody else answers is not passed on", async () => {
   const { found } = await probe(far, { pin, advertise: "w1.test" }, undefined, "w2 a");
-  expect(found).toEqual(new Error("it does not answer at https://192.0.2.7:7421"));
+  expect(found).toEqual(new Error("it does not respond at https://192.0.2.7:7421"));
 });

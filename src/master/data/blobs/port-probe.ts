@@ -49,7 +49,8 @@ export async function probePort(port: OfferedPort, ports: ProbePorts): Promise<E
     if (isIn(loopback, host)) return isLocal;
     return pin !== undefined && (host === from || !isIn(special, host));
   });
-  if (allowed.length === 0) throw new Error(`other workers are not allowed to connect to ${told.host}`);
+  if (allowed.length === 0)
+    throw new Error(`other workers are not allowed to connect to ${told.host}`);
   return { address: await firstAnswer(allowed.slice(0, 2), told.port) };
 }
 

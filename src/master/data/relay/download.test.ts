@@ -48,7 +48,7 @@ test("wrong bytes never arrive completely, and their sender is blamed", async ()
   const liar = source("w1", { has: flipped });
   const { got, error } = await read(() => [liar, source("w2")]);
   expect([got.length, liar.isBlamed]).toEqual([90, true]);
-  expect(error).toContain("on w1 is damaged");
+  expect(error).toContain("on w1 is corrupt");
 });
 
 test("nobody is blamed if two sources have contributed to wrong bytes", async () => {

@@ -165,6 +165,7 @@ function until(signal: AbortSignal, read: PayloadRead | undefined): Readable | u
 }
 
 export function notListedYet(): SkeinError {
-  const message = "The leader was just elected, and a worker has not yet reported which data it has.";
+  const message =
+    "The leader was just elected, and a worker has not yet reported which data it has.";
   return new SkeinError("worker_away", message, { retryAfter: 1 });
 }

@@ -372,7 +372,9 @@ function unknownOutcome(): Refusal {
 
 function journalRefusal(code: string, why: string): Refusal {
   if (code === "no_space") {
-    return refuse("journal_full", `The journal is not accepting writes: ${why}`, { retryAfter: 10 });
+    return refuse("journal_full", `The journal is not accepting writes: ${why}`, {
+      retryAfter: 10,
+    });
   }
   if (code === "forbidden") return refuse("stalled", `The journal is not writable: ${why}`);
   return refuse("too_large", `The journal rejected the batch: ${why}`);

@@ -155,7 +155,7 @@ test("what nobody gives is named, and nothing half is left", async () => {
   const lacks = ["the state", "the archive", "the history"];
   expect(await copy(["http://127.0.0.1:1"], 0)).toEqual({ needed: true, lacks });
   expect(left()).toEqual([]);
-  expect(logged.join("")).toContain("a new master could not copy what it needs");
+  expect(logged.join("")).toContain("failed to copy the data that a new master needs");
 });
 
 test("a snapshot of another journal is not taken", async () => {
@@ -185,7 +185,7 @@ test("a master that runs takes a snapshot of another when its own is too old", a
   await copySnapshot(options);
   expect(await listSnapshots(join(dir, "snapshots"))).toHaveLength(1);
   const nobody = { ...options, addresses: () => [], tryMs: 0 };
-  await expect(copySnapshot(nobody)).rejects.toThrow("no other master gave a snapshot");
+  await expect(copySnapshot(nobody)).rejects.toThrow("no other master provided a snapshot");
 });
 
 test("a new master copies kept snapshots, which the list of segments does not name", async () => {

@@ -137,7 +137,9 @@ async function takeSnapshot(
     throw new Error(`its snapshot belongs to journal ${snapshot.journalId}`);
   }
   if (snapshot.index < trimmed) {
-    throw new Error(`its snapshot is at ${snapshot.index}, but the journal begins after ${trimmed}`);
+    throw new Error(
+      `its snapshot is at ${snapshot.index}, but the journal begins after ${trimmed}`,
+    );
   }
   decodeSnapshot(snapshot); // throws if it is damaged
   await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));

@@ -89,7 +89,7 @@ test("a leader that builds its state anew halts at a digest of its own, and doub
   const journal = new Written();
   journal.elect("m2");
   journal.elect("m1", wrong);
-  await expect(journal.loadState("m1a")).rejects.toThrow("replaying must give the same state");
+  await expect(journal.loadState("m1a")).rejects.toThrow("replay must produce the same state");
   // This master led, and then another one with a wrong digest was elected.
   const { index } = journal.elect("m2", wrong);
   expect(await journal.loadState("m1a")).toMatchObject({ doubts: index });
@@ -99,7 +99,7 @@ test("a lone master halts at a last digest that differs", async () => {
   const journal = new Written();
   journal.elect("m1");
   journal.say(wrong);
-  await expect(journal.loadState()).rejects.toThrow("replaying must give the same state");
+  await expect(journal.loadState()).rejects.toThrow("replay must produce the same state");
 });
 
 test("a follower folds anew once a term, and its doubt ends with the first digest that is its own", () => {

@@ -76,7 +76,7 @@ test("a journal that is older than the folder gets back what it lacks, and no jo
   putBackJournal();
   const found = await life(jobs);
   expect(found).toEqual(["early-0", "early-1", "late-0", "late-1", "late-2"].map(waits));
-  expect(logged.join("")).toContain("they were appended again");
+  expect(logged.join("")).toContain("re-appended batches");
 });
 
 test("without a history the archive goes back to the journal: new jobs are not taken for lost ones", async () => {
@@ -95,7 +95,7 @@ test("without a history the archive goes back to the journal: new jobs are not t
     await ask(master, `/v1/jobs/${early}/cancel`, "{}");
   });
   expect(await life(jobs)).toEqual(["early-0 cancelled", waits("new-0")]);
-  expect(logged.join("")).toContain("continuing from the last batch that both have");
+  expect(logged.join("")).toContain("resuming from the last common batch");
 });
 
 test("a journal that has gone another way since is followed, and nothing of the old way is left", async () => {

@@ -31,9 +31,7 @@ export function encodeEntries(entries: readonly Entry[], format = entriesFormat)
 /** Byte fields in the result are views of `bytes`. Throws on an unknown format. */
 export function decodeEntries(bytes: Uint8Array, format: number): readonly Entry[] {
   if (format !== 1 && format !== entriesFormat) {
-    throw new Error(
-      `unknown entry format ${format} (this master supports ${entriesFormat})`,
-    );
+    throw new Error(`unknown entry format ${format} (this master supports ${entriesFormat})`);
   }
   // The batch's hash was verified, and `canRead` checks each entry before it is applied.
   const items = new ExactDecoder().decode(bytes) as readonly unknown[];

@@ -22,7 +22,7 @@ test("an entry of a kind or version that this build does not know halts, by name
   ] as const) {
     const fold = () => foldBatch(createState("j"), batchOf([{ kind, v }]), agrees);
     expect(fold).toThrow(`an entry ${kind} of version ${v}`);
-    expect(fold).toThrow("Run this master with the version that the others run");
+    expect(fold).toThrow("Upgrade this master to the version that the others run");
   }
 });
 

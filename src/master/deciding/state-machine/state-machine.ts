@@ -190,8 +190,7 @@ export class StateMachine {
       else this.#differs = true;
     };
     return createDigestCheck(differs, this.#memory, () => {
-      if (this.#doubts > 0)
-        this.#log.info("state digest verified");
+      if (this.#doubts > 0) this.#log.info("state digest verified");
       this.#doubts = 0;
     });
   }

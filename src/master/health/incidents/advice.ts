@@ -74,7 +74,9 @@ export function aboutSpace(finding: Finding, { own, journal, freeBytes }: Now): 
 
 export function stepDown({ about }: Finding, { masters, leader }: Now): Advice[] {
   const canHandOver = masters.size > 1 && about.length === 1 && about[0] === leader;
-  return canHandOver ? [say("Hand over to another master in the meantime.", "skein master step-down")] : [];
+  return canHandOver
+    ? [say("Hand over to another master in the meantime.", "skein master step-down")]
+    : [];
 }
 
 export function stillSilent({ about }: Finding, { workers }: Now): Advice[] {
@@ -167,7 +169,8 @@ export function aboutFailing(
   // The errors of several suspects are counted together.
   const isOnly = facts?.ends.every(({ worker, failed }) => worker === id || failed === 0);
   const error = isOnly ? facts?.blamed.errors[0]?.message : undefined;
-  const what = error === undefined ? "its errors" : `its most common error, ${JSON.stringify(error)}`;
+  const what =
+    error === undefined ? "its errors" : `its most common error, ${JSON.stringify(error)}`;
   const look = say(`Check ${id}'s machine for the cause of ${what}.`);
   if (state === "draining" || state === "drained") {
     return [

@@ -35,14 +35,14 @@ const cases: Case[] = [
     hint: "skein job get 4f2a0011",
     facts: { ...task, hasNewCode: false },
     concludes:
-      "Task render failed on both workers since job 4f2a0011, although its code had not changed. This went on",
+      "Task render failed on both workers since job 4f2a0011, although its code had not changed. This continued",
   },
   {
     name: "WorkerFailing",
     about: "w1",
     text: "Tasks cut, render failed 1,200 times, always on w1. No other worker has finished one since.",
     facts: { isCompared: false, taskNames: "cut, render", taskCount: 2, failed: 1_200 },
-    concludes: "If the task then works, it was w1.",
+    concludes: "If the task then succeeds, w1 was the cause.",
   },
   {
     name: "WorkerAiling",
@@ -77,14 +77,14 @@ const cases: Case[] = [
     about: "m1",
     text: "The archive of m1 cannot be written: I/O error.",
     facts: { refusesSubmits: true },
-    concludes: "The master refused any submit",
+    concludes: "The master rejected all submits during",
   },
   {
     name: "MasterAway",
     about: "m3",
     text: "Master m3 was stopped, and has not come back. No other master stands by.",
     facts: { wasStopped: true, leavesNoStandby: true },
-    concludes: "No master stood by while m3 was away.",
+    concludes: "There was no standby while m3 was down.",
   },
 ];
 
@@ -131,5 +131,5 @@ test("slow appends explain a silent leader by their facts, whatever the words sa
 test("a lost worker's fate follows from the cause, whatever the reason says", async () => {
   const loss = { about: "worker.lost", worker: "w1", reason: "it hung", tasks: 1 } as const;
   const story = new Story().at(100).note({ ...loss, cause: "silence" });
-  expect(await story.lines()).toEqual([expect.stringContaining("it stopped answering")]);
+  expect(await story.lines()).toEqual([expect.stringContaining("it stopped responding")]);
 });

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { noon, Story } from "./story.fixture.ts";
 
 const silence = "it was silent for 15 s";
-const noSession = "its process has ended (it had no open session)";
+const noSession = "its process exited (it had no open session)";
 
 describe("a leader that did not resign", () => {
   test("died if it comes back as a new process", async () => {
@@ -22,7 +22,7 @@ describe("a leader that did not resign", () => {
     story.at(123).trouble("MasterAway", "m1", { since: 103 }).at(500);
     expect(await story.kinds()).toEqual([["LeaderLost m1"]]);
     expect(await story.lines()).toEqual([
-      "Leader m1 has been gone since 12:01:40: it died or was cut off. m2 took over after 2.0 s.",
+      "Leader m1 has been down since 12:01:40: it died or became unreachable. m2 took over after 2.0 s.",
     ]);
     expect((await story.incidents())[0]?.until).toBeNull();
   });
@@ -78,7 +78,7 @@ describe("a leader that did not resign", () => {
     story.at(7_200).elected("m1", { gap: 7_000, process: 2 }).at(7_202).lost("w1", noSession);
     expect(await story.kinds()).toEqual([["LeaderLost m1", "WorkerLost w1"]]);
     expect(await story.lines()).toEqual([
-      "Master m1 died some time between 12:03:20, its last batch, and 14:00:00, when it was back. No other master stood by.",
+      "Master m1 died between 12:03:20, its last batch, and 14:00:00. There was no standby.",
     ]);
   });
 
@@ -95,7 +95,7 @@ test("a lone master's death is listed without the history, with the doubt that t
   const story = new Story("m1").at(100).elected("m1", { process: 2 });
   story.hasHistory = false;
   expect(await story.lines()).toEqual([
-    "Master m1 started again at 12:01:40. It had died, unless its version was older than 0.6.0.",
+    "Master m1 restarted at 12:01:40. It had crashed, unless its version was older than 0.6.0.",
   ]);
 });
 
@@ -177,7 +177,7 @@ describe("one thing is one finding", () => {
     story.at(115).lost("w3", silence).at(140).worker("back", "w3");
     expect(await story.kinds()).toEqual([["WorkerLost w3"]]);
     expect(await story.lines()).toEqual([
-      "Worker w3 was lost at 12:01:55: it fell silent, but its process stayed alive. It came back at 12:02:20.",
+      "Worker w3 was lost at 12:01:55: it stopped responding, but its process stayed alive. It came back at 12:02:20.",
     ]);
     expect(await story.incidents()).toMatchObject([
       { since: noon + 103_000, until: noon + 115_000 },
@@ -248,10 +248,12 @@ describe("incidents", () => {
 
   test("speak in the past of a trouble that has ended", async () => {
     const story = new Story().at(110).trouble("WorkerFailing", "w3", { since: 100 });
-    expect(await story.lines()).toEqual(["Worker w3 is failing tasks that other workers finish."]);
+    expect(await story.lines()).toEqual([
+      "Worker w3 is failing tasks that succeed on other workers.",
+    ]);
     story.at(200).trouble("WorkerFailing", "w3", { since: 100, until: 140 });
     expect(await story.lines()).toEqual([
-      "Worker w3 was failing tasks that other workers finish for 40 s.",
+      "Worker w3 was failing tasks that succeed on other workers for 40 s.",
     ]);
   });
 
@@ -259,7 +261,7 @@ describe("incidents", () => {
     const story = new Story("m1", "m2").at(700).note({ about: "master.left", master: "m2" });
     story.at(760).trouble("MasterAway", "m2", { since: 100, until: 699 });
     expect(await story.lines()).toEqual([
-      "Master m2 stayed away for so long that the cluster stopped waiting.",
+      "Master m2 was down for so long that the cluster stopped waiting for it.",
     ]);
   });
 });

@@ -75,7 +75,9 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (about, was) => `${masters(about)} ${was} unable to write to the archive`,
     blocksTasks: true,
     remedy: (finding, now) => [
-      say(`Free space on or repair the disk of ${listed(finding.about)}. The master retries automatically.`),
+      say(
+        `Free space on or repair the disk of ${listed(finding.about)}. The master retries automatically.`,
+      ),
       ...stepDown(finding, now),
     ],
   },
@@ -91,7 +93,9 @@ const table: Readonly<Record<KindName, Kind>> = {
   BucketShared: {
     sentence: (_, was) => `The bucket ${was} shared with a copy of this cluster`,
     remedy: () => [
-      say("Stop the cluster that is running on the copy. Deletions resume after the bucket's grace period."),
+      say(
+        "Stop the cluster that is running on the copy. Deletions resume after the bucket's grace period.",
+      ),
     ],
   },
   ResultsWait: {
@@ -146,7 +150,8 @@ const table: Readonly<Record<KindName, Kind>> = {
     remedy: stillSilent,
   },
   WorkerLost: {
-    unexplained: (who, { fate }) => (fate === "died" ? `${who} exited` : `${who} stopped responding`),
+    unexplained: (who, { fate }) =>
+      fate === "died" ? `${who} exited` : `${who} stopped responding`,
     advice: (finding, now) => [...removal(finding.about, now), say(lossText(finding))],
   },
   WorkerAiling: {
@@ -166,11 +171,15 @@ const table: Readonly<Record<KindName, Kind>> = {
   DataUnreadable: {
     sentence: (_, was) => `Some stored data ${was} unreadable`,
     remedy: () => [
-      say("Do not discard the disks of the unavailable workers. To see which ones to start:", "skein status"),
+      say(
+        "Do not discard the disks of the unavailable workers. To see which ones to start:",
+        "skein status",
+      ),
     ],
   },
   WorkerFailing: {
-    sentence: (about, was) => `${workers(about)} ${was} failing tasks that succeed on other workers`,
+    sentence: (about, was) =>
+      `${workers(about)} ${was} failing tasks that succeed on other workers`,
     unexplained: (who) => `tasks failed on ${who}`,
     advice: (finding, now, counts) =>
       finding.about.flatMap((id) => aboutFailing(id, finding, now, counts)),
@@ -234,7 +243,8 @@ const table: Readonly<Record<KindName, Kind>> = {
     remedy: () => [say("Start a gateway.", "skein gateway")],
   },
   TokenEnding: {
-    sentence: (about, was) => `The last token of ${listed(about)} ${was} expired or about to expire`,
+    sentence: (about, was) =>
+      `The last token of ${listed(about)} ${was} expired or about to expire`,
     remedy: ({ about, hint }) => [say(`Create a new token for ${listed(about)}.`, hint)],
   },
   ScheduleStopped: {

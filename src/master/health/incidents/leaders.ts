@@ -283,5 +283,7 @@ function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
       : `${old} neither handed over nor shut down cleanly. ${next} was elected at ${at}.`;
   if (fate === "silent" || fate === "journal") return `${election} ${old} was not restarted.`;
   if (back !== null) return `${election} ${old} came back as a new process.`;
-  return fate === "died" ? `${election} Only a closed port triggers an election this quickly.` : election;
+  return fate === "died"
+    ? `${election} Only a closed port triggers an election this quickly.`
+    : election;
 }

@@ -11,11 +11,11 @@ const advice = ({ todo }: ReportView) => todo.map(({ text }) => text).join("\n")
 const w3 = { workers: new Map([["w3", "active"]]) };
 const failing = () => new Story().at(110).trouble("WorkerFailing", "w3", { since: 100 });
 const fullDisk = (
-  text = "The disk of m2 is 85 % full, so no task starts. Skein takes 2.5 MB, others 223 MB.",
+  text = "The disk of m2 is 85 % full, so no task starts. Skein uses 2.5 MB, and other files use 223 MB.",
 ) => new Story("m2").at(110).trouble("DiskFull", "m2", { since: 100, text });
 
 function silentLeader(): Story {
-  const text = "Master m1 is away: it died or was cut off. No other master stands by.";
+  const text = "Master m1 is away: it died or became unreachable. No other master stands by.";
   const story = new Story("m1", "m2").at(102).elected("m2", { gap: 2 });
   return story.at(123).trouble("MasterAway", "m1", { since: 103, text });
 }
@@ -36,13 +36,15 @@ describe("what is unknown", () => {
 
   test("of a full disk is only whether a submit came, and only if submits were refused", async () => {
     expect((await reportOn(fullDisk())).unknown).toEqual([
-      expect.stringMatching(/^The master refused any submit/),
+      expect.stringMatching(/^The master rejected all submits during/),
     ]);
     expect((await reportOn(fullDisk("The disk of m2 is 72 % full."))).unknown).toEqual([]);
   });
 
   test("on a standby includes whether a trouble has just stopped", async () => {
-    expect((await reportOn(failing(), { own: "m3" })).unknown.at(-1)).toMatch(/^m3 does not lead/);
+    expect((await reportOn(failing(), { own: "m3" })).unknown.at(-1)).toMatch(
+      /^m3 is not the leader/,
+    );
   });
 });
 
@@ -50,10 +52,10 @@ describe("a trouble that has stopped, but is still open,", () => {
   test("is told in the past with its reason, and needs no repair", async () => {
     const text = "Worker w3 can start nothing now: /bin/node is gone; start the worker again.";
     const story = new Story().at(110).trouble("WorkerAiling", "w3", { since: 100, text });
-    expect(advice(await reportOn(story, w3))).toMatch(/^Log in to the machine of w3/);
+    expect(advice(await reportOn(story, w3))).toMatch(/^Log in to w3/);
     story.stopped = { WorkerAiling: 128 };
     expect(await reportOn(story)).toMatchObject({
-      text: "Worker w3 was unable to start anything for 28 s. It reported: /bin/node is gone.",
+      text: "Worker w3 was unable to start tasks for 28 s. It reported: /bin/node is gone.",
       todo: [],
     });
     expect((await story.incidents()).map(incidentView)).toMatchObject([
@@ -102,17 +104,17 @@ describe("a leader", () => {
     expect(text).toMatch(/m1 came back at 12:02:20\.$/);
     expect(proof).toEqual([
       "m1 neither handed over nor shut down cleanly. m2 was elected at 12:01:42. m1 was not restarted.",
-      "m1 was out of touch from 12:01:43 to 12:02:20.",
+      "m1 was unreachable from 12:01:43 to 12:02:20.",
     ]);
-    expect(harm.join()).toContain("No master stood by while m1 was away.");
+    expect(harm.join()).toContain("There was no standby while m1 was down.");
   });
 
   test("that leaves no standby makes that the first thing to mend", async () => {
     expect(advice(await reportOn(silentLeader()))).toMatch(
-      /^No master stands by now, .* Start m1 again/,
+      /^There is currently no standby, .* Restart m1/,
     );
     const three = { masters: new Set(["m2", "m3"]) };
-    expect(advice(await reportOn(silentLeader(), three))).toMatch(/^Start m1 again/);
+    expect(advice(await reportOn(silentLeader(), three))).toMatch(/^Restart m1/);
   });
 
   test("that was alone gets the advice to add a standby, until it has one", async () => {
@@ -129,7 +131,7 @@ describe("a leader", () => {
 
 describe("advice", () => {
   test.each([
-    ["sqlite", /^Look for .* SQLite file\. Probably/],
+    ["sqlite", /^Check what else writes .* probably/],
     ["etcd", /^Check the disks of etcd.* Probably/],
   ])(
     "on a slow journal in %s names the engine, and an action before its guess",
@@ -167,8 +169,10 @@ describe("advice", () => {
       null,
       `skein job retry ${ids.join(" ")}`,
     ]);
-    expect(advice(report)).toContain('w3 for the cause of its commonest error, "ENOSPC".');
-    expect(report.harm).toEqual([`8 tasks of 8 jobs failed for good: ${ids.join(", ")} (render).`]);
+    expect(advice(report)).toContain('for the cause of its most common error, "ENOSPC".');
+    expect(report.harm).toEqual([
+      `8 tasks of 8 jobs failed permanently: ${ids.join(", ")} (render).`,
+    ]);
     const more = await reportOn(failing(), w3, { blamed: { ...blamed, jobCount: 11 } });
     expect(advice(more)).toContain("3 other jobs");
   });
@@ -180,7 +184,7 @@ test("a new version of an app is one change, however many workers take it up", a
   story.at(0).note({ ...changed, isNew: true, tasks: 3, before: "v1" });
   for (const worker of ["w1", "w2"]) story.note({ ...changed, worker });
   expect((await reportOn(story)).before.map(({ text }) => text)).toEqual([
-    "Version v2 of shop came with 3 tasks, in place of v1.",
+    "Version v2 of shop was deployed with 3 tasks, replacing v1.",
   ]);
 });
 
@@ -191,6 +195,6 @@ test("a queue that was only created is no change, but one that came with setting
   story.at(0).note({ ...created, queue: "default", after });
   story.note({ ...created, queue: "film", after: { ...after, paused: true } });
   expect((await reportOn(story)).before.map(({ text }) => text)).toEqual([
-    "Queue film was created, is paused.",
+    "Queue film was created, was paused.",
   ]);
 });

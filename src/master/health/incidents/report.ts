@@ -127,7 +127,8 @@ function quietText({ since, until }: ReportSources, facts: SpanFacts | undefined
   if (!facts) return quiet;
   const { submitted, succeeded, blamed, others, waitingMax } = facts;
   const failed = blamed.tasks + others.tasks;
-  const waited = waitingMax === 0 ? "" : ` Up to ${plural(waitingMax, "task")} waited at the same time.`;
+  const waited =
+    waitingMax === 0 ? "" : ` Up to ${plural(waitingMax, "task")} waited at the same time.`;
   if (submitted + succeeded + failed === 0)
     return `${quiet} No job was submitted, and no task finished.${waited}`;
   const came = `${plural(submitted, "job")} submitted, ${plural(succeeded, "task")} succeeded`;
@@ -178,7 +179,8 @@ function missing({ since, facts, findings }: ReportSources): string[] {
     );
   }
   if (facts.cut) {
-    const why = facts.cut === "gap" ? "the history has a gap at that point" : "counting took too long";
+    const why =
+      facts.cut === "gap" ? "the history has a gap at that point" : "counting took too long";
     said.push(
       `Nothing after ${sentenceTime(facts.until)} is counted, because ${why}. Retry with a later start time.`,
     );

@@ -60,7 +60,9 @@ function unrecorded(findings: readonly Finding[]): string[] {
     ...(findings.some(refuses)
       ? [`The master rejected all submits during that time, and did not count them. ${whether}`]
       : []),
-    ...(isLeaderless ? [`While there was no leader, submits were delayed or failed. ${whether}`] : []),
+    ...(isLeaderless
+      ? [`While there was no leader, submits were delayed or failed. ${whether}`]
+      : []),
     ...(findings.some(({ kind }) => kind === "ServiceShort")
       ? ["Failed service calls are not recorded."]
       : []),

@@ -64,13 +64,11 @@ test("a worker that can start nothing is given nothing, and says why wherever it
   says(worker, { ailing: "its disk is full" });
   const job = await world.submit([1]);
   const { verdict: said, stuck } = await why(job);
-  expect(said).toBe("No worker can take it now. w1: it can start nothing now: its disk is full.");
+  expect(said).toBe("No worker can run it right now. w1: it cannot start tasks: its disk is full.");
   expect(stuck).toBe(true);
-  expect(await verdict()).toMatch(
-    /^Worker w1 can start nothing now: its disk is full\. 1 task of /,
-  );
+  expect(await verdict()).toMatch(/^Worker w1 cannot start tasks: its disk is full\. 1 task of /);
   const view = workerSchema.parse((await world.get("/v1/workers/w1")).json);
-  expect(view.fault).toBe("can start nothing now: its disk is full");
+  expect(view.fault).toBe("cannot start tasks: its disk is full");
   says(worker);
   await expect.poll(() => world.assigned(worker, job).length).toBe(1);
   expect(await verdict()).toBe("Healthy: 1 worker, 1 task running.");
@@ -98,9 +96,11 @@ test("a task that ran and whose result cannot be stored says so", async () => {
   const reason = "the master's disk has no room for its 400 MB";
   says(worker, { unstored: [{ job: number, task: 0, attempt: 1, why: reason }] });
   const name = `${job.slice(0, 8)}/0`;
-  expect(await verdict()).toBe(`Task ${name} (echo) ran, and its result waits: ${reason}.`);
+  expect(await verdict()).toBe(
+    `Task ${name} (echo) finished, but its result is waiting to be stored: ${reason}.`,
+  );
   expect((await why(job)).verdict).toBe(
-    `It ran on worker w1, and its result waits there: ${reason}.`,
+    `It ran on worker w1, and its result is waiting to be stored: ${reason}.`,
   );
   await world.report(worker, job, [{ task: 0 }]);
   says(worker);
@@ -115,7 +115,7 @@ test("a stalled attempt says what it waits for, and is not taken for a result", 
   const reason = "a step waits to be recorded";
   says(worker, { unstored: [{ job: number, task: 0, attempt: 1, why: reason, isRunning: true }] });
   expect((await why(job)).verdict).toBe(
-    `It runs on worker w1, and its timeouts are paused: ${reason}.`,
+    `It is running on worker w1, and its timeouts are paused: ${reason}.`,
   );
   expect(await verdict()).toMatch(/^Healthy/);
 });
@@ -129,7 +129,9 @@ test("tasks that ask are named, with the command that goes on", async () => {
   await world.report(worker, job, [{ task: 1, ...failed }]);
   expect(await verdict()).toBe(`Task ${id}/1 (echo) failed and is held for a manual retry.`);
   expect((await overview()).attention).toMatchObject([{ hint: `skein task retry ${id}/1` }]);
-  expect((await why(job, 1)).attempts[0]?.text).toMatch(/1 of 1; it asked what to do\.$/);
+  expect((await why(job, 1)).attempts[0]?.text).toMatch(
+    /1 of 1; it was held for a manual retry\.$/,
+  );
   await world.report(worker, job, [{ task: 0, ...failed }]);
   expect(await verdict()).toBe(
     `2 tasks of job ${id} (echo) failed and are held for a manual retry.`,
@@ -142,9 +144,11 @@ test("tasks that ask are named, with the command that goes on", async () => {
 test("workers that all take nothing new, a paused queue and a full disk are no health", async () => {
   await world.register("w1");
   await world.post("/v1/workers/w1/cordon");
-  expect(await verdict()).toBe("No worker takes work: w1 takes nothing new.");
+  expect(await verdict()).toBe("No worker is accepting work: w1 is draining or drained.");
   const job = await world.submit([1]);
-  expect(await verdict()).toBe("No worker takes work: w1 takes nothing new, and 1 task waits.");
+  expect(await verdict()).toBe(
+    "No worker is accepting work: w1 is draining or drained, and 1 task waits.",
+  );
   expect((await why(job)).stuck).toBe(true);
   await world.post("/v1/workers/w1/drain", { deadlineMs: 0, exit: false, undo: true });
   await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });
@@ -152,5 +156,5 @@ test("workers that all take nothing new, a paused queue and a full disk are no h
   expect((await why(paused)).stuck).toBe(true);
   expect(await verdict()).toContain('Queue "default" is paused, and 1 task waits in it.');
   world.usage.share = 0.95;
-  expect(await verdict()).toContain("95 % full: submits are refused, and nothing is started");
+  expect(await verdict()).toContain("95 % full: submits are rejected, and no tasks start");
 });

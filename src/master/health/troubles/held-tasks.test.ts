@@ -41,9 +41,11 @@ test("on a full disk the calls of a task wait, and those of a person or a replic
 test("a task whose owner has no token waits for a new one, and the status says so", async () => {
   await endName(world, "ci");
   expect(await save()).toMatchObject({ code: "unauthorized", waits: true });
-  expect(await verdict()).toMatch(/refuses the calls of task \w+\/0 .*skein token create ci/);
+  expect(await verdict()).toMatch(
+    /is temporarily rejecting calls from task \w+\/0 .*skein token create ci/,
+  );
   expect((await world.get(`/v1/jobs/${job}/tasks/0/why`)).json["verdict"]).toContain(
-    "its call to the cluster waits",
+    "its call to the cluster is blocked",
   );
   await holder(world, "submitter", "ci");
   expect(await save()).toEqual({ step: 1 });
@@ -54,5 +56,5 @@ test("a task that is cancelled waits no longer", async () => {
   await save();
   await world.post(`/v1/jobs/${job}/cancel`, {});
   expect(await save()).toMatchObject({ code: "unauthorized", ended: true });
-  expect(await verdict()).not.toContain("refuses the calls");
+  expect(await verdict()).not.toContain("is temporarily rejecting calls");
 });

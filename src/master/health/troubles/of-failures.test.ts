@@ -32,7 +32,7 @@ describe("a worker that fails what others finish", () => {
     cluster.run(65, () => cluster.render(3));
     expect(cluster.story.slice(1)).toEqual(["WorkerFailing w3 3601 to 3640"]);
     expect(cluster.written[0]).toMatchObject({
-      text: "Worker w3 is failing tasks that other workers finish. It failed 11 of 11 attempts. Other workers failed 0 of 20 of the same tasks.",
+      text: "Worker w3 is failing tasks that succeed on other workers. It failed 11 of 11 attempts. Other workers failed 0 of 20 of the same tasks.",
       hint: "skein worker cordon w3",
       facts: { isCompared: true },
     });

@@ -7,12 +7,16 @@ import { asTrouble, bad, patient, type Problem } from "./problem.ts";
 export function ofOutbox({ schema, refused, failure }: OutboxFacts): Problem[] {
   const trouble = (text: string) => asTrouble(bad(text), { name: "OutboxWaits", about: "" });
   if (failure !== undefined) {
-    return [patient(trouble(`Rows in ${schema}.outbox are not being turned into jobs: ${failure}`))];
+    return [
+      patient(trouble(`Rows in ${schema}.outbox are not being turned into jobs: ${failure}`)),
+    ];
   }
   if (!refused) return [];
   const { rows, task, ageMs, code, error } = refused;
   const what = `The leader rejected ${plural(rows, "row")} in ${schema}.outbox, and retries every minute.`;
   return [
-    trouble(`${what} The oldest is for ${task}, is ${age(ageMs)} old, and failed with ${code}: ${error}`),
+    trouble(
+      `${what} The oldest is for ${task}, is ${age(ageMs)} old, and failed with ${code}: ${error}`,
+    ),
   ];
 }

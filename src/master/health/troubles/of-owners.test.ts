@@ -46,7 +46,7 @@ test("the status and the metrics name the token that a service needs, also after
   await ci(3);
   await replicaOf(world, "ci");
   expect((await world.get("/v1/status")).text).toMatch(
-    /The last token of ci ends at \S+Z\. It is needed by service web\./,
+    /ci's last token expires at \S+Z\. It is needed by service web\./,
   );
   expect(await metrics()).toMatch(/skein_token_left_seconds\{owner="ci"\} 25\d{4}/);
   await endName(world, "ci");

@@ -32,7 +32,7 @@ function troubles(facts: Partial<SelfFacts>): string[] {
 test("a full disk is told with Skein's bytes and those of others", () => {
   const space = { usedBytes: 224e9, freeBytes: 1e6, ownBytes: 14e9 };
   expect(troubles({ share: 1, space })).toEqual([
-    "DiskFull bad: The disk of m1 is 99 % full, so no task starts. Skein takes 13 GiB, others 196 GiB.",
+    "DiskFull bad: The disk of m1 is 99 % full, so no task starts. Skein uses 13 GiB, and other files use 196 GiB.",
   ]);
   // On etcd, each master has a disk of its own, and the journal is elsewhere.
   expect(troubles({ leads: false, space })).toEqual([
@@ -70,7 +70,7 @@ test("an archive that is broken or behind is not called a full disk", () => {
     expect.stringMatching(/^ArchiveTrouble bad: The archive of m1 cannot be written: It failed/),
   ]);
   expect(troubles({ index: 20_100, archive: { ...archive, queuedBytes: 5e6 } })).toEqual([
-    "ArchiveTrouble warn: The archive of m1 is 20,000 batches behind, and 4.8 MiB wait for its disk.",
+    "ArchiveTrouble warn: The archive of m1 is 20,000 batches behind, and 4.8 MiB is waiting to be written.",
   ]);
 });
 
@@ -85,7 +85,7 @@ test("an append that never ends makes the journal slow, unless the master itself
     "JournalSlow warn: The journal of m1 is slow: appends take up to 25,000 ms.",
   ]);
   expect(troubles({ slowAppends: appends.spell, lag: loop.spell })).toEqual([
-    "EventLoopLag warn: Master m1 responds late: its event loop lags by about 400 ms, and up to 400 ms.",
+    "EventLoopLag warn: Master m1 is slow to respond: its event loop lags by about 400 ms, and up to 400 ms.",
   ]);
 });
 

@@ -308,7 +308,8 @@ describe("within half a minute the leader records", () => {
     cluster.run(30);
     for (const worker of silent) cluster.run(1, () => cluster.news(worker, "heard"));
     cluster.run(70);
-    const text = "4 of 10 workers fell silent at once, all in zone b: b1, b2, b3, b4.";
+    const text =
+      "4 of 10 workers stopped responding at the same time, all in zone b: b1, b2, b3, b4.";
     expect(texts()).toEqual([text, text]);
   });
 
@@ -316,16 +317,16 @@ describe("within half a minute the leader records", () => {
     cluster.standby("m2");
     cluster.run(30);
     expect(texts()).toEqual([
-      "Master m2 is away: the leader does not hear from it. No other master stands by.",
+      "Master m2 is down: the leader cannot reach it. No other master stands by.",
     ]);
   });
 
   test.each([
-    [[5_000, 0], "The clock of m2 is 5 s ahead of that of m1."],
-    [[5_000, 5_020], "The clock of m1 is 5 s behind those of the other masters."],
+    [[5_000, 0], "m2's clock is 5 s ahead of m1's clock."],
+    [[5_000, 5_020], "m1's clock is 5 s behind the other masters' clocks."],
   ])("whose clock is off, if the standbys' differ by %j ms", (offsets, text) => {
     cluster.live = offsets.map((clockMs, i) => cluster.standby(`m${i + 2}`, { clockMs }));
     cluster.run(30);
-    expect(texts()).toEqual([`${text} Set all clocks by NTP.`]);
+    expect(texts()).toEqual([`${text} Synchronize all clocks with NTP.`]);
   });
 });

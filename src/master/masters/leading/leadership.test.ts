@@ -268,7 +268,7 @@ describe("a master never stands", () => {
     answer(true);
     expect(isCandidate).toBe(false);
     expect(halted).toMatch(
-      /two processes run as master m2: this one at http:\/\/m2, and another at .*, which answers there/,
+      /two processes are running as master m2: this one at http:\/\/m2, and another at .*, which is still responding/,
     );
   });
 });
@@ -343,7 +343,7 @@ describe("a leader that steps down", () => {
     expect(answer).toMatchObject({
       ok: false,
       code: "conflict",
-      message: expect.stringContaining("m9 is no standby"),
+      message: expect.stringContaining("m9 is not a standby"),
     });
   });
 });

@@ -63,14 +63,14 @@ test("a stopped master that holds the lock at two looks is killed, a lease after
   expect(killed).toEqual([]);
   clock.pass(1);
   expect(killed).toEqual([m1.pid]);
-  expect(logged.join()).toContain("it is killed");
+  expect(logged.join()).toContain("killing a stopped master");
 });
 
 test("it is signalled once, and told of once when it may not be", () => {
   mayKill = false;
   writers.campaigning();
   clock.pass(10 * twoLooks);
-  expect(logged.filter((line) => line.includes("may not kill it"))).toHaveLength(1);
+  expect(logged.filter((line) => line.includes("is not permitted to kill it"))).toHaveLength(1);
   stops.set(m1.pid, "another stop");
   mayKill = true;
   clock.pass(twoLooks);

@@ -180,7 +180,8 @@ export class PayloadCopies {
       (missing) => {
         const before = this.#missing;
         this.#missing = missing;
-        if (missing > 0 && missing !== before) log.warn("payloads are missing on this master", { missing });
+        if (missing > 0 && missing !== before)
+          log.warn("payloads are missing on this master", { missing });
         // Back off if no master has them.
         again(missing > 0 && missing === before ? 12 * limits.payloadLookMs : limits.payloadLookMs);
       },

@@ -167,7 +167,8 @@ export class PayloadSpread {
 }
 
 function stalled(count: number): SkeinError {
-  const what = count === 0 ? "This master is shutting down." : `${count} payloads are on this master only.`;
+  const what =
+    count === 0 ? "This master is shutting down." : `${count} payloads are on this master only.`;
   return new SkeinError("stalled", `${what} They must be replicated to a second master first.`, {
     hint: "Retry, and check the standbys' disks.",
     retryAfter: 1,

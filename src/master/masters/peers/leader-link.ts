@@ -235,7 +235,11 @@ export class LeaderLink {
     const { journalId } = this.#ports;
     if (welcome.journalId !== journalId) {
       const what = `The master at ${call.address} belongs to cluster ${welcome.journalId}`;
-      return this.#turnedAway(call, "foreign_journal", `${what}, but this one belongs to ${journalId}.`);
+      return this.#turnedAway(
+        call,
+        "foreign_journal",
+        `${what}, but this one belongs to ${journalId}.`,
+      );
     }
     if (!isSameProcess(welcome, this.#leader)) return this.#answeredByAnother(call, welcome);
     const isFirst = call.welcome === null;

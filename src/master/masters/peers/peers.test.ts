@@ -271,7 +271,7 @@ test("a master of another cluster is refused in words, said once", () => {
   net.clock.pass(30_000);
   expect(leader.peers.live()).toEqual([]);
   expect(stranger.refusals).toHaveLength(1);
-  expect(stranger.refusals[0]).toContain("foreign_journal: Master c works for cluster other");
+  expect(stranger.refusals[0]).toContain("foreign_journal: Master c belongs to cluster other");
   expect(stranger.gone).toEqual([]);
 });
 

@@ -115,7 +115,8 @@ export class Standbys {
     const now = this.#ports.clock.now();
     for (const session of [...this.#sessions.values()]) {
       session.heardAt += stall;
-      if (now - session.heardAt > limits.suspectAfterMs) this.#drop(session, "it stopped responding");
+      if (now - session.heardAt > limits.suspectAfterMs)
+        this.#drop(session, "it stopped responding");
     }
     if (now - this.#beatAt < limits.peerBeatMs) return;
     this.#beatAt = now;
@@ -203,7 +204,8 @@ export class Standbys {
     if (refusal) return this.#refuse(session, refusal);
     const { id, incarnation, addresses, version, tzdata, levels } = hello;
     const older = this.#byId.get(id);
-    if (older && older !== session) this.#drop(older, "replaced by a newer session from the same master");
+    if (older && older !== session)
+      this.#drop(older, "replaced by a newer session from the same master");
     const clockMs = compareClocks(this.#ports, hello);
     const nothing = { applied: 0, watermark: 0, snapshot: 0, doubts: 0 };
     session.standby = { id, incarnation, addresses, version, tzdata, levels, clockMs, ...nothing };

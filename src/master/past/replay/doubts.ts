@@ -118,12 +118,14 @@ export function assumptions(recorder: Recorder, really: Measured, state: State):
       `${plural(seen.unfollowed.size, "job")} had a wait, a change of time or priority, or a manually set outcome. The replay does not model those, so its results may be inaccurate.`,
     seen.skipped > 0 &&
       `Unique names caused ${plural(seen.skipped, "submit")} to be skipped. The replay skips the same ones.`,
-    seen.hasBlobs && "Tasks read or returned blobs. The replay ignores where the blobs were stored.",
+    seen.hasBlobs &&
+      "Tasks read or returned blobs. The replay ignores where the blobs were stored.",
     overhead > pastLimits.replayErrorShare &&
       `${overheadWords(overhead)}. The remaining time, spent on messaging, startup and data transfer, is assumed to stay the same.`,
     state.services.size > 0 &&
       "Services keep their original replica counts. Their calls are not journaled, so they are not replayed.",
-    stillMs >= 1_000 && `There was no leader for ${lasting(stillMs)}. The replays also pause for that period.`,
+    stillMs >= 1_000 &&
+      `There was no leader for ${lasting(stillMs)}. The replays also pause for that period.`,
   ].filter((sentence) => typeof sentence === "string");
 }
 

@@ -183,7 +183,7 @@ test("the numbers of reality are those of the history", async () => {
   expect(view.replayed).toEqual(view.really);
   expect(view).toMatchObject({ changed: null, refused: null });
   expect(view.assumed.at(-1)).toBe(
-    "The span is shorter than a day, because the history begins there.",
+    "The time range is shorter than a day, because the history does not go back further.",
   );
 });
 
@@ -224,9 +224,9 @@ describe("what a replay cannot follow is said", () => {
     const view = await ask(lab, { workers: -1 });
     expect([view.really.tasks, view.replayed.tasks, view.changed?.tasks]).toEqual([20, 20, 10]);
     expect(view.assumed[0]).toMatch(
-      /^With 1 worker fewer \(w2\), 10 tasks would have been cancelled/,
+      /^With 1 fewer worker \(w2\), 10 tasks would have been cancelled/,
     );
-    expect(view.assumed).toContainEqual(expect.stringMatching(/^80 tasks did not run to the end/));
+    expect(view.assumed).toContainEqual(expect.stringMatching(/^80 tasks did not finish/));
   });
 
   test("a removed worker was there for only part of the work", async () => {
@@ -236,7 +236,7 @@ describe("what a replay cannot follow is said", () => {
     lab.after(2_500, () => lab.kill(2));
     const view = await ask(lab.run(), { workers: -1 });
     expect(view.changed?.text).toBe("with 1 worker fewer (w2)");
-    expect(view.assumed[0]).toMatch(/there for only part of the work: w2\.$/);
+    expect(view.assumed[0]).toMatch(/present for only part of the work: w2\.$/);
   });
 
   test("a schedule skips runs that it did not really skip", async () => {
@@ -259,7 +259,7 @@ describe("what a replay cannot follow is said", () => {
     const view = await ask(lab.run(), { workers: 3 });
     expectNear(changedOf(view).lengthMs, 9_040, 0);
     expect(view.assumed).toContainEqual(
-      expect.stringMatching(/^2 jobs came right after the end of some other/),
+      expect.stringMatching(/^2 jobs arrived right after another job/),
     );
   });
 });
@@ -274,14 +274,14 @@ describe("a change is not shown", () => {
     expect(await ask(lab.run(), { workers: -1 })).toMatchObject({
       changed: null,
       refused:
-        "With 1 worker fewer (g), 3 tasks would fit on no worker: render needs 1 cpu, 1 gpu.",
+        "With 1 fewer worker (g), 3 tasks would not fit on any worker: render needs 1 cpu, 1 gpu.",
     });
   });
 
   test("if a gang is then larger than the cluster", async () => {
     const lab = ran((one) => one.send("a", takes(1_000), { tasks: 3, spec: { gang: true } }), 3);
     expect((await ask(lab, { workers: -1 })).refused).toMatch(
-      /3 tasks would never have ended\. .*gang/,
+      /3 tasks would never have finished\. .*gang/,
     );
   });
 
@@ -290,7 +290,7 @@ describe("a change is not shown", () => {
     lab.worker("gpu-1", { cpu: 1_000 }, { pool: "gpu" });
     lab.send("a", takes(1_000), { tasks: 10 });
     expect((await ask(lab.run(), { workers: 1 })).refused).toContain(
-      "autoscaled pool did 50 % of the work",
+      "Autoscaled machines did 50 % of the work",
     );
     expect((await ask(lab, { queues: { q: { runningMax: 1 } } })).refused).toBeNull();
   });
@@ -310,8 +310,7 @@ describe("a change is not shown", () => {
     lab.send("a", takes(1_000), { tasks: 10 });
     expect(await ask(lab.run(), { workers: 2 })).toMatchObject({
       changed: null,
-      refused:
-        "The replay without a change differs from reality by 50 % in the length of the work.",
+      refused: "The baseline replay differs from the actual run by 50 % in total duration.",
     });
   });
 });
@@ -323,16 +322,20 @@ describe("bad input gets one sentence", () => {
   lab.run();
 
   test.each([
-    [{ workers: -9 }, "invalid", "That span had 3 workers, so none would be left with 9 fewer."],
+    [
+      { workers: -9 },
+      "invalid",
+      "The time range had 3 workers, so none would be left with 9 fewer.",
+    ],
     [
       { queues: { flim: { weight: 1 } } },
       "unknown_queue",
-      'There was no queue "flim" in that span.',
+      'There was no queue "flim" in that time range.',
     ],
     [
       { since: { wall: epoch + 5_000 }, until: { wall: epoch + 9_000 } },
       "not_found",
-      "No task ran to its end",
+      "No task ran to completion",
     ],
   ])("%j", async (question, code, message) => {
     await expect(ask(lab, question)).rejects.toMatchObject({
@@ -410,5 +413,5 @@ test.each<[string, (lab: Lab, job: number) => unknown]>([
   enqueue(lab, "order", { delayMs: 5_000 });
   lab.after(100, () => expect(act(lab, number)).toMatchObject({ ok: true }));
   const { assumed } = await ask(lab.run());
-  expect(assumed).toContainEqual(expect.stringMatching(/^1 job had a wait.*may be wrong/));
+  expect(assumed).toContainEqual(expect.stringMatching(/^1 job had a wait.*may be inaccurate/));
 });

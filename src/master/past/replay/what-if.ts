@@ -61,7 +61,9 @@ export async function whatIf(
       ...(contradiction === undefined ? [] : [contradiction]),
       ...warnings,
       ...assumptions(recorder, really, span.until.state),
-      ...(isCut ? ["The time range is shorter than a day, because the history does not go back further."] : []),
+      ...(isCut
+        ? ["The time range is shorter than a day, because the history does not go back further."]
+        : []),
     ],
   };
 }

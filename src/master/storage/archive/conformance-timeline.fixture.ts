@@ -142,7 +142,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       if (again.added < 3) again.add(3, 3_000, [noteEvent("z")]);
       const words = (rows: readonly TimelineRow[]) =>
         rows.filter(({ index }) => index > 1).map((row) => `${idOf(row)} ${row.kind} ${row.text}`);
-      const full = `2.1 worker.joined More than ${most} "worker.joined" events occurred within 10 s: the rest are left out`;
+      const full = `2.1 worker.joined More than ${most} "worker.joined" events occurred within 10 s: the rest are omitted`;
       const seen = words(await all(again));
       equal(seen[0], full);
       ok(seen[1]?.startsWith("2.2 job.created"));
@@ -151,7 +151,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       again.add(5, limits.timelineWindowMs, []);
       again.add(6, limits.timelineWindowMs, [noteEvent("later")]);
       deepEqual(words(await all(again)).slice(2), [
-        '5.1 worker.joined 3 more "worker.joined" events occurred and are left out here',
+        '5.1 worker.joined 3 more "worker.joined" events occurred and are omitted here',
         "6.1 worker.joined Worker later has joined",
       ]);
     },
@@ -242,7 +242,7 @@ export const timelineCases: readonly ArchiveCase[] = [
       };
       const submitted = 'Job 0000000000000100 "render" was submitted by ana: 3 tasks';
       deepEqual(await newest("by:ana"), [1, "ana", submitted]);
-      const omitted = "5 more jobs were submitted by ci and are left out here";
+      const omitted = "5 more jobs were submitted by ci and are omitted here";
       deepEqual(await newest("by:ci"), [most + 2, "ci", omitted]);
       deepEqual(await newest("by:bo"), [most + 5, "bo", asked.text]);
       deepEqual((await newest("!by:ana,bo,ci")).slice(0, 2), [2, undefined]);

@@ -15,7 +15,7 @@ const created =
   '"attempts":0,"attemptsLost":0,"runMs":0,"created":"2023-11-14T22:13:21.000Z",' +
   '"started":null,"ended":null,"retired":false';
 const ended =
-  `{"id":"0000000000000001","number":1,"state":"cancelled","reason":"somebody cancelled it",${fixed}` +
+  `{"id":"0000000000000001","number":1,"state":"cancelled","reason":"it was cancelled by a user",${fixed}` +
   '"counts":{"waiting":0,"ready":0,"backoff":0,"assigned":0,"succeeded":1,"failed":0,"cancelled":1},' +
   '"attempts":2,"attemptsLost":0,"runMs":1000,"created":"2023-11-14T22:13:21.000Z",' +
   '"started":"2023-11-14T22:13:22.000Z","ended":"2023-11-14T22:13:23.000Z","retired":false';

@@ -52,7 +52,9 @@ export async function foldAll(options: FoldOptions): Promise<Folded> {
     throw unusable(`the state before batch ${index} has digest ${own}, not ${recorded}`);
   }
   if (last?.index === state.index) return { state, last };
-  throw unusable(`its state is at batch ${state.index}, but its history ends at ${last?.index ?? 0}`);
+  throw unusable(
+    `its state is at batch ${state.index}, but its history ends at ${last?.index ?? 0}`,
+  );
 }
 
 async function* batchesIn(folder: string, journalId: string): AsyncGenerator<StoredBatch> {

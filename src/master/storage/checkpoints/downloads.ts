@@ -73,7 +73,9 @@ export class Downloads implements AsyncDisposable {
       .then(() => this.#patiently("the stored history", () => this.#takeHistory()))
       .catch((error: unknown) => {
         if (this.#ending.signal.aborted) return;
-        this.#options.log.warn("older history is unavailable until this master restarts", { error });
+        this.#options.log.warn("older history is unavailable until this master restarts", {
+          error,
+        });
       });
   }
 
@@ -100,7 +102,8 @@ export class Downloads implements AsyncDisposable {
     const all = await readCheckpoints(database);
     if (all.length === 0) {
       const why = "The journal was moved or restored here, and has no cluster checkpoint yet.";
-      const todo = "Start a master on the data directory used for the move or restore. It will store one.";
+      const todo =
+        "Start a master on the data directory used for the move or restore. It will store one.";
       throw new StoreUnavailable("away", why, todo);
     }
     const wrongBucket = checkBucket(all[0]?.bucket ?? null, objects);

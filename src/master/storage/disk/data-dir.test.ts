@@ -56,7 +56,7 @@ test("a process id that means nothing here, as in another container, makes no lo
   await starter();
   for (const pid of [999_999, process.pid]) {
     writeFileSync(join(root, "masters", "m1", "lock"), `${pid} \n`);
-    await expect(open("m1")).rejects.toThrow(/A master works in/);
+    await expect(open("m1")).rejects.toThrow(/A master is already running in/);
   }
 });
 
@@ -67,7 +67,7 @@ test("a master that has let go takes nothing from the next one", async () => {
   second.publish("http://127.0.0.1:1");
   first.release();
   expect(readFileSync(join(root, "masters", "m1", "address"), "utf8")).toBe("http://127.0.0.1:1\n");
-  await expect(open("m1")).rejects.toThrow(/works in/);
+  await expect(open("m1")).rejects.toThrow(/is already running in/);
   second.release();
 });
 

@@ -64,9 +64,13 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   makeDatabasePrivate(journal);
   const lock = await waitForFileLock(join(own, "lock"), options);
   if (!lock.taken) {
-    throw new SkeinError("conflict", `A master is already running in ${root} as ${id}: ${lock.by}.`, {
-      hint: "Stop it first, or start this one with a different --id or --data directory.",
-    });
+    throw new SkeinError(
+      "conflict",
+      `A master is already running in ${root} as ${id}: ${lock.by}.`,
+      {
+        hint: "Stop it first, or start this one with a different --id or --data directory.",
+      },
+    );
   }
   try {
     // A killed predecessor leaves a stale address behind.

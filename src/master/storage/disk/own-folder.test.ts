@@ -30,7 +30,7 @@ test("a master whose folder is deleted says so, works on, and loses no job when 
     await expect.poll(trimmed).toBeGreaterThan(0);
     rmSync(own, { recursive: true });
     const verdict = async () => ((await ask(master, "/v1/status")) as { verdict: string }).verdict;
-    await expect.poll(verdict).toContain("was deleted while this master ran");
+    await expect.poll(verdict).toContain("was deleted while this master was running");
     await expect.poll(() => existsSync(join(own, "archive.db"))).toBe(true);
     await ask(master, "/v1/jobs", job);
   }

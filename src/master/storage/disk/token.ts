@@ -82,9 +82,13 @@ async function repair({ root, id, file, fresh }: Broken): Promise<string> {
     if (written !== "") return written;
     const living = otherRunning(root, id);
     if (living) {
-      throw new SkeinError("invalid", `The token in ${file} is empty, and master ${living} is running.`, {
-        hint: "Stop all masters that use this directory, then restart them to generate a new token.",
-      });
+      throw new SkeinError(
+        "invalid",
+        `The token in ${file} is empty, and master ${living} is running.`,
+        {
+          hint: "Stop all masters that use this directory, then restart them to generate a new token.",
+        },
+      );
     }
     writeWholeSync(file, `${fresh}\n`);
     return fresh;

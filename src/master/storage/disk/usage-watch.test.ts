@@ -22,5 +22,5 @@ test("a warning of the journal's engine is logged when it begins and when it is 
   journal.warnings = [];
   warnings.tell();
   warnings.tell();
-  expect(lines).toEqual(["It has 1.", "a warning about the journal has cleared"]);
+  expect(lines).toEqual(["It has 1.", "journal warning cleared"]);
 });

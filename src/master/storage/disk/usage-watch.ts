@@ -132,8 +132,7 @@ export class EngineWarnings {
     }
     const kinds = warnings.map(({ kind }) => kind);
     for (const kind of this.#told) {
-      if (!kinds.includes(kind))
-        this.#log.info("journal warning cleared", { kind });
+      if (!kinds.includes(kind)) this.#log.info("journal warning cleared", { kind });
     }
     this.#told = kinds;
   }

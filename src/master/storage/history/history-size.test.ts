@@ -37,7 +37,7 @@ test("a later size replaces the remembered one, and without the file the default
 
 test.each(["", "20GiB", "20"])("the file's text %j cuts nothing, and a size mends it", (text) => {
   writeFileSync(join(dir, "history-size"), text);
-  expect(() => retentionOf(dir, undefined, silentLog)).toThrow("holds no size");
+  expect(() => retentionOf(dir, undefined, silentLog)).toThrow("does not contain a valid size");
   retentionOf(dir, 1e9, silentLog);
   expect(retentionOf(dir, undefined, silentLog).bytes).toBe(1e9);
 });

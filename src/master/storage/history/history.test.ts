@@ -133,7 +133,7 @@ test("batches that never came are named; a read that needs them says what is kep
   await expect(indexes(history, 5)).rejects.toMatchObject({
     code: "not_found",
     oldest: { index: 11, wall: 1_011 },
-    message: expect.stringContaining("the oldest kept is index 11"),
+    message: expect.stringContaining("the oldest retained index is 11"),
   });
   await history[Symbol.asyncDispose]();
   expect((await open()).lacks()).toEqual([{ first: 21, last: 30 }]);

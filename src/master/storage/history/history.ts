@@ -90,7 +90,9 @@ export class HistoryGone extends StoreError {
     const since = oldest ? new Date(oldest.wall).toISOString() : "";
     super("gone", {
       what,
-      why: oldest ? `the oldest retained index is ${oldest.index}, from ${since}` : "no history is retained",
+      why: oldest
+        ? `the oldest retained index is ${oldest.index}, from ${since}`
+        : "no history is retained",
       todo: oldest ? `Specify ${since} or later, or query another master` : "Query another master",
     });
     this.oldest = oldest;
@@ -412,7 +414,8 @@ class DiskHistory implements History {
     const waiting = this.#waiting().findLast((record) => record.wall <= wall);
     if (waiting) return waiting.index;
     const segment = this.#segments.findLast(({ wallMin, bytes }) => bytes > 0 && wallMin <= wall);
-    if (!segment) throw this.#gone(`The history does not go back to ${new Date(wall).toISOString()}`);
+    if (!segment)
+      throw this.#gone(`The history does not go back to ${new Date(wall).toISOString()}`);
     if (segment.wallMax <= wall) return segment.last;
     const records = await this.#recordsWith(segment.first);
     return records.findLast((record) => record.wall <= wall)?.index ?? segment.first;

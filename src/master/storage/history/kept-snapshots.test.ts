@@ -178,7 +178,7 @@ test("a copy that the disk refuses costs no moment, and is made later", async ()
   wall += day;
   await add(1);
   await tidy();
-  expect(warned).toContain("a snapshot could not be kept");
+  expect(warned).toContain("failed to retain a snapshot");
   expect([history.begins()?.index, history.trouble]).toEqual([1, undefined]);
   rmSync(draft, { recursive: true });
   await tidy();

@@ -144,9 +144,13 @@ function inSqliteAlready(dataDir: string, path: string): MovedBack {
   // A master with --journal leaves an empty file here.
   const isThere = (statSync(path, { throwIfNoEntry: false })?.size ?? 0) > 0;
   if (isThere && !endOfSqliteJournal(path)) return { master: null, watched: [] };
-  throw new SkeinError("not_found", `${dataDir} has no journal, and does not refer to one in etcd.`, {
-    hint: `Run this on a master's machine. If that master runs with --journal, first write the URL to ${journalFile(dataDir)}.`,
-  });
+  throw new SkeinError(
+    "not_found",
+    `${dataDir} has no journal, and does not refer to one in etcd.`,
+    {
+      hint: `Run this on a master's machine. If that master runs with --journal, first write the URL to ${journalFile(dataDir)}.`,
+    },
+  );
 }
 
 function noJournal(dataDir: string, url: string): SkeinError {

@@ -38,7 +38,8 @@ export async function checkStored(state: State, options: StoredOptions): Promise
     else if (uses > 0 && !own.hashes.has(hash)) blobs++;
   }
   if (force) {
-    if (values > 0) log.warn("some stored values remain only on the other masters", { count: values });
+    if (values > 0)
+      log.warn("some stored values remain only on the other masters", { count: values });
     return blobs;
   }
   const holders = [...state.workers.values()].filter(

@@ -14,8 +14,8 @@ let world: ApiWorld;
 let dir: string;
 let keeper: SnapshotKeeper;
 const logged: string[] = [];
-const waits = "the journal is not trimmed: it waits for the history";
-const goesOn = "the journal is trimmed although the history lacks batches";
+const waits = "journal trim is waiting for the history";
+const goesOn = "trimming the journal although the history is missing batches";
 const pruned = async () => ({ segments: 0, bytes: 0 });
 const history = { durable: 0, trouble: undefined, wantsSnapshot: false, prune: pruned };
 
@@ -152,7 +152,7 @@ test("the keeper starts a snapshot over if the journal is trimmed meanwhile", as
   const bytes = new Uint8Array(1);
   keeper.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
   await expect.poll(() => keeper.newest).toBeGreaterThanOrEqual(index);
-  expect(logged).not.toContain("no snapshot could be made");
+  expect(logged).not.toContain("failed to create a snapshot");
 });
 
 test("a standby makes snapshots, and appends nothing", async () => {

@@ -101,11 +101,12 @@ export class SnapshotKeeper implements AsyncDisposable {
     const { journal, log } = this.#options;
     const { journalId } = journal;
     if (indexMax === Infinity) {
-      await this.#start().catch((error: unknown) => log.warn("failed to copy a snapshot", { error }));
+      await this.#start().catch((error: unknown) =>
+        log.warn("failed to copy a snapshot", { error }),
+      );
     }
     const { found, problems } = await latestUsable(this.#dir, { journalId, indexMax });
-    for (const problem of problems)
-      log.warn("snapshot is unusable", { problem: problem.message });
+    for (const problem of problems) log.warn("snapshot is unusable", { problem: problem.message });
     if (!found) return undefined;
     const state = decodeSnapshot(found.snapshot);
     this.#snapshotBytes = found.snapshot.bytes.length;
@@ -259,7 +260,8 @@ export class SnapshotKeeper implements AsyncDisposable {
 
   /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
   async #giveMemory(thread: SnapshotThread, loop: Loop): Promise<number> {
-    if (loop.doubts > 0) throw new Error("this master's state failed verification, and it has no other copy");
+    if (loop.doubts > 0)
+      throw new Error("this master's state failed verification, and it has no other copy");
     this.#options.log.warn("no snapshot reaches the start of the journal; taking one from memory");
     const { signal } = this.#ending;
     const bytes = await new Promise<Uint8Array>((resolve, reject) => {

@@ -112,10 +112,7 @@ export class StoreTerm implements UpkeepOwner {
 
   #missed(store: string, hashes: readonly string[]): void {
     const facts = { store, objects: hashes.length, first: hashes[0] };
-    this.#ports.log.warn(
-      "objects are missing or corrupt; restoring them from other copies",
-      facts,
-    );
+    this.#ports.log.warn("objects are missing or corrupt; restoring them from other copies", facts);
     if (this.#ports.places.database) this.#noteLacking(hashes);
     for (const hash of hashes) this.#ports.struck(hash);
   }

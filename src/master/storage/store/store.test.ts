@@ -205,7 +205,8 @@ test("a bucket that refuses writes is a trouble although it can be read, until a
   memory.before = failing("put", "refused");
   await pass(hour);
   await read();
-  const text = "The bucket refuses requests, so large values wait. It said no. Mend it.";
+  const text =
+    "The bucket is rejecting requests, so large values cannot be stored yet. It said no. Mend it.";
   expect(troubles()).toMatchObject([{ name: "StoreFailing", text }]);
   memory.before = () => {};
   await pass(20_000);

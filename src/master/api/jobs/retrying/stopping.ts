@@ -22,8 +22,7 @@ export async function whenStopped<T>(clock: Clock, retry: () => Promise<T>): Pro
     } catch (error) {
       if (!(error instanceof StillStopping)) throw error;
       if (clock.now() >= endAt) {
-        const hint =
-          "Retry once its worker has stopped the attempt, or has been declared lost.";
+        const hint = "Retry once its worker has stopped the attempt, or has been declared lost.";
         throw new SkeinError("stalled", error.message, { hint, retryAfter: 1 });
       }
     }

@@ -182,7 +182,7 @@ test("the copy of an archive with a damaged page is refused", async () => {
   writeFileSync(path, bytes);
   await using archive = await openArchive(optionsOf(dir));
   await expect(archive.checkedCopy(join(dir, "copy"))).rejects.toThrow(
-    "copy of the archive is damaged",
+    "copy of the archive is corrupt",
   );
 });
 

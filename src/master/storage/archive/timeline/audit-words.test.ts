@@ -11,11 +11,11 @@ function rowOf({ effects }: ReturnType<typeof dataCluster>) {
 it("the timeline tells the life of a name, and says who acted once users are told apart", () => {
   const cluster = dataCluster();
   cluster.keep("genome");
-  expect(rowOf(cluster)?.text).toBe('A value was kept under the name "genome"');
+  expect(rowOf(cluster)?.text).toBe('A value was stored under the name "genome"');
   cluster.state.pin = "pin";
   cluster.keep("genome", [], { forMs: 60_000 });
   expect(rowOf(cluster)).toMatchObject({
-    text: 'The value of the name "genome" was replaced by ana, until 2023-11-14 22:14 UTC',
+    text: 'The value stored under the name "genome" was replaced by ana, until 2023-11-14 22:14 UTC',
     by: "ana",
   });
   cluster.wait(60_000);

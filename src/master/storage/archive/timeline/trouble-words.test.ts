@@ -15,5 +15,5 @@ test("a trouble of two hours and a minute is not said to have lasted three hours
     trouble,
     until: 121 * 60_000,
   } as never);
-  expect(text).toBe("This ended after 2h 1m: None");
+  expect(text).toBe("Resolved after 2h 1m: None");
 });
