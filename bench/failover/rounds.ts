@@ -120,7 +120,7 @@ async function electedSince({ logs }: World, wall: number): Promise<LogLine> {
   await until(() => {
     found = logs
       .since(Math.floor(wall))
-      .find(({ from, msg, fields }) => msg === "a leader is elected" && fields["leader"] === from);
+      .find(({ from, msg, fields }) => msg === "leader elected" && fields["leader"] === from);
     return found !== undefined;
   }, boundMs);
   if (!found) throw new Error("no leader was elected");

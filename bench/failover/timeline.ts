@@ -18,12 +18,12 @@ export type Step = (typeof steps)[number][0];
 export type Timeline = Readonly<Partial<Record<Step, number>>>;
 
 const messages: Readonly<Partial<Record<Step, string>>> = {
-  cut: "the connection to the leader was cut",
-  gone: "the leader is gone",
-  stands: "this master stands for election",
-  elected: "a leader is elected",
-  told: "this master leads: workers are told",
-  registered: "a worker has registered",
+  cut: "the connection to the leader was lost",
+  gone: "leader is down",
+  stands: "campaigning for leadership",
+  elected: "leader elected",
+  told: "became the leader; notifying workers",
+  registered: "worker registered",
 };
 
 /** These steps come from the elected master's log. Either standby may notice the earlier ones. */

@@ -128,7 +128,7 @@ describe("a cluster of three masters", () => {
     const after = await leaderIn();
     expect(after.id).not.toBe(before.id);
     const { stdout } = await skein("g", ["status"]);
-    expect(stdout).toContain("Can lose 1 of 2 masters, and no machine");
+    expect(stdout).toContain("Can lose 1 of 2 masters, but no machine");
 
     up.child.kill("SIGTERM");
     expect(await up.exit()).toBe(0);

@@ -73,7 +73,7 @@ test("a task that gets a 429 holds back the other jobs of its key, and only thos
   const held = await skein.submit(call, {}, options);
   expect(await skein.run(call, {})).toBe(1);
   expect((await skein.client.why(held.id, 0)).verdict).toMatch(
-    new RegExp(`^The key "stripe" is paused until .* job ${told.id.slice(0, 8)} was told`),
+    new RegExp(`^Key "stripe" is paused until .* job ${told.id.slice(0, 8)} asked to be retried`),
   );
   await Promise.all([told.cancel(), held.cancel()]);
 });

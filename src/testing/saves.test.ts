@@ -33,7 +33,7 @@ describe("saves", { timeout: 120_000 }, () => {
       messages: [
         "The step of a checkpoint must be a whole number from 0.",
         "The value of step 6 cannot be saved: it is a function",
-        "Step 4 comes too late: step 5 is saved.",
+        "Checkpoint 4 is out of order: checkpoint 5 is already saved.",
       ],
       saved: { step: 5, value: null },
     });

@@ -127,7 +127,7 @@ test("a job runs again only after its undo has succeeded, from its start and wit
   await skein.client.retryJob(undo);
   await undoOf(id);
   expect(effects()).toEqual(["book A", "release A", "refund A"]);
-  await expect(skein.client.retryJob(id)).rejects.toThrow("has been undone");
+  await expect(skein.client.retryJob(id)).rejects.toThrow("was undone");
   await undoOf((await skein.client.retryJob(id, { fromStart: true })).id);
   const keys = (effect: string) => linesOf(effect).map(({ key }) => key);
   expect([new Set(keys("book A")).size, keys("release A")]).toEqual([2, keys("book A")]);

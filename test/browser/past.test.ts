@@ -240,7 +240,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
   test("an event leads to its moment, and a task says what it waited for", async () => {
     const page = await dashboard.page();
     await go(page, "/events?filter=kind:queue.changed");
-    const paused = page.getByRole("row").filter({ hasText: "is paused" });
+    const paused = page.getByRole("row").filter({ hasText: "was paused" });
     await paused.getByRole("link", { name: "show that moment" }).click();
     await page.locator(".why-paused").waitFor();
     expect(atOf(page)).toMatch(/^\d+$/);

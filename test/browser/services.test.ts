@@ -130,7 +130,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await dashboard.client.setService("shop", { env: { HOLD: "1" } });
     await page.getByText("v2 is being deployed: 1 of 2 replicas is ready").waitFor();
     await confirm(page, "Roll back", "Roll back to v1");
-    await versionOn(page, 2).getByText("taken back").waitFor();
+    await versionOn(page, 2).getByText("rolled back").waitFor();
     await page.getByRole("link", { name: "v2/0" }).waitFor({ state: "detached" });
     expect(await answerOf("/shop")).toBe("v1");
 
@@ -143,7 +143,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
 
     await page.getByRole("link", { name: "Events" }).click();
     await page.getByRole("group", { name: "Filter" }).getByText("Services").click();
-    const row = page.getByRole("row", { name: /shop goes back to v1/ }).first();
+    const row = page.getByRole("row", { name: /shop is rolling back to v1/ }).first();
     await row.getByRole("link", { name: "shop" }).click();
     await confirm(page, "Remove", "Remove shop");
     await page.getByRole("link", { name: "web", exact: true }).waitFor();

@@ -244,7 +244,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     const env = { SKEIN_MOVE_TO: etcd.url(dir).replace("//", "//ana:open-sesame@") };
     const words = ["journal", "move", "--data", dir];
     const early = await run(words, env);
-    expect(early).toMatchObject({ code: 5, text: expect.stringContaining("Master m1 runs") });
+    expect(early).toMatchObject({ code: 5, text: expect.stringContaining("Master m1 is running") });
     await cluster.killMaster();
     const moved = await run(words, env);
     expect(moved).toMatchObject({ code: 0, text: expect.stringContaining("is now in etcd") });

@@ -53,7 +53,7 @@ describe.skipIf(findEtcd() === undefined)(
     test("keeps jobs and tokens, shuts the others out, and is no one-way street", async () => {
       const { a, b, url, first, second, token, again, job } = await twoMasters();
       await b.says("leave", 3, "skein journal move sqlite");
-      await b.says("journal move sqlite", 5, "Master b runs");
+      await b.says("journal move sqlite", 5, "Master b is running");
       await second.stop();
       await b.says(
         "journal move sqlite",
@@ -120,7 +120,7 @@ describe.skipIf(findEtcd() === undefined)(
       await etcd.forceAlone(0);
       const payloads = join(a.dataDir, "masters", "m1", "payloads");
       for (const name of readdirSync(payloads)) rmSync(join(payloads, name), { recursive: true });
-      await a.says("journal move sqlite", 5, /lacks 1 of the stored[^]*--force/);
+      await a.says("journal move sqlite", 5, /is missing 1 of the stored[^]*--force/);
       await a.says("journal move sqlite --force", 0, `former masters (https://${second.address})`);
       const survivor = await again.a();
       expect((await survivor.client.job(job, { strong: true })).id).toBe(job);

@@ -39,7 +39,7 @@ export class Corruption {
 
   /** Only the corrupt master may halt. A supervisor restarts it. */
   explains(master: SimMaster, why: Error): boolean {
-    if (master.life !== this.life || !/digest|other state|memory/.test(why.message)) return false;
+    if (master.life !== this.life || !/digest|state differs|memory/.test(why.message)) return false;
     this.met = true;
     this.lasts = false;
     this.#world.timeline.trace(`${master.id} stops: ${why.message}`);

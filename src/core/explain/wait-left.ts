@@ -27,5 +27,5 @@ export function waitLeft(
 
 export function unconfirmedText(wait: "delay" | "backoff"): string {
   const seconds = limits.clockSteadyMs / 1_000;
-  return `Its ${wait} is over by the leader's clock. After a start or a jump of that clock, the leader waits up to ${seconds} s before it believes this.`;
+  return `Its ${wait} is over according to the leader's clock. After a restart or a clock jump, the leader waits up to ${seconds} s before it trusts that clock.`;
 }

@@ -33,7 +33,7 @@ export const diskFaults: readonly Fault[] = [
       execFileSync("fallocate", ["--length", String(bytes), join(path, "fill")]);
       await scene.hold({
         cause: signs("DiskFull", leader),
-        shows: () => scene.probes.says("submits are refused"),
+        shows: () => scene.probes.says("submits are rejected"),
       });
       rmSync(join(path, "fill"));
     },

@@ -149,7 +149,7 @@ describe.skipIf(!hasPostgres())("logs in the database (needs PostgreSQL)", () =>
     leader.push(1);
     await leader.logs.flush();
     await fresh.logs.replay();
-    expect([fresh.tasks(), fresh.logs.partial()]).toEqual([[1], expect.stringMatching(/damaged/)]);
+    expect([fresh.tasks(), fresh.logs.partial()]).toEqual([[1], expect.stringMatching(/corrupt/)]);
   });
 
   test("while the database is away, the newest pushes wait in a bounded buffer, and other masters learn of the gap", async () => {

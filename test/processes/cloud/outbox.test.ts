@@ -224,7 +224,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect(await resultOf(await run(jobs.sql("echo", "behind")))).toBe("behind");
     const codes = (await rows()).filter(({ id }) => id.length === 1).map(({ code }) => code);
     expect(codes).toEqual(["unknown_task", "invalid", "invalid", "invalid"]);
-    await expect.poll(problems).toMatch(/refuses 604 rows.*for ecko.*unknown_task.*Did you mean/);
+    await expect.poll(problems).toMatch(/rejected 604 rows.*for ecko.*unknown_task.*Did you mean/);
     await db.query(`delete from "user".outbox where id <> 'a';
       update "user".outbox set task = 'echo', retry = retry - interval '1 minute'`);
     expect(await resultOf("a")).toBe(7);

@@ -186,9 +186,9 @@ test.each(["run", "map --input 1..2"])(
       await utimes(at(name), 0, 1e9 - n);
       expect(await skein(line)).toBe(job);
     }
-    expect((await attempt(`${line} more`)).stderr).toContain("other code");
+    expect((await attempt(`${line} more`)).stderr).toContain("different code");
     await writeFile(at("dir/a"), "A");
-    expect((await attempt(line)).stderr).toContain("other files");
+    expect((await attempt(line)).stderr).toContain("different files");
   },
 );
 

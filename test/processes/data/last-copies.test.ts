@@ -16,7 +16,7 @@ test.concurrent("a restarted master names the holders of a file, and only --forc
   await cluster.killMaster();
   await cluster.startMaster();
   const notes = async () => (await skein.client.blobs()).notes.join();
-  await until(async () => (await notes()).includes("Start b or c again."), 120_000);
+  await until(async () => (await notes()).includes("Restart b or c."), 120_000);
   await until(async () => (await skein.client.worker("b")).lastCopies === 1, 120_000);
   const refused = await command(cluster, "worker", "remove", "b");
   expect(refused.stderr).toContain("skein worker remove b --force");

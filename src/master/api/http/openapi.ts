@@ -103,7 +103,7 @@ const readTexts: Readonly<Record<string, string>> = {
     "Wait up to 5 s until this master has applied this batch (the Skein-Index of an earlier response). " +
     "Otherwise the response is 503 stalled.",
   strong:
-    "Only the leader responds, after the journal confirms that it still leads. Others return 503 not_leading.",
+    "Only the leader responds, after the journal confirms that it is still the leader. Others return 503 not_leading.",
 };
 
 function parametersIn(

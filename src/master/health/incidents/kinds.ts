@@ -52,7 +52,7 @@ const masters = (about: readonly string[]) => named("Master", about);
 /** The order matters: a kind can cause those after it, but seldom those before it. */
 const table: Readonly<Record<KindName, Kind>> = {
   FolderDeleted: {
-    sentence: (about, was) => `${masters(about)} ${was} running with a deleted folder`,
+    sentence: (about, was) => `${masters(about)} ${was} running with a deleted directory`,
     unexplained: (who) => `${who}'s directory was deleted`,
   },
   DiskFull: {
