@@ -30,7 +30,7 @@ describe("the memory engine", () => {
     else it(name, () => run(memoryBench(0)));
   }
   it("keeps the contract with latency", async () => {
-    const cases = journalCases.filter(({ name }) => /appenders|identical|beside/.test(name));
+    const cases = journalCases.filter(({ name }) => /appenders|identical|concurrent/.test(name));
     expect(cases).toHaveLength(3);
     for (const { run } of cases) await run(memoryBench(1));
   });

@@ -242,7 +242,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.getByRole("textbox", { name: "Add to the filter" }).fill("stat:failed");
     await page.keyboard.press("Enter");
     const words = page.locator("main [role=alert]");
-    await words.filter({ hasText: 'unknown field "stat"' }).waitFor();
+    await words.filter({ hasText: 'there is no field "stat"' }).waitFor();
     await words.filter({ hasText: "Did you mean state?" }).waitFor();
     expect(await violations(page)).toEqual([]);
     await page.getByRole("button", { name: "Remove stat:failed" }).click();

@@ -23,7 +23,7 @@ describe("lending", () => {
     expect(cluster.letters(grandchild)).toBe("a");
     expect(sleepersOn(cluster.state, cluster.workerOf(worker))).toHaveLength(2);
     expect(cluster.why(parent)).toBe(
-      `It is waiting for a child and lends 1 cpu meanwhile. The child runs noop: skein why ${child.id}`,
+      `It is waiting for a child and has released 1 cpu in the meantime. The child runs noop: skein why ${child.id}`,
     );
     cluster.end(grandchild);
     expect(cluster.effects).toContainEqual(
@@ -121,7 +121,7 @@ describe("lending", () => {
       cluster.child(parents, { task, spec: { queue: "slow" } });
     // A class that has waited this long reserves a worker, but not against its own children.
     cluster.wait(2 * limits.reserveAfterMs);
-    expect(cluster.why(parents, most)).toContain(`w1: ${most} similar tasks sleeping`);
+    expect(cluster.why(parents, most)).toContain(`w1: at its limit of ${most} similar tasks sleeping`);
     cluster.setQueue({}, false, "slow");
     expect(cluster.letters(first)).toBe("a");
   });

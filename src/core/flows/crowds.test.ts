@@ -69,7 +69,7 @@ test("flows that wait for the gpu of a sleeper reserve no worker against other t
 test("a parent that must wait is told why, gets no false forecast, and the change lets it run", () => {
   const { cluster, waiting } = sleeping(100);
   for (const flow of waiting) {
-    expect(cluster.why(flow)).toContain("w1: 32 similar tasks sleeping");
+    expect(cluster.why(flow)).toContain("w1: at its limit of 32 similar tasks sleeping");
     expect(outlook(cluster.state, flow, 0, cluster.time).forecast?.ms).toBeNull();
   }
   const [last] = waiting.slice(-1) as [Job];

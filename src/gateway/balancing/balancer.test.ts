@@ -208,7 +208,7 @@ describe("the line", () => {
     const last = world.many(2_000).at(-1);
     expect(world.begin().error).toMatchObject({
       code: "service_full",
-      message: "All 10 replicas of web have 100 calls each, and 1,000 more wait.",
+      message: "All 10 replicas of web are handling 100 calls each, and 1,000 more are waiting.",
       hint: expect.stringContaining("skein service set web --replicas 1..20"),
     });
     world.clock.pass(9_900);

@@ -34,7 +34,7 @@ describe("what SQLite answers", () => {
     for (const code of [1034, 266, 778, 1032]) {
       expect(() => appendTrouble(failure(code))).toThrow(/restart this master/);
     }
-    expect(() => appendTrouble(failure(11))).toThrow(/damaged/);
+    expect(() => appendTrouble(failure(11))).toThrow(/corrupt/);
   });
 
   it("keeps a halt that already is one", () => {

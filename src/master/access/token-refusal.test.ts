@@ -18,8 +18,8 @@ const token: Token = {
 };
 
 test.each([
-  ["2026-11-20T23:59:00Z", "This token ended at 14:05 UTC."],
-  ["2026-11-21T00:01:00Z", "This token ended at 14:05 UTC on 2026-11-20."],
+  ["2026-11-20T23:59:00Z", "This token expired at 14:05 UTC."],
+  ["2026-11-21T00:01:00Z", "This token expired at 14:05 UTC on 2026-11-20."],
 ])("a refusal at %s names its time zone, whatever the master's is", (now, message) => {
   vi.stubEnv("TZ", "Asia/Kolkata");
   expect(tokenRefusal(token, Date.parse(now))?.message).toBe(message);

@@ -267,10 +267,10 @@ describe("a list is refused", () => {
   test("with a filter that says nothing, and says what would", async () => {
     const answer = await jobs("stat:failed");
     expect(problem(answer)).toBe(
-      '400 bad_request filter: unknown field "stat". Did you mean state? ' +
-        "Valid fields: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
+      '400 bad_request filter: there is no field "stat" here. Did you mean state? ' +
+        "Fields here: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
     );
-    expect(answer.json["errors"]).toEqual([{ pointer: "/filter", detail: 'unknown field "stat"' }]);
+    expect(answer.json["errors"]).toEqual([{ pointer: "/filter", detail: 'there is no field "stat" here' }]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");
     expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("the limit is 2,000");
   });

@@ -220,8 +220,8 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
         yield bytes;
         await store.delete(["a", "b"]);
       }
-      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow("vanished");
-      await expect(buffer(read)).rejects.toThrow("vanished");
+      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow("is missing from");
+      await expect(buffer(read)).rejects.toThrow("is missing from");
     });
 
     test("lists and deletes more than one call can hold", async () => {

@@ -179,7 +179,7 @@ test("--detach prints the command that waits, and that fetches only what differs
   const script = `until [ -e ${at("go")} ]; do sleep 0.02; done; printf {} > {out}/{}`;
   const map = await skein(`map -d --input 1..2 --out '${at("my files")}' -- sh -c '${script}'`);
   const get = resumeIn(map.stderr);
-  expect((await skein(get.replace(/ -f$/, ""))).stderr).toContain("has not finished");
+  expect((await skein(get.replace(/ -f$/, ""))).stderr).toContain("has not ended");
   const following = skein(`${get} --json`);
   fs.writeFileSync(at("go"), "");
   expect(JSON.parse((await following).stdout).files).toHaveLength(2);

@@ -110,7 +110,7 @@ test.each([
     {},
     /^Can lose every machine and disk except the database's: PostgreSQL has all .* while the only master is down\.$/,
   ],
-  [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* without 1 of 2 masters\.$/],
+  [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* if 1 of 2 masters\.$/],
   [{ database: { security: "plain" } }, /except the database's:/],
   [{ unstored: 2 }, /^Losing all machines would lose 2 blobs .* A bucket/],
   [
@@ -120,7 +120,7 @@ test.each([
   [{ lacking: 3, unstored: 1 }, /^Do not discard any disks .* 3 large values.* 1 blob\.$/],
   [{ lacking: undefined }, /^Do not discard any disks .* still checking/],
   [{ isCurrent: false }, /^Do not discard any disks .* still checking/],
-  [{ engine: "sqlite", place: "bucket", unstored: 1 }, /lose the cluster.* still lacks 1 blob/],
+  [{ engine: "sqlite", place: "bucket", unstored: 1 }, /lose the cluster.* is still missing 1 blob/],
 ])("with a store and %j, the status says %s", (facts, said) => {
   expect(withStore(facts)).toMatch(said);
 });

@@ -53,7 +53,7 @@ test("the status tells a repair that is coming from one that has no place", () =
 test("the status says which workers bring missing blobs back, and advises a removal only if none can", () => {
   const without = (...missingHashes: string[]) => said({ missing: 2, missingHashes }).join();
   expect(without("x", "y")).toBe("2 of 812 blobs have no readable copy. Restart b or c.");
-  expect(without("x", "z")).toMatch(/ Start b, c, d again\.$/);
+  expect(without("x", "z")).toMatch(/ Restart b, c, d\.$/);
   expect(without("h", "z")).toMatch(/ Start d again\.$/);
   expect(without("h")).toMatch(/no worker is known to have one\..*job 4f2a91c0 .* `skein data rm`/);
 });

@@ -152,7 +152,7 @@ describe("the timeline in pages", () => {
       "queue.changed: Queue default was created",
       `job.created: Job ${job} "echo" was submitted: 1 task`,
       `job.cancelled: Job ${job} was stopped: it was cancelled by a user`,
-      `job.ended: Job ${job} is cancelled: 1 task, 1 cancelled`,
+      `job.ended: Job ${job} was cancelled: 1 task, 1 cancelled`,
     ]);
   });
 
@@ -161,7 +161,7 @@ describe("the timeline in pages", () => {
       await world.call("PATCH", "/v1/queues/api", { body: `{"rate":${rate}}` });
     }
     expect((await allRows()).slice(1).map(({ text }) => text)).toEqual([
-      "Queue api was created, starts 100 tasks in 90 seconds",
+      "Queue api was created, is limited to 100 tasks per 90 seconds",
       "Queue api has no rate limit",
     ]);
   });

@@ -217,7 +217,7 @@ test("only the attempt of a webhook's job gets its URL and secret, and no input"
       Buffer.from(bytes).toString(),
     ),
   ].join();
-  expect(all).toContain("Hook chat is set to call a webhook on job.failed, as ana asked");
+  expect(all).toContain("Hook chat was set to call a webhook on job.failed by ana");
   expect(all).toContain("hookChanged");
   expect(all).not.toMatch(/hunter2|example\.test/);
 });

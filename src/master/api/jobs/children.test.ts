@@ -105,7 +105,7 @@ test("a task that waits sleeps until its child has ended, and saying so twice ch
   expect((await viewOf(world, id)).asleep).toBe(1);
   await running(world, child);
   expect((await world.get("/v1/status")).json).toMatchObject({
-    verdict: "Healthy: 1 worker, 1 task running, 1 asleep.",
+    verdict: "Healthy: 1 worker, 1 task running, 1 sleeping.",
     slots: { used: 1 },
   });
   expect((await world.get("/metrics")).text).toContain("\nskein_tasks_asleep 1\n");

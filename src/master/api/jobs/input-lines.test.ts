@@ -23,6 +23,6 @@ test("each part names the files in its lines, and only a list of files may be a 
   expect(parts.map(({ payloads }) => payloads)).toEqual([["f", ...one], other]);
   expect(toPart(Buffer.from(lineOf(one)), ["f"]).payloads).toEqual(["f", ...one]);
   for (const line of [lineOf(hashes), lineOf(one).slice(1), `@"${"a".repeat(20_000)}"`]) {
-    expect(() => toParts(Buffer.from(line), [])).toThrow(/Input 0 has \d+ bytes/);
+    expect(() => toParts(Buffer.from(line), [])).toThrow(/Input 0 is \d+ bytes/);
   }
 });

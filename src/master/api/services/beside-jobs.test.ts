@@ -61,7 +61,7 @@ test("cancelling all jobs leaves versions alone, and says so", async () => {
   expect(json).toMatchObject({
     matched: 1,
     items: [{ id, ok: true }],
-    note: "web@1 is skipped, because only `skein service` can change service versions.",
+    note: "web@1 was skipped, because only `skein service` can change service versions.",
   });
 });
 
@@ -181,7 +181,7 @@ test("a removed service leaves only its own sentences, and no cancelled work", a
   await end(world, "stopping");
   const timeline = async () => (await world.get("/v1/events")).text;
   await expect.poll(timeline).toContain("Service web was removed");
-  expect(await timeline()).toContain("Service web deploys v1");
+  expect(await timeline()).toContain("Service web is deploying v1");
   expect(await timeline()).not.toMatch(/:services|"job\./);
   const { json } = await world.get("/v1/status");
   expect(json).toMatchObject({ jobs: { unfinished: 0, finished: 0 }, tasks: { cancelled: 0 } });

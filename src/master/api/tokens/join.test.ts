@@ -39,7 +39,7 @@ describe("a join", () => {
     const invited = await invitation(world, "worker");
     skipAhead(limits.invitationMs);
     const late = await join(invited);
-    expect(said(late)).toMatch(/^401 This invitation ended at \d\d:\d\d/);
+    expect(said(late)).toMatch(/^401 This invitation expired at \d\d:\d\d/);
     expect(late.json["hint"]).toContain("`skein invite` on one of the cluster's machines.");
   });
 

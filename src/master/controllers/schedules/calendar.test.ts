@@ -47,7 +47,7 @@ test.each([
   ["0 0 * * FOO", "UTC", "FOO is not a day of the week."],
   ["*/0 * * * *", "UTC", "*/0 is not a valid list, range or step for a minute."],
   ["* * *", "UTC", "it needs 5 fields, or 6 with seconds first, but has 3."],
-  ["0 0 0 1 1 * 2030", "UTC", "and has 7."],
+  ["0 0 0 1 1 * 2030", "UTC", "but has 7."],
   ["@reboot", "UTC", "the valid names are @hourly, @daily"],
   ["2030-01-01T00:00:00", "UTC", "it contains a colon."],
   ["\u001b[2J * * * *", "UTC", "not printable ASCII."],

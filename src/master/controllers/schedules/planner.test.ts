@@ -170,7 +170,7 @@ describe("clocks", () => {
     leader.set({ timing: cron("* * * * *", "Mars/X") });
     leader.clock.pass(minute);
     expect(leader.runs()).toEqual([]);
-    expect(leader.said.at(-1)).toMatch(/is paused: the leader finds no next time/);
+    expect(leader.said.at(-1)).toMatch(/was paused: the leader finds no next time/);
   });
 });
 

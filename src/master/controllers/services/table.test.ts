@@ -121,6 +121,6 @@ describe("calls may wait for a start", () => {
     crash();
     expect(web()).toMatchObject({ wakes: true, replicas: [] });
     crash();
-    expect(web()).toMatchObject({ wakes: false, why: expect.stringContaining("ended 2 times") });
+    expect(web()).toMatchObject({ wakes: false, why: expect.stringContaining("exited 2 times") });
   });
 });

@@ -69,7 +69,7 @@ describe("a leader that did not resign", () => {
     async (next) => {
       const story = new Story("m1", "m2", "m3").at(140).elected(next, { gap: 40, process: 2 });
       expect(await story.kinds()).toEqual([["LeaderLost m1"]]);
-      expect((await story.lines())[0]).toMatch(/^All masters were down from 12:01:40, when m1 led/);
+      expect((await story.lines())[0]).toMatch(/^All masters were down from 12:01:40, when m1 was the leader/);
     },
   );
 
@@ -78,7 +78,7 @@ describe("a leader that did not resign", () => {
     story.at(7_200).elected("m1", { gap: 7_000, process: 2 }).at(7_202).lost("w1", noSession);
     expect(await story.kinds()).toEqual([["LeaderLost m1", "WorkerLost w1"]]);
     expect(await story.lines()).toEqual([
-      "Master m1 died between 12:03:20, its last batch, and 14:00:00. There was no standby.",
+      "Master m1 died between its last batch at 12:03:20 and its restart at 14:00:00. There was no standby.",
     ]);
   });
 

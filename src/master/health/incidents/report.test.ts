@@ -30,7 +30,7 @@ describe("what is unknown", () => {
       .at(120)
       .trouble("TaskFailing", "encode", { since: 108, text });
     expect((await reportOn(story)).unknown).toEqual([
-      "Nothing in the history explains why w1 ended.",
+      "Nothing in the history explains why w1 exited.",
     ]);
   });
 
@@ -132,7 +132,7 @@ describe("a leader", () => {
 describe("advice", () => {
   test.each([
     ["sqlite", /^Check what else writes .* probably/],
-    ["etcd", /^Check the disks of etcd.* Probably/],
+    ["etcd", /^Check the disks of etcd.* probably/],
   ])(
     "on a slow journal in %s names the engine, and an action before its guess",
     async (engine, words) => {

@@ -47,6 +47,6 @@ test("work that has simply finished is no slowdown, although a task of another k
 test("work of the usual kind that waits and does not get done is a slowdown", async () => {
   const [first] = await harmAfter((cluster, step) => step(() => cluster.submit({ tasks: 100 })));
   expect(first).toMatch(
-    /^While work was backed up for 10.*, 0 tasks per minute, compared with 60 tasks/,
+    /^While work was backed up for 10.*, throughput was 0 tasks per minute, compared with 60 tasks/,
   );
 });

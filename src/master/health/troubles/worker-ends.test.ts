@@ -38,7 +38,7 @@ describe("a worker that fails what others do well", () => {
     expect(ends.of(2)).toEqual({
       lastHour: { ended: 50, failed: 48 },
       fault:
-        "failed 48 of 50 attempts in the last hour; elsewhere 1 of 100 of the same tasks failed",
+        "failed 48 of 50 attempts in the last hour; on other workers, 1 of 100 of the same tasks failed",
     });
   });
 

@@ -64,7 +64,7 @@ test("deleted data does not count, unless it would fill the database's disk", as
   const { room, now, pass, said, seen } = await roomWith({ values: 30, trash: 50 });
   expect([room.share, said()]).toEqual([0.3, undefined]);
   await pass(2, () => (now.trash = 105));
-  expect(said()?.text).toMatch(/85 % .* refused\. Deleted data will free 55.* within two hours/);
+  expect(said()?.text).toMatch(/85 % .* rejected\. Deleted data will free 55.* within two hours/);
   expect(seen.checkpoints).toBe(0);
 });
 

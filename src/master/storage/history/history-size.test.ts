@@ -47,5 +47,5 @@ test("a size that cannot be written still holds, so that it can make room on a f
   const log = createLog({ level: "warn", write: (line) => void (warned += line) });
   mkdirSync(join(dir, "history-size.draft"));
   expect(retentionOf(dir, 1e9, log).bytes).toBe(1e9);
-  expect(warned).toContain("give --history again");
+  expect(warned).toContain("pass --history again");
 });

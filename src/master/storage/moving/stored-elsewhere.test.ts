@@ -18,7 +18,7 @@ function named(workers: number) {
 
 test("a blob that only the other masters can have stops the move", async () => {
   const { check } = named(0);
-  await expect(check()).rejects.toThrow("lacks 1 of the stored");
+  await expect(check()).rejects.toThrow("is missing 1 of the stored");
   expect(await check(true)).toBe(1);
 });
 
