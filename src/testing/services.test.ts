@@ -42,7 +42,9 @@ test("a call has the values and the errors of run", async () => {
     code: "task_failed",
     cause: { name: "RangeError", message: "too far", stack: expect.stringContaining("tools.ts:6") },
   });
-  await expect(skein.call("halve", 8)).rejects.toThrow(/No service or function is named "halve".*half/);
+  await expect(skein.call("halve", 8)).rejects.toThrow(
+    /No service or function is named "halve".*half/,
+  );
 });
 
 test("fetch streams a large body there and back", async () => {

@@ -123,7 +123,11 @@ describe("a joined worker", () => {
     cpSync(desk.dataDir, clone.dataDir, { recursive: true });
     await desk.work("join");
     await clone.says("leave", 5, "This directory is a copy");
-    await new Desk().says(`${line} --id w1`, 5, /A worker named w1 is already connected[^]*--id NAME/);
+    await new Desk().says(
+      `${line} --id w1`,
+      5,
+      /A worker named w1 is already connected[^]*--id NAME/,
+    );
     await desk.says(`${line} --id w2`, 5, /w1 is running[^]*--data DIR/);
     await clone.work(`${line} --id w2`);
     expect(await cluster.holders()).toEqual(["w1", "w2"]);

@@ -51,7 +51,9 @@ test("a paused worker runs other environments, and its restart ends the pause", 
   succeed(1);
   fail();
   cluster.time += 10_000;
-  expect(cluster.why(job(), 1)).toMatch(/w1: could not prepare .* linux-arm64 .* will retry in 20 s/);
+  expect(cluster.why(job(), 1)).toMatch(
+    /w1: could not prepare .* linux-arm64 .* will retry in 20 s/,
+  );
   const other = cluster.submit({ spec: { environment: environmentOf("b") } });
   expect(cluster.letters(other)).toBe("a");
   cluster.worker("w1", { cpu: 2_000 }, { incarnation: "again" });

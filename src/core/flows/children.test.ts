@@ -121,7 +121,9 @@ describe("lending", () => {
       cluster.child(parents, { task, spec: { queue: "slow" } });
     // A class that has waited this long reserves a worker, but not against its own children.
     cluster.wait(2 * limits.reserveAfterMs);
-    expect(cluster.why(parents, most)).toContain(`w1: at its limit of ${most} similar tasks sleeping`);
+    expect(cluster.why(parents, most)).toContain(
+      `w1: at its limit of ${most} similar tasks sleeping`,
+    );
     cluster.setQueue({}, false, "slow");
     expect(cluster.letters(first)).toBe("a");
   });

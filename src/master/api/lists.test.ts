@@ -270,7 +270,9 @@ describe("a list is refused", () => {
       '400 bad_request filter: there is no field "stat" here. Did you mean state? ' +
         "Fields here: state, queue, task, label.NAME, by, created, ended, parent, child, undoOf, asks, unique, callerId, tenant, schedule, error.",
     );
-    expect(answer.json["errors"]).toEqual([{ pointer: "/filter", detail: 'there is no field "stat" here' }]);
+    expect(answer.json["errors"]).toEqual([
+      { pointer: "/filter", detail: 'there is no field "stat" here' },
+    ]);
     expect(problem(await jobs("created>tomorrow"))).toContain("neither a duration nor a time");
     expect(problem(await jobs(`queue:${"x".repeat(3_000)}`))).toContain("the limit is 2,000");
   });

@@ -220,7 +220,9 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
         yield bytes;
         await store.delete(["a", "b"]);
       }
-      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow("is missing from");
+      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow(
+        "is missing from",
+      );
       await expect(buffer(read)).rejects.toThrow("is missing from");
     });
 

@@ -120,7 +120,10 @@ test.each([
   [{ lacking: 3, unstored: 1 }, /^Do not discard any disks .* 3 large values.* 1 blob\.$/],
   [{ lacking: undefined }, /^Do not discard any disks .* still checking/],
   [{ isCurrent: false }, /^Do not discard any disks .* still checking/],
-  [{ engine: "sqlite", place: "bucket", unstored: 1 }, /lose the cluster.* is still missing 1 blob/],
+  [
+    { engine: "sqlite", place: "bucket", unstored: 1 },
+    /lose the cluster.* is still missing 1 blob/,
+  ],
 ])("with a store and %j, the status says %s", (facts, said) => {
   expect(withStore(facts)).toMatch(said);
 });

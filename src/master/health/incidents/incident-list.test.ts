@@ -69,7 +69,9 @@ describe("a leader that did not resign", () => {
     async (next) => {
       const story = new Story("m1", "m2", "m3").at(140).elected(next, { gap: 40, process: 2 });
       expect(await story.kinds()).toEqual([["LeaderLost m1"]]);
-      expect((await story.lines())[0]).toMatch(/^All masters were down from 12:01:40, when m1 was the leader/);
+      expect((await story.lines())[0]).toMatch(
+        /^All masters were down from 12:01:40, when m1 was the leader/,
+      );
     },
   );
 
