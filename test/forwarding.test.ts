@@ -109,7 +109,7 @@ test("only a grant for calls at this worker process opens a replica, and only by
       "",
       makeGrant(workerKey("token", "other", 1), { to: "g1", what: "calls" }),
     ],
-    "answered 403": [
+    "responded with status 403": [
       makeGrant(key, { to: "g1", what: "data" }),
       makeGrant(key, { to: "g1", what: "store" }),
     ],

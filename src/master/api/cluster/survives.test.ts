@@ -110,7 +110,7 @@ test.each([
     {},
     /^Can lose every machine and disk except the database's: PostgreSQL has all .* while the only master is down\.$/,
   ],
-  [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* if 1 of 2 masters\.$/],
+  [{ place: "bucket", standbys: [{}] }, /and the bucket have all .* if 1 of 2 masters fail\.$/],
   [{ database: { security: "plain" } }, /except the database's:/],
   [{ unstored: 2 }, /^Losing all machines would lose 2 blobs .* A bucket/],
   [

@@ -54,7 +54,7 @@ test("the status says which workers bring missing blobs back, and advises a remo
   const without = (...missingHashes: string[]) => said({ missing: 2, missingHashes }).join();
   expect(without("x", "y")).toBe("2 of 812 blobs have no readable copy. Restart b or c.");
   expect(without("x", "z")).toMatch(/ Restart b, c, d\.$/);
-  expect(without("h", "z")).toMatch(/ Start d again\.$/);
+  expect(without("h", "z")).toMatch(/ Restart d\.$/);
   expect(without("h")).toMatch(/no worker is known to have one\..*job 4f2a91c0 .* `skein data rm`/);
 });
 

@@ -212,7 +212,7 @@ test("the busiest worker is copied, and the least busy ones are removed", async 
   const more = changedOf(await ask(lab, { workers: 1 }));
   expect(more).toMatchObject({ text: "with 1 more worker like big", lengthMs: 6_024 });
   const fewer = changedOf(await ask(lab, { workers: -2 }));
-  expect(fewer).toMatchObject({ text: "with 2 workers fewer (w1, w2)", lengthMs: 15_060 });
+  expect(fewer).toMatchObject({ text: "with 2 fewer workers (w1, w2)", lengthMs: 15_060 });
 });
 
 describe("what a replay cannot follow is said", () => {
@@ -235,7 +235,7 @@ describe("what a replay cannot follow is said", () => {
     lab.run(100).send("a", takes(1_000), { tasks: 20 });
     lab.after(2_500, () => lab.kill(2));
     const view = await ask(lab.run(), { workers: -1 });
-    expect(view.changed?.text).toBe("with 1 worker fewer (w2)");
+    expect(view.changed?.text).toBe("with 1 fewer worker (w2)");
     expect(view.assumed[0]).toMatch(/present for only part of the work: w2\.$/);
   });
 
