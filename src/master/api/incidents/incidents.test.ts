@@ -89,7 +89,7 @@ test("the report on an incident counts its harm, and says what to do and what ha
 test("the report on a quiet span says what happened in it, and where the history begins", async () => {
   const said = await report(`until=${iso(times.quiet)}`);
   expect(said.text).toMatch(
-    /^No incident was recorded from .* 1 job came, 3 tasks succeeded, and none failed\./,
+    /^No incident was recorded from .* 1 job submitted, 3 tasks succeeded, and none failed\./,
   );
   expect([said.findings, said.todo, said.harm]).toEqual([[], [], []]);
   expect(said.unknown).toEqual([expect.stringMatching(/^The history begins at /)]);

@@ -109,7 +109,7 @@ test("an empty token file is not replaced while another master lives with the ol
   const first = await open("m1");
   first.publish("http://127.0.0.1:1");
   writeFileSync(join(root, "token"), "");
-  await expect(open("m2")).rejects.toThrow(/is empty, and master m1 runs/);
+  await expect(open("m2")).rejects.toThrow(/is empty, and master m1 is running/);
   first.release();
 });
 
