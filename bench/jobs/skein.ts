@@ -24,11 +24,11 @@ const jobsEach: Partial<Record<app.Work, number>> = {
   running: 1 + app.childrenEach,
 };
 
-/** `dir` is a data directory to go on with. It is deleted with the cluster. */
+/** `dir` is an existing data directory to resume from. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
   const { work, atOnce, named, database, env = {} } = setup;
   const schema = newSchema();
-  // With one cpu there is one shared slot, so that as many jobs wait at once as in a peer's worker.
+  // With one cpu there is one shared slot, so that as many concurrently waiting jobs as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
   const workerArgs = named ? ["--app", builtApp(new URL("./app.ts", import.meta.url))] : [];
   // An enqueue makes one job of each child.

@@ -60,11 +60,10 @@ describe("a cluster on this machine", () => {
     await using killed = await startUp("b", []);
     killed.child.kill("SIGKILL");
     await killed.exit();
-    for (let i = 0; i < 100 && killed.pids().some(isAlive); i++) await delay(50);
-    expect(killed.pids().filter(isAlive)).toEqual([]);
+    await expect.poll(() => killed.pids().filter(isAlive)).toEqual([]);
   });
 
-  test("lets running tasks end on Ctrl-C, and goes on where it was", async () => {
+  test("lets running tasks end on Ctrl-C, and resumes where it stopped", async () => {
     await using up = await startUp("c", []);
     const running = start("c", ["run", "--", "sh", "-c", "echo go; sleep 3; echo done"]);
     const ran = ranOf(running);
@@ -95,7 +94,7 @@ describe("a cluster on this machine", () => {
     await using up = await startUp("e", ["--no-restart"]);
     const [worker] = up.ready.pids.workers;
     process.kill(worker?.pid ?? 0, "SIGKILL");
-    await up.says(/The worker \S+ \(pid \d+\) ended: killed by SIGKILL/);
+    await up.says(/The worker \S+ \(pid \d+\) exited: killed by SIGKILL/);
     await up.says(/skein worker --data \S+ --id /);
     const second = await skein("e", ["up", "--data", join(folder, "e"), "--port", "0"]);
     expect(second).toMatchObject({ code: 5 });
@@ -119,7 +118,7 @@ describe("a cluster of three masters", () => {
     const before = await leaderIn();
     const dead = up.ready.masters.find(({ id }) => id === before.id);
     process.kill(dead?.pid ?? 0, "SIGKILL");
-    await up.says(new RegExp(`The master ${before.id} \\(pid \\d+\\) ended: killed by SIGKILL`));
+    await up.says(new RegExp(`The master ${before.id} \\(pid \\d+\\) exited: killed by SIGKILL`));
     await up.says(new RegExp(`skein master --data \\S+ --id ${before.id} --port \\d+`));
     expect(await skein("g", ["run", "--", "echo", "hi"])).toMatchObject({
       code: 0,
@@ -190,10 +189,7 @@ async function startUp(name: string, more: readonly string[]) {
     ready,
     exit: () => exited,
     pids: () => [...ready.masters, ...ready.pids.workers].map(({ pid }) => pid),
-    says: async (pattern: RegExp) => {
-      for (let i = 0; i < 100 && !pattern.test(stderr); i++) await delay(50);
-      expect(stderr).toMatch(pattern);
-    },
+    says: (pattern: RegExp) => expect.poll(() => stderr).toMatch(pattern),
     [Symbol.asyncDispose]: async () => {
       child.kill("SIGKILL");
       await exited;

@@ -4,8 +4,15 @@ import type { Page } from "playwright-core";
 import type { Skein } from "skein";
 import { createClient } from "skein/client";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
 import { serveSite, startGateway, type Gateway } from "./services.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let skein: Skein;
@@ -58,7 +65,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await dashboard[Symbol.asyncDispose]();
   });
 
-  test.each([{ dark: false }, { dark: true }, { width: 390 }])(
+  test.each(variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] }))(
     "axe finds no fault with their screens, and none scrolls sideways: %o",
     async (look) => {
       const [version] = (await dashboard.client.service("web")).versions;
@@ -98,7 +105,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     const page = await dashboard.page();
     await go(page, "/services/web");
     await versionOn(page, 2).getByText(markup).waitFor();
-    await page.getByRole("group", { name: "Whose output" }).getByText("v2").click();
+    await page.getByRole("group", { name: "Output source" }).getByText("v2").click();
     await page.getByRole("log").getByText(markup).first().waitFor();
     expect(await versionOn(page, 1).innerText()).toContain("env SECRET");
     expect(await page.content()).not.toContain("hunter2");
@@ -161,7 +168,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await page.getByRole("button", { name: "Scale" }).click();
     await page.getByLabel("At least").fill("2");
     await page.keyboard.press("Enter");
-    await page.getByText("must not be above").waitFor();
+    await page.getByText("must not exceed").waitFor();
     await page.getByLabel("At most", { exact: true }).fill("5");
     await page.keyboard.press("Enter");
     await page.getByText("0/2 (2..5)").waitFor();

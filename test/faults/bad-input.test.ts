@@ -10,6 +10,7 @@ import { limits } from "../../src/protocol/limits.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { cyclic, echo, endless, long, square } from "./fault-tasks.ts";
 import { skein as run } from "./tools.ts";
+import { repeats } from "../tools/run-mode.ts";
 
 let cluster: ProcessCluster;
 let skein: Skein;
@@ -36,11 +37,7 @@ test.each([
     'Could not resolve "./nowhere.ts"',
   ],
   ["throws when it is loaded", `throw new Error("too early"); ${task}`, "too early"],
-  [
-    "connects at its top level",
-    `${task} await connect();`,
-    "Define tasks in a module of their own",
-  ],
+  ["connects at its top level", `${task} await connect();`, "Define tasks in a separate module"],
   ["exports no task", "export const n = 1;", "exports no task; it exports n"],
   [
     "exports two",
@@ -82,14 +79,14 @@ test("a module that throws on the worker only fails its tasks, with the reason",
   expect(child.exitCode).toBe(1);
 });
 
-test("inputs that cannot be serialised are named, and their job is cancelled", async () => {
+test("inputs that cannot be serialized are named, and their job is cancelled", async () => {
   const self: unknown[] = [];
   self.push(self);
   const lost = [/x/, new WeakMap(), { page: Promise.resolve() }];
   for (const bad of [self, () => 1, undefined, Symbol("s"), ...lost]) {
     const mapped = skein.map(echo, [1, bad]);
     await expect(mapped).rejects.toMatchObject({ code: "bad_input" });
-    await expect(mapped).rejects.toThrow(/Input 1 cannot be serialised/);
+    await expect(mapped).rejects.toThrow(/Input 1 cannot be serialized/);
   }
   // There are enough inputs for the job to be created before the bad one is read.
   const many = function* () {
@@ -105,7 +102,7 @@ test("a need that does not exist is refused, not forgotten: the task would run a
     // A program that is not type-checked can pass these values.
     const submitted = skein.submit(square, 1, { needs: needs as object });
     await expect(submitted).rejects.toMatchObject({ code: "invalid", kind: { exit: 2 } });
-    await expect(submitted).rejects.toThrow(/There is no needs\.\S+\./);
+    await expect(submitted).rejects.toThrow(/Unknown option needs\.\S+\./);
   }
 });
 
@@ -118,7 +115,7 @@ test("an iterable that throws cancels the job it was feeding", async () => {
   expect(await lastJobEnded()).toMatchObject({ task: "square", state: "cancelled" });
 });
 
-test("a result that cannot be serialised fails its task, with the reason", async () => {
+test("a result that cannot be serialized fails its task, with the reason", async () => {
   const job = await skein.map(cyclic, [null]);
   await expect(job.results()).rejects.toThrow(/bad_result.*Return plain values/s);
 });
@@ -158,14 +155,14 @@ test("a job of no tasks has ended well", async () => {
   expect((await job.view()).state).toBe("succeeded");
 });
 
-test("a job of 1,000,000 tasks: every result in its place, and lists say that they show a part", async () => {
-  const count = 1_000_000;
+test("a job of very many tasks: every result in its place, and lists say that they show a part", async () => {
+  const count = repeats({ always: 200_000, release: 1_000_000 });
   const job = await skein.map(square, range(count));
   const results = await job.results();
   expect(results).toHaveLength(count);
   expect(results.findIndex((value, i) => value !== i * i)).toBe(-1);
   const { stderr } = await run(cluster, "task", "list", job.id);
-  expect(stderr).toContain("50 of 1,000,000 tasks are shown");
+  expect(stderr).toContain(`50 of ${count.toLocaleString("en-US")} tasks are shown`);
 });
 
 /** Waits for the newest job to end. Its attempts may still be stopping. */

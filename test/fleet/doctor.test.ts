@@ -38,7 +38,7 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
   test.each([
     ["a name that does not resolve", "nowhere.invalid", /name does not resolve/],
     ["a machine where nothing listens", "10.77.0.2", /connection refused.*--listen/],
-    ["another key", "10.77.0.1", /another cluster, or a proxy reads along/],
+    ["another key", "10.77.0.1", /a different cluster, or a proxy is intercepting TLS/],
   ])("names %s", async (_what, address, words) => {
     const env = { SKEIN_URL: address, SKEIN_TOKEN: newToken("1".repeat(32)) };
     expect((await doctor(laptop, [], env))["masters"]).toMatch(words);
@@ -46,7 +46,7 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
 
   test("names a firewall", async () => {
     network.drop(`iifname ${laptop.port} tcp dport 7420`);
-    expect((await doctor(laptop))["masters"]).toMatch(/^bad.*firewall block TCP port 7420/);
+    expect((await doctor(laptop))["masters"]).toMatch(/^bad.*firewall blocking TCP port 7420/);
   });
 
   test("names the MTU and the direction, and its advice helps", async () => {
@@ -56,10 +56,10 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
     // From Node 22 on, the keys of the TLS handshake may themselves fill a packet.
     const causeIn = (found: typeof out) => found["large packets"] ?? found["masters"];
     expect(causeIn(out)).toMatch(
-      /^bad.*(1 KB arrives, but 64 KB to https|large packets vanish).*mtu 1280/,
+      /^bad.*(1 KB arrives, but 64 KB to https|large packets are being dropped).*mtu 1280/,
     );
     expect(causeIn(back)).toMatch(
-      /^bad.*(1 KB arrives, but 64 KB from https|large packets vanish).*mtu 1280/,
+      /^bad.*(1 KB arrives, but 64 KB from https|large packets are being dropped).*mtu 1280/,
     );
 
     // A veth pair passes several packets as one, which the filter would take for a large one.

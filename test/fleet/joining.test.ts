@@ -26,7 +26,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     await worker.ended();
     outputs.push(worker);
     worker = borealis.start(args, env);
-    await worker.says(/works for/);
+    await worker.says(/worker \S+ joined/);
   }
 
   beforeAll(async () => {
@@ -91,12 +91,14 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     });
     network.heal();
     expect(blocked.stderr).toContain(
-      `No master answers at ${atlas.address}:7420: no reply in 5 s.`,
+      `No master is reachable at ${atlas.address}:7420: no response within 5 s.`,
     );
-    expect(blocked.stderr).toMatch(/firewall block TCP port 7420.*does not support HTTP proxies/);
+    expect(blocked.stderr).toMatch(
+      /firewall blocking TCP port 7420.*does not support HTTP proxies/,
+    );
     expect(blocked.stderr).not.toContain("hunter2");
     expect(blocked.code).toBe(7);
-    expect((await on(cassini, forAna)).stderr).toContain("ana may submit from here");
+    expect((await on(cassini, forAna)).stderr).toContain("ana can now submit from this machine");
   });
 
   test("a program finds the cluster by name, and SKEIN_JOIN does not reach its tasks", async () => {
@@ -129,12 +131,14 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     expect((await on(borealis, "join --label zone=second")).code).not.toBe(0);
     worker.signal("SIGTERM");
     await worker.ended();
-    expect(worker.stderr.split("the worker is exiting")[1]).not.toContain("lost a master");
+    expect(worker.stderr.split("the worker is exiting")[1]).not.toContain(
+      "lost connection to a master",
+    );
     expect((await on(borealis, "join --cpus many")).code).toBe(2);
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ zone: "b" });
     await restartWorker(["join", "--label", "rack=7"]);
-    expect(worker.stderr).toContain("earlier ones: --label zone=b");
+    expect(worker.stderr).toContain("replace all of the worker's saved options: --label zone=b");
     await restartWorker(["join"]);
     expect(await labels()).toMatchObject({ rack: "7" });
     expect(await labels()).not.toHaveProperty("zone");

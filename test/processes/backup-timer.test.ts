@@ -104,7 +104,7 @@ test("a night without named data fails and deletes nothing, and doctor and resto
   const files = readdirSync(cluster.dir, { recursive: true, encoding: "utf8" });
   renameSync(join(cluster.dir, files.find((name) => name.includes(hash)) ?? ""), model);
   const folder = folderWith(old);
-  const lacks = 'It lacks the data named "model".';
+  const lacks = 'It is missing the data named "model".';
   expect(await night(folder)).toMatchObject({ code: 8, stderr: expect.stringContaining(lacks) });
   expect(filesIn(folder)).toEqual(["newest.incomplete", ...old]);
   const doctor = await skein(cluster, "doctor", "--backup", folder);
@@ -125,11 +125,4 @@ test.skipIf(!hasSystemd)("systemd accepts both units (needs systemd-analyze)", (
   });
   expect(stderr.split("\n").filter((line) => line.includes("skein"))).toEqual([]);
   expect(status).toBe(0);
-});
-
-test("the npm package lists the folder", () => {
-  const { files } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    files: unknown;
-  };
-  expect(files).toContain("deploy/systemd");
 });

@@ -73,11 +73,11 @@ test("a variable of a command holds whatever stands behind its name", () => {
 
 test("what the master says of a filter is told, with exit 2", async () => {
   await using cluster = await fakeCluster({
-    "GET /v1/jobs": () => problem("bad_request", 'filter: there is no field "stat" here.'),
+    "GET /v1/jobs": () => problem("bad_request", 'filter: unknown field "stat".'),
   });
   const { code, stderr } = await cluster.run("job list --filter stat:failed");
   expect(code).toBe(2);
-  expect(stderr).toContain('there is no field "stat" here');
+  expect(stderr).toContain('unknown field "stat"');
 });
 
 const [a, b] = [fakeJob().id, "00000000000000bb"];
@@ -136,9 +136,9 @@ test("a worker is cordoned, given work again, and removed", async () => {
     "DELETE /v1/workers/w1": () => ({ id: "w1", done: true }),
   });
   const said = async (args: string) => (await cluster.run(args)).stderr;
-  expect(await said("worker cordon w1 --reason upgrade")).toBe("✔ Worker w1 takes no new tasks.\n");
+  expect(await said("worker cordon w1 --reason upgrade")).toBe("✔ Worker w1 is cordoned.\n");
   expect(JSON.parse(cluster.requests[0]?.body ?? "")).toEqual({ reason: "upgrade" });
-  expect(await said("worker uncordon w1")).toBe("✔ Worker w1 takes work again.\n");
+  expect(await said("worker uncordon w1")).toBe("✔ Worker w1 is accepting tasks again.\n");
   expect(JSON.parse(cluster.requests[1]?.body ?? "")).toEqual({ undo: true });
   expect(await said("worker remove w1")).toBe("✔ Worker w1 was removed.\n");
   expect(await said("worker remove w1 -n")).toContain("Would remove it: worker w1 is active");

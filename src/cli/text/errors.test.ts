@@ -10,14 +10,14 @@ test("of several errors at an end the first is told, with its exit code", () => 
     syscall: "write",
     path: "/data/journal.db",
   });
-  const closing = new AggregateError([full, new Error("later")], "not everything could be closed");
+  const closing = new AggregateError([full, new Error("later")], "failed to close some resources");
   const thrown = Object.assign(new Error("while closing"), {
     error: new Error(),
     suppressed: closing,
   });
   const { err } = new Cli(fakeIo(), { debug: false, noColor: false, ascii: false });
   expect(describeError(thrown, err, false)).toBe(
-    "error: /data/journal.db: no space is left on the disk.\n  fix  Free space, or choose another place.\n",
+    "error: /data/journal.db: no space is left on the disk.\n  fix  Free up space, or choose another location.\n",
   );
   expect(exitCodeOf(thrown)).toBe(exitCodes.limit);
 });

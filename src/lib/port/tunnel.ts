@@ -1,4 +1,4 @@
-// A port on 127.0.0.1 whose connections go on to the leader by TLS. It serves clients that can neither check a pin
+// A port on 127.0.0.1 whose connections are forwarded to the leader over TLS. It serves clients that can neither check a pin
 // nor find the leader: the browser of `skein ui`, and `curl` or `fetch` in a replica.
 //
 // - The tunnel only carries bytes. It has no token, so it opens nothing to other users of this machine (D10).
@@ -24,7 +24,7 @@ export interface TunnelOptions {
   /** It is read for each connection. `left` aborts when `address` changes. */
   readonly leader: { readonly address: string; readonly left: AbortSignal };
   readonly connectionsMax: number;
-  /** A connection that begins with TLS goes on as it is, because a token with a pin travels in no other way. */
+  /** A connection that begins with TLS is forwarded unchanged, because a token with a pin travels in no other way. */
   readonly passesTls?: boolean;
 }
 
@@ -42,8 +42,8 @@ export async function openTunnel(options: TunnelOptions): Promise<Tunnel> {
   });
   server.maxConnections = options.connectionsMax;
   await once(server.listen(options.port, "127.0.0.1"), "listening").catch((cause: unknown) => {
-    const message = `Port ${options.port} of 127.0.0.1 is in use, or this user may not open it.`;
-    const hint = "Name another port, or leave out --port to get a free one.";
+    const message = `Port ${options.port} on 127.0.0.1 is in use, or this user is not permitted to bind it.`;
+    const hint = "Specify another port, or omit --port to pick a free one.";
     throw new PortRefused("usage", message, { cause, hint });
   });
   // The cast is safe: the server listens on a port.

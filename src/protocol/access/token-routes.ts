@@ -19,7 +19,7 @@ export const tokenRoutes = {
     method: "POST",
     path: "/v1/join",
     may: ["invitation"],
-    summary: "Use an invitation to register a token by its hash; a repeat changes nothing",
+    summary: "Use an invitation to register a token by its hash; idempotent",
     body: z.strictObject({
       /** The SHA-256 of the new token's secret. */
       hash,
@@ -35,7 +35,7 @@ export const tokenRoutes = {
     path: "/v1/leave",
     may: [...may.signIn, "worker"],
     only: "The cluster's own token cannot be revoked.",
-    summary: "Revoke the request's token, and no other token of its name",
+    summary: "Revoke the request's token, but not other tokens with the same name",
     body: z.strictObject({}).default({}),
     answer: z.object({ name: z.string(), done: z.literal(true) }),
   },
@@ -43,7 +43,7 @@ export const tokenRoutes = {
     method: "GET",
     path: "/v1/tokens",
     may: may.administer,
-    summary: "Tokens and invitations that work, oldest first; all=1 adds those that have ended",
+    summary: "Valid tokens and invitations, oldest first; all=1 includes revoked and expired ones",
     query: z.strictObject({ all: z.enum(["0", "1"]).default("0") }),
     answer: z.object({ items: z.array(tokenSchema) }),
   },
@@ -51,9 +51,9 @@ export const tokenRoutes = {
     method: "POST",
     path: "/v1/tokens",
     may: may.operate,
-    only: "An operator may only invite workers. A browser session cannot make tokens.",
+    only: "An operator may only invite workers. A browser session cannot create tokens.",
     status: 201,
-    summary: "Register a token or an invitation by its hash; a repeat changes nothing",
+    summary: "Register a token or an invitation by its hash; idempotent",
     body: z.strictObject({
       /** The SHA-256 of the new token's secret. */
       hash,
@@ -74,8 +74,9 @@ export const tokenRoutes = {
     method: "DELETE",
     path: "/v1/tokens/:name",
     may: may.signIn,
-    only: "Only an admin may revoke the tokens of another name.",
-    summary: "Revoke all tokens of a name, and list the jobs and tokens that it leaves behind",
+    only: "Only an admin may revoke tokens issued to another name.",
+    summary:
+      "Revoke all tokens issued to a name, and list its remaining jobs and the tokens that it created",
     params: z.object({ name }),
     answer: endedTokensSchema,
   },

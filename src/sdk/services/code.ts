@@ -28,9 +28,9 @@ export interface ServedCode {
 }
 
 export interface CommandFolder {
-  /** The command runs in a copy of this folder. By default, its folder is empty. */
+  /** The command runs in a copy of this directory. By default, it runs in an empty one. */
   readonly dir?: string | undefined;
-  /** The names of entries to leave out of `dir`, at any depth. */
+  /** The names of entries to exclude from `dir`, at any depth. */
   readonly exclude?: readonly string[] | undefined;
   /** Each worker installs the npm packages of `dir` once, and its node_modules is not sent. */
   readonly npm?: boolean | undefined;
@@ -99,12 +99,12 @@ export async function commandCode(
 async function checkFolder(dir: string): Promise<void> {
   const stats = await stat(dir).catch(() => undefined);
   if (!stats?.isDirectory()) {
-    throw new SkeinError("invalid", `${dir} is not a folder.`, {
-      hint: "Name the folder that has the program's files.",
+    throw new SkeinError("invalid", `${dir} is not a directory.`, {
+      hint: "Specify the directory that contains the program's files.",
     });
   }
   if (!holdsTokens(resolve(dir))) return;
-  throw new SkeinError("invalid", `${dir} holds the tokens of a cluster, so it was not sent.`, {
-    hint: "Keep the program's files and the cluster's data directory in different folders.",
+  throw new SkeinError("invalid", `${dir} contains cluster tokens, so it was not sent.`, {
+    hint: "Keep the program's files separate from the cluster's data directory.",
   });
 }

@@ -36,7 +36,7 @@ test("a version keeps its environment, and serves on when the build of the next 
   const url = await serving;
   const page = async () => (await fetch(url)).text();
   expect(await page()).toBe("built built");
-  expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
+  expect((await terminal.ok(line)).stderr).toContain("No changes");
 
   await terminal.ok("skein service set web --env OTHER=given");
   await expect.poll(page).toBe("built given");
@@ -57,7 +57,7 @@ test("--npm needs a package.json, and a .venv gets a hint", async () => {
   await mkdir(join(terminal.project, "ml", ".venv"), { recursive: true });
   const { stderr } = await terminal.type("skein serve --name ml --npm --dir ml -- true");
   expect(stderr).toMatch(/--python[^]*has a package\.json/);
-  expect((await terminal.type("skein serve web.mjs --npm")).stderr).toContain("--npm needs");
+  expect((await terminal.type("skein serve web.mjs --npm")).stderr).toContain("--npm requires");
 });
 
 test("each deploy of a program has the environment that it names, and the files as they are now", async () => {

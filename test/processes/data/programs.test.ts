@@ -27,7 +27,7 @@ async function runPipeline(skein: Skein): Promise<void> {
     expect(await readFile(at(`out/${n}.fq.bam`), "utf8")).toBe(`${bases}lane ${n}`);
 }
 
-test("files pass through a pipeline on the cluster that connect() starts", async () => {
+test("files pass through a pipeline on the cluster that connect() starts (release only)", async () => {
   await using skein = await connect({ url: "" });
   await runPipeline(skein);
 });
@@ -58,7 +58,7 @@ test("a kept value comes back with its types and files, whatever its size", asyn
   }
   await skein.keep("model", null);
   expect(await skein.kept("model")).toBeNull();
-  await expect(skein.keep("cafe", 1)).rejects.toThrow("beginning of a job's id");
+  await expect(skein.keep("cafe", 1)).rejects.toThrow("job id prefix");
   await expect(skein.keep("model", 1, { for: 0 })).rejects.toThrow("longer than 0 s");
   await expect(skein.keep("model", { page: Promise.resolve() })).rejects.toThrow("at .page");
 });

@@ -26,6 +26,8 @@ function attempt(
   const spy = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
   onTestFinished(() => spy.mockRestore());
   adoptApp({ name: "shop", code: "", tasks: [], wrap: (ctx, next) => wrap(ctx as Ctx, next) });
+  // A slot that has an app loads no bundle, and later test files share this module.
+  onTestFinished(() => adoptApp(undefined));
   const files = { kept: async () => "kept", ask: () => Promise.reject(new Error("no pass")) };
   return new Promise((resolve) => {
     let isRunning = true;
@@ -55,13 +57,16 @@ test("a wrapper's step works before next(), and fails the attempt after a suspen
     await next();
     await ctx.step("after", () => ran.push("after"));
   });
-  expect(end).toMatchObject({ code: endReasons.error.code, ...refusal("after next() had ended") });
+  expect(end).toMatchObject({
+    code: endReasons.error.code,
+    ...refusal("after next() had settled"),
+  });
   expect(ran).toEqual(["before"]);
 });
 
 test.each([undefined, () => 7])("a wrapper's wait does not outlast next() (%#)", async (run) => {
   const end = await attempt((ctx, next) => Promise.all([ctx.sleep("own", "1d"), next()]), run);
-  expect(end).toMatchObject(refusal("after next() had ended"));
+  expect(end).toMatchObject(refusal("after next() had settled"));
 });
 
 test("a wrapper cannot run the task inside a step", async () => {
