@@ -98,7 +98,7 @@ describe("a cluster on this machine", () => {
     await up.says(/skein worker --data \S+ --id /);
     const second = await skein("e", ["up", "--data", join(folder, "e"), "--port", "0"]);
     expect(second).toMatchObject({ code: 5 });
-    expect(second.stderr).toContain("works in");
+    expect(second.stderr).toContain("is already running in");
     const port = new URL(up.ready.url).port;
     const busy = await skein("f", ["up", "--data", join(folder, "f"), "--port", port]);
     expect(busy).toMatchObject({ code: 5 });
