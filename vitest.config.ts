@@ -12,7 +12,8 @@ const files = {
   /** The longest tests, which only `.ci/run release` runs. */
   longest: [
     "test/fleet/long-{film,machine-lost,upgrade,zones}.test.ts",
-    "test/fleet/{autoscale,drill,data/spread}.test.ts",
+    "test/fleet/{autoscale,drill,worker-lives,data/spread}.test.ts",
+    "test/operations/long-memory.test.ts",
     "bench/failover/world.test.ts",
   ],
   /** Repeated kills, lost machines, upgrades under load, and a chaos round for every nemesis. */

@@ -1,12 +1,13 @@
-/** Each policy runs in a closed loop with 10,000 seeds: 2,000 for each kind of load. */
+/** Each policy runs in a closed loop for each kind of load. */
 import { describe, expect, test } from "vitest";
 import { scalingTimes } from "../../src/autoscaler/times.ts";
 import { Random } from "../simulator/random.ts";
 import { loadKinds, loads, undoneShrinks, type LoadKind } from "./loads.ts";
 import { drawPool, runPool } from "./machine-model.ts";
 import { drawService, runService } from "./replica-model.ts";
+import { repeats } from "../tools/run-mode.ts";
 
-const seeds = 2_000;
+const seeds = repeats({ always: 400, release: 2_000 });
 const times = scalingTimes();
 
 /** Returns what the seeds did wrong, as "seed: promise". */
