@@ -105,7 +105,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     const page = await dashboard.page();
     await go(page, "/services/web");
     await versionOn(page, 2).getByText(markup).waitFor();
-    await page.getByRole("group", { name: "Whose output" }).getByText("v2").click();
+    await page.getByRole("group", { name: "Output source" }).getByText("v2").click();
     await page.getByRole("log").getByText(markup).first().waitFor();
     expect(await versionOn(page, 1).innerText()).toContain("env SECRET");
     expect(await page.content()).not.toContain("hunter2");
@@ -168,7 +168,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await page.getByRole("button", { name: "Scale" }).click();
     await page.getByLabel("At least").fill("2");
     await page.keyboard.press("Enter");
-    await page.getByText("must not be above").waitFor();
+    await page.getByText("must not exceed").waitFor();
     await page.getByLabel("At most", { exact: true }).fill("5");
     await page.keyboard.press("Enter");
     await page.getByText("0/2 (2..5)").waitFor();

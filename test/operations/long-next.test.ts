@@ -44,7 +44,7 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
     const line = `${serve} --dir . --npm -- npm start`;
     const url = await terminal.serve(line);
     await expectShop(url);
-    expect((await terminal.ok(line)).stderr).toContain("Nothing differs");
+    expect((await terminal.ok(line)).stderr).toContain("No changes");
 
     const stored = async () => {
       const { stdout } = await terminal.ok("du -sb --exclude slots .skein");
