@@ -20,8 +20,8 @@ const kind = (
 ): ErrorKind => ({ status, exit, retryable, title, hint });
 
 export const errorKinds = {
-  bad_request: kind(400, 2, false, "The request is malformed", "Correct the named field."),
-  bad_line: kind(400, 2, false, "A line of inputs is not JSON", "Send one JSON value per line."),
+  bad_request: kind(400, 2, false, "The request is malformed", "Correct the indicated field."),
+  bad_line: kind(400, 2, false, "An input line is not valid JSON", "Send one JSON value per line."),
   unauthorized: kind(
     401,
     4,
@@ -34,7 +34,7 @@ export const errorKinds = {
     4,
     false,
     "The token's role does not allow this",
-    "Ask an admin for a token with another role: `skein invite NAME --role ROLE`.",
+    "Ask an admin for a token with a different role: `skein invite NAME --role ROLE`.",
   ),
   forbidden_origin: kind(
     403,
@@ -43,28 +43,22 @@ export const errorKinds = {
     "The request came from another website",
     "Call the API from a program, not from another site.",
   ),
-  not_found: kind(
-    404,
-    3,
-    false,
-    "Not found",
-    "Check the id; `skein job list` shows what is there.",
-  ),
+  not_found: kind(404, 3, false, "Not found", "Check the id; `skein job list` lists the jobs."),
   archive_gone: kind(
     410,
     3,
     false,
-    "The job's records are gone from the archive",
-    "Restore the archive of this master from a backup, or submit the work again.",
+    "The job's records are missing from the archive",
+    "Restore this master's archive from a backup, or resubmit the work.",
   ),
   history_gone: kind(
     410,
     3,
     false,
-    "The history does not reach this moment",
-    "Ask for a later moment, or ask another master.",
+    "The requested time is outside the retained history",
+    "Specify a later time, or query another master.",
   ),
-  ambiguous: kind(409, 5, false, "The prefix matches several ids", "Give more characters."),
+  ambiguous: kind(409, 5, false, "The prefix matches several ids", "Use a longer prefix."),
   key_reused: kind(
     409,
     5,
@@ -99,14 +93,14 @@ export const errorKinds = {
     5,
     false,
     "This part was already sent with different bytes",
-    "Send the same bytes, or the next part.",
+    "Resend the same bytes, or send the next part.",
   ),
   part_gap: kind(
     409,
     5,
     false,
-    "A part before this one is missing",
-    "Send parts in order, from 0.",
+    "An earlier part is missing",
+    "Send parts in order, starting at 0.",
   ),
   payload_missing: kind(
     409,
@@ -137,37 +131,31 @@ export const errorKinds = {
     "Unknown Host header",
     "Use an address the master was started with (--allow-host adds one).",
   ),
-  invalid: kind(422, 2, false, "The request is invalid", "Correct the named field."),
-  unknown_queue: kind(422, 2, false, "There is no such queue", "Use one of the listed queues."),
+  invalid: kind(422, 2, false, "The request is invalid", "Correct the indicated field."),
+  unknown_queue: kind(422, 2, false, "Queue not found", "Use one of the listed queues."),
   unknown_dependency: kind(
     422,
     2,
     false,
     "A dependency does not exist",
-    "Submit the job it waits for first.",
+    "Submit the job that it depends on first.",
   ),
   request_poisonous: kind(
     422,
     70,
     false,
     "This request has already caused an internal error",
-    "Report it with the id; the same body is refused for a minute.",
+    "Report it with the request id. The same body is rejected for one minute.",
   ),
   overloaded: kind(
     429,
     9,
     true,
     "The cluster is overloaded",
-    "Try again after the time in Retry-After.",
+    "Retry after the delay in the Retry-After header.",
   ),
-  queue_full: kind(
-    429,
-    9,
-    true,
-    "The queue is full",
-    "Try again later, or raise the queue's limit.",
-  ),
-  internal: kind(500, 70, true, "Internal error in the master", "Report it with the id."),
+  queue_full: kind(429, 9, true, "The queue is full", "Retry later, or raise the queue's limit."),
+  internal: kind(500, 70, true, "Internal error in the master", "Report it with the request id."),
   data_unusable: kind(
     500,
     5,
@@ -179,22 +167,22 @@ export const errorKinds = {
     503,
     7,
     true,
-    "This master does not lead",
-    "Ask the leader; clients do so automatically. `skein master list` shows who leads.",
+    "This master is not the leader",
+    "Send the request to the leader; clients do so automatically. `skein master list` shows the leader.",
   ),
   stalled: kind(
     503,
     7,
     true,
-    "The journal does not answer",
-    "Try again, and check the master's disk.",
+    "The journal is not responding",
+    "Retry, and check the master's disk.",
   ),
   outcome_unknown: kind(
     503,
     7,
     true,
-    "It is not known yet whether this was done",
-    "Send the same request again with the same key.",
+    "The outcome of the request is unknown",
+    "Retry the request with the same key.",
   ),
   journal_full: kind(
     507,
@@ -207,28 +195,28 @@ export const errorKinds = {
     507,
     9,
     false,
-    "No worker has room for this",
-    "Add a worker, or free the results of a job with `skein data rm JOB`.",
+    "No worker has enough disk space",
+    "Add a worker, or free a job's results with `skein data rm JOB`.",
   ),
   unreachable: kind(
     503,
     7,
     true,
-    "No master answers",
+    "No master is reachable",
     "Start one with `skein up`, or set SKEIN_URL.",
   ),
   other_cluster: kind(
     502,
     7,
     false,
-    "The address does not have this cluster's key",
+    "The server's key does not match this cluster",
     "Check the address and the token.",
   ),
   not_yet: kind(
     409,
     5,
     false,
-    "A master is too old for this",
+    "A master is too old to support this",
     "Upgrade all masters. `skein master list` shows their versions.",
   ),
   worker_away: kind(
@@ -236,7 +224,7 @@ export const errorKinds = {
     7,
     true,
     "The worker that has this data is not connected",
-    "Try again; `skein worker list` shows whether it comes back.",
+    "Retry later; `skein worker list` shows whether it has reconnected.",
   ),
   wait_expired: kind(
     504,
@@ -258,14 +246,14 @@ export const errorKinds = {
     5,
     false,
     "The task could wait forever",
-    "Submit the job with `detached`, and let another job come `after` it.",
+    "Submit the job with `detached`, and schedule a follow-up job with `after`.",
   ),
   replay_diverged: kind(
     409,
     5,
     false,
-    "A replay took another branch than the first run",
-    "Declare the classes of the errors that the task catches, deploy, and retry the job.",
+    "A replay diverged from the original run",
+    "Declare the error classes that the task catches, deploy, and retry the job.",
   ),
   too_deep: kind(
     409,
@@ -279,8 +267,8 @@ export const errorKinds = {
     404,
     3,
     false,
-    "No service answers to this name",
-    "Start one with `skein serve FILE`; `skein service list` shows what is there.",
+    "Service not found",
+    "Start one with `skein serve FILE`; `skein service list` lists the services.",
   ),
   start_failed: kind(
     409,
@@ -300,22 +288,22 @@ export const errorKinds = {
     503,
     1,
     true,
-    "The service has no replica that takes calls",
-    "`skein why SERVICE` gives the reason.",
+    "The service has no ready replica",
+    "Run `skein why SERVICE` for the reason.",
   ),
   call_broken: kind(
     502,
     1,
     false,
-    "The replica ended while it had this call",
-    "If the call may be repeated, send it with an Idempotency-Key header.",
+    "The replica exited during the call",
+    "If the call is safe to retry, send it with an Idempotency-Key header.",
   ),
   call_timeout: kind(
     504,
     6,
     true,
-    "The replica did not answer in time",
-    "Look at `skein logs SERVICE`, or raise the limit: `skein service set SERVICE --timeout 5m`.",
+    "The replica did not respond in time",
+    "Check `skein logs SERVICE`, or raise the limit: `skein service set SERVICE --timeout 5m`.",
   ),
   // Worker sessions
   protocol_version: kind(426, 2, false, "No common protocol version", "Upgrade the older side."),
@@ -324,36 +312,36 @@ export const errorKinds = {
     5,
     false,
     "This worker belongs to another cluster",
-    "Give it a fresh data directory, or the right address.",
+    "Use a new data directory, or correct the address.",
   ),
   older_copy: kind(
     409,
     5,
     false,
-    "An older copy of the cluster's data was put back",
-    "Work submitted after the copy was made is lost: submit it again.",
+    "The cluster's data was replaced with an older copy",
+    "Work submitted after the copy was taken is lost. Resubmit it.",
   ),
   worker_id_in_use: kind(
     409,
     5,
     false,
-    "Another worker uses this id",
-    "Start one of them with another --id.",
+    "The worker id is already in use",
+    "Start one of them with a different --id.",
   ),
   // SDK
   inside_task: kind(
     422,
     2,
     false,
-    "connect() was called while a task's module was loaded",
-    "Define tasks in a module of their own, and call connect() in the program that imports it.",
+    "connect() was called while a task's module was loading",
+    "Define tasks in a separate module, and call connect() in the program that imports it.",
   ),
   app_failed: kind(
     422,
     1,
     false,
     "The worker cannot load its app",
-    "Correct the module that --app names.",
+    "Fix the module specified by --app.",
   ),
   bundle_failed: kind(
     422,
@@ -369,9 +357,9 @@ export const errorKinds = {
     "No module or app exports this task",
     "Export the task from the module that defines it.",
   ),
-  bad_input: kind(422, 2, false, "An input was refused", "Correct the input."),
-  task_failed: kind(422, 1, false, "A task failed", "Look at its error and log."),
-  usage: kind(400, 2, false, "The command line or a setting is wrong", "See --help."),
+  bad_input: kind(422, 2, false, "Invalid input", "Correct the input."),
+  task_failed: kind(422, 1, false, "A task failed", "Check its error and log."),
+  usage: kind(400, 2, false, "Invalid command line or setting", "See --help."),
 } as const satisfies Record<string, ErrorKind>;
 
 /** `skein explain CODE` says what each code means. */
@@ -393,19 +381,19 @@ export interface ErrorDetails {
   readonly job?: string;
   readonly bundle?: string;
   readonly files?: readonly CommandFile[];
-  /** With `unauthorized`: the token has ended or expired, so asking again is pointless. */
+  /** With `unauthorized`: the token was revoked or has expired, so retrying will not help. */
   readonly ended?: true;
-  /** The request came from a running task, and an operator can mend the cause. So the call waits and asks again. */
+  /** The request came from a running task, and an operator can fix the cause, so the call waits and retries. */
   readonly waits?: true;
   /** With `task_failed` from a call: what the function threw. The caller gets it as the cause. */
   readonly thrown?: Thrown;
   /** With `start_failed`: the version's program `ended`, was `not_ready`, or found `no_room`. */
   readonly failure?: string;
-  /** With `not_found` for a caller's id: what the archive lacks, so the job may exist after all. */
+  /** With `not_found` for a caller-assigned id: what is missing from the archive. The job may still exist. */
   readonly partial?: string;
-  /** If a call about a named job got no answer: the caller's id, with which an enqueue is safe to repeat. */
+  /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;
-  /** From `enqueueMany`: the jobs that may not be enqueued. */
+  /** From `enqueueMany`: the jobs that may not have been enqueued. */
   readonly failed?: readonly {
     readonly index: number;
     readonly id: string;
@@ -422,7 +410,7 @@ interface Thrown {
   readonly stack?: string;
 }
 
-/** The one error class. `message` says what and why; `hint` says what to do. */
+/** The class of all Skein errors. `message` describes the failure, and `hint` suggests a fix. */
 export class SkeinError extends Error {
   override readonly name = "SkeinError";
   /** The stable name of the error. Programs should test this, and not the message. */

@@ -25,7 +25,7 @@ test("Node is upgraded under a worker: it says so, and a sound one runs its work
 
   const held = run(cluster, "run", "--", "echo", "done");
   await until(async () =>
-    /^Worker old can start nothing now: .*node is gone/.test(await verdictOf(skein)),
+    /^Worker old can start nothing now: .*node no longer exists/.test(await verdictOf(skein)),
   );
   const { items } = await skein.client.jobs();
   // The worker's complaint is shown at once. The task that it gives back needs a commit first.
@@ -54,7 +54,7 @@ test.skipIf(!mayPlugIn)(
       "-c",
       "head -c 150000000 /dev/zero > $SKEIN_OUT/x",
     );
-    const said = "the master's disk has no room for its 143 MiB";
+    const said = "the master's disk has no space for its 143 MiB";
     await until(async () => (await verdictOf(skein)).includes(said));
     expect((await run(cluster, "run", "--", "echo", "another")).stdout).toBe("another\n");
     const id = (await skein.client.jobs()).items.find(({ state }) => state === "running")?.id ?? "";

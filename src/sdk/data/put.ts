@@ -15,18 +15,18 @@ import { Semaphore } from "./semaphore.ts";
 export interface PutOptions {
   /** The file's name. Defaults to the last part of its path, or to "file". */
   readonly name?: string | undefined;
-  /** The names of entries to leave out of a folder, at any depth, such as "node_modules". */
+  /** The names of entries to exclude from a directory, at any depth, such as "node_modules". */
   readonly without?: readonly string[] | undefined;
   /** Aborts the upload. */
   readonly signal?: AbortSignal | undefined;
-  /** Is called again and again while the bytes are hashed and sent. */
+  /** Called repeatedly while the bytes are hashed and sent. */
   readonly onProgress?: ((progress: PutProgress) => void) | undefined;
 }
 
 export interface PutProgress {
   readonly name: string;
   readonly step: "hashing" | "sending";
-  /** The bytes that this step has handled so far. */
+  /** The bytes processed so far in this phase. */
   readonly bytes: number;
   /** Undefined while the size is not known. */
   readonly size: number | undefined;
@@ -155,16 +155,16 @@ async function sendOnce(client: Client, source: Source, options: PutOptions): Pr
   // Nothing of the stream is used up yet, so a task can still wait for room.
   await client.checkUpload({ size: heldBytesMax + 1 }, { signal: options.signal });
   const hint =
-    "A stream cannot be sent twice. Put it again, or put a file, whose upload is repeated.";
+    "A stream cannot be replayed. Call put again, or put a file, whose upload is retried automatically.";
   const stored = await client
     .upload({ open, once: true }, { signal: options.signal })
     .catch((cause: unknown) => {
       if (bytes === 0 || !(cause instanceof SkeinError) || !cause.kind.retryable) throw cause;
-      const message = `The upload of ${name} broke off after ${bytes} bytes: ${cause.message}`;
+      const message = `The upload of ${name} was interrupted after ${bytes} bytes: ${cause.message}`;
       throw new SkeinError(cause.code, message, { cause, hint });
     });
   if (stored.hash === hash.digest("hex")) return stored;
-  throw new SkeinError("payload_differs", `${name} was damaged on its way to the cluster.`, {
+  throw new SkeinError("payload_differs", `${name} was corrupted during the upload.`, {
     hint,
   });
 }

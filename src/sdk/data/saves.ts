@@ -8,14 +8,14 @@ import { lineFor } from "./names.ts";
 
 /** What a task has saved with `ctx.checkpoint`. */
 export interface Saved<Value = unknown> {
-  /** The step that the task gave with the value. */
+  /** The checkpoint number that the task saved with the value. */
   readonly step: number;
   readonly value: Value;
 }
 
 /** `json` is the encoded value. */
 export async function save(client: Client, step: number, json: Uint8Array): Promise<void> {
-  await client.save(step, await lineFor(client, json, `The value of step ${step}`));
+  await client.save(step, await lineFor(client, json, `Checkpoint ${step}`));
 }
 
 export async function saved(client: Client): Promise<Saved | undefined> {

@@ -59,7 +59,7 @@ export class AttemptLogs {
   onGrown: (bytes: number) => void = () => {};
   readonly #o: Required<Omit<AttemptLogsOptions, "segmentBytes">>;
   readonly #open = new Map<string, AttemptLog>();
-  /** Logs are mostly read just after their end. And an attempt whose slot died may go on in another. */
+  /** Logs are mostly read just after their end. And an attempt whose slot died may continue in another. */
   #recent = {
     newer: new Map<string, AttemptLog>(),
     older: new Map<string, AttemptLog>(),
@@ -310,7 +310,7 @@ export class AttemptLogs {
       this.onGrown(await write);
       this.#failed = false;
     } catch (error) {
-      const text = "output of tasks cannot be written and is lost; look at the disk";
+      const text = "failed to write task output, which is being dropped; check the disk";
       if (!this.#failed) this.#o.log.error(text, { file, error });
       this.#failed = true;
     }
