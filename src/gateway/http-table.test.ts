@@ -263,7 +263,7 @@ describe("a response", () => {
   it.each([
     ["another protocol", "SSH-2.0-OpenSSH\r\n", "does not begin with a status line"],
     ["two lengths", ok("Content-Length: 2", "Transfer-Encoding: chunked"), "length twice"],
-    ["an unasked 101", head("HTTP/1.1 101 Switching"), "nobody asked for"],
+    ["an unasked 101", head("HTTP/1.1 101 Switching"), "unexpected 101"],
   ])("becomes a 502 that names the fault if it is %s", async (_, response, fault) => {
     const { status, json } = await ask((await answering(response)).port);
     expect([status, json()["detail"]]).toEqual([502, expect.stringContaining(fault)]);
@@ -316,7 +316,7 @@ describe("a client", () => {
     const ready = get("/.skein/ready");
     const client = new RawClient(port, ready);
     await client.gets("ready\n");
-    // The first response cannot be written, while Node goes on parsing the packet.
+    // The first response cannot be written, while Node keeps parsing the packet.
     client.send(
       ready +
         post("Content-Length: 2") +

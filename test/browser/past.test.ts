@@ -200,9 +200,9 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     const alert = page.getByRole("alert");
     await go(page, "/workers?at=2020-01-01T00:00:00Z");
     await alert.getByText(/history of .* begins/).waitFor();
-    await alert.getByText("Ask for a later moment").waitFor();
+    await alert.getByText("Specify a later time").waitFor();
     await go(page, then(`/jobs/${night.later}`));
-    await alert.getByText("after that moment").waitFor();
+    await alert.getByText("after the requested time").waitFor();
     await follow(page, "Show the current state");
     await page.getByRole("heading", { name: "upload" }).waitFor();
 
@@ -247,7 +247,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
   test("an event leads to its moment, and a task says what it waited for", async () => {
     const page = await dashboard.page();
     await go(page, "/events?filter=kind:queue.changed");
-    const paused = page.getByRole("row").filter({ hasText: "is paused" });
+    const paused = page.getByRole("row").filter({ hasText: "was paused" });
     await paused.getByRole("link", { name: "show the cluster at this time" }).click();
     await page.locator(".why-paused").waitFor();
     expect(atOf(page)).toMatch(/^\d+$/);

@@ -79,7 +79,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
         ["/", "stuck"],
         ["/services", "stuck"],
         [`/jobs/${version?.job}`, "of the service"],
-        ["/services/stuck", "Add a worker that has room"],
+        ["/services/stuck", "Add a worker with enough capacity"],
         ["/services/web", "v1 listens"],
       ] as const) {
         await go(page, path);
@@ -96,7 +96,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
   test("the overview leads to a service that has failed, though no job was ever submitted", async () => {
     const page = await dashboard.page();
     const attention = page.getByRole("region", { name: "Needs attention" });
-    await attention.getByRole("link", { name: /broken has no version that works/ }).click();
+    await attention.getByRole("link", { name: /broken has no working version/ }).click();
     await page.getByRole("heading", { level: 1, name: "broken" }).waitFor();
     await page.getByRole("region", { name: "Why" }).getByText("skein logs broken").waitFor();
   });
@@ -137,7 +137,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await dashboard.client.setService("shop", { env: { HOLD: "1" } });
     await page.getByText("v2 is being deployed: 1 of 2 replicas is ready").waitFor();
     await confirm(page, "Roll back", "Roll back to v1");
-    await versionOn(page, 2).getByText("taken back").waitFor();
+    await versionOn(page, 2).getByText("rolled back").waitFor();
     await page.getByRole("link", { name: "v2/0" }).waitFor({ state: "detached" });
     expect(await answerOf("/shop")).toBe("v1");
 
@@ -150,7 +150,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
 
     await page.getByRole("link", { name: "Events" }).click();
     await page.getByRole("group", { name: "Filter" }).getByText("Services").click();
-    const row = page.getByRole("row", { name: /shop goes back to v1/ }).first();
+    const row = page.getByRole("row", { name: /shop is rolling back to v1/ }).first();
     await row.getByRole("link", { name: "shop" }).click();
     await confirm(page, "Remove", "Remove shop");
     await page.getByRole("link", { name: "web", exact: true }).waitFor();

@@ -32,7 +32,7 @@ describe.skipIf(!mayRun)("masters that join (needs root and namespaces, and an e
   test("etcd refuses a client without a certificate", async () => {
     const url = readFileSync(join(atlas.dataDir, "journal"), "utf8").replace(/&cert.*/s, "");
     const words = ["journal", "move", url, "--data", join(cassini.home, "other")];
-    expect(outcomeOf(await cassini.skein(words))).toContain("no member of etcd can be used");
+    expect(outcomeOf(await cassini.skein(words))).toContain("no etcd member is usable");
   });
 
   test("a living master's name and another cluster's directory are refused, and cost no use", async () => {

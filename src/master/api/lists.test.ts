@@ -234,14 +234,15 @@ describe("a cursor", () => {
     const [job] = items(await jobs(""));
     const cursor = cursorOf(await jobs("label.n=1", { limit: "1" }));
     expect((await jobs("label.n=1", { cursor, limit: "2" })).status).toBe(200);
-    const other = "400 bad_request cursor: it belongs to another query. Use the same path, filter";
+    const other =
+      "400 bad_request cursor: the cursor belongs to a different query. Use the same path, filter";
     expect(problem(await jobs("label.n=2", { cursor }))).toContain(other);
     expect(problem(await jobs("label.n=1", { cursor, sort: "created" }))).toContain(other);
     expect(problem(await list("/v1/workers", { cursor }))).toContain(other);
     const tasks = `/v1/jobs/${String(job?.["id"])}/tasks`;
     expect(problem(await list(tasks, { filter: "label.n=1", cursor }))).toContain(other);
     for (const bad of ["AAAA", "ü", "-1", "x".repeat(5_000)]) {
-      expect(problem(await jobs("", { cursor: bad }))).toContain("not a valid cursor");
+      expect(problem(await jobs("", { cursor: bad }))).toContain("invalid cursor");
     }
   });
 
@@ -276,7 +277,7 @@ describe("a list is refused", () => {
 
   test("with fields that its items do not have", async () => {
     expect(problem(await list("/v1/workers", { fields: "id,stat" }))).toContain(
-      'fields: there is no field "stat" here. Did you mean state?',
+      'fields: unknown field "stat". Did you mean state?',
     );
   });
 });

@@ -105,7 +105,7 @@ test("a task that waits sleeps until its child has ended, and saying so twice ch
   expect((await viewOf(world, id)).asleep).toBe(1);
   await running(world, child);
   expect((await world.get("/v1/status")).json).toMatchObject({
-    verdict: "Healthy: 1 worker, 1 task running, 1 asleep.",
+    verdict: "Healthy: 1 worker, 1 task running, 1 sleeping.",
     slots: { used: 1 },
   });
   expect((await world.get("/metrics")).text).toContain("\nskein_tasks_asleep 1\n");
@@ -219,7 +219,7 @@ test("a skipped submit names the earlier job, and a retry does not replace a new
   const skip = { ...withSpec({ ...unique, overlap: "skip" }), inputs: [2] };
   expect((await world.post("/v1/jobs", skip)).json).toMatchObject({ id: newer, skipped: true });
   expect(said(await world.post(`/v1/jobs/${old}/retry`))).toBe(
-    `409 Job ${newer} has the same unique name, "ci/main", and has not ended.`,
+    `409 Job ${newer} has the same unique name, "ci/main", and has not finished.`,
   );
   expect(await jobsThat(world, "unique:ci/main state:unfinished")).toEqual([newer]);
 });

@@ -32,8 +32,8 @@ export function jobThen(state: State, ref: string): Job {
 }
 
 const leftOut =
-  "This list has the jobs that were unfinished at that moment or had ended recently. " +
-  "Jobs that had ended earlier are in the list without a moment.";
+  "This list contains the jobs that were unfinished at that time or had recently finished. " +
+  "Jobs that finished earlier appear in the current list.";
 
 export function jobsThen(
   state: State,
@@ -42,13 +42,9 @@ export function jobsThen(
 ): ListPage<JobView> {
   const listing = readJobsListing(query, wall);
   if (query.preview || listing.terms.some(({ field }) => field === "error")) {
-    throw new SkeinError(
-      "bad_request",
-      "A past moment does not have the inputs and errors of jobs.",
-      {
-        hint: "Leave out the moment, or else `preview` and the filter's term `error`.",
-      },
-    );
+    throw new SkeinError("bad_request", "Past states do not include job inputs or errors.", {
+      hint: "Omit either the point in time, or `preview` and the `error` filter term.",
+    });
   }
   const all = listing.terms.map((term) => withWholeIds(state, term));
   const { terms, states } = splitStates(all, jobStates);
