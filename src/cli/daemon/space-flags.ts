@@ -24,7 +24,7 @@ const spaces = {
     flag: "--archive",
     help: "disk space for finished jobs, which are kept for 30 days (default: 10 GB)",
     least: pastLimits.archiveBytesMin,
-    why: "results would be deleted before programs have read them",
+    why: "results would be deleted before clients have read them",
   },
   databaseMax: {
     flag: "--database-max",

@@ -71,7 +71,7 @@ export interface Versions {
 
 export function checkVersions({ own, cluster, masters, workers }: Versions): Finding {
   if (own.protocol !== cluster.protocol) {
-    const what = `this program speaks protocol ${own.protocol}, the cluster ${cluster.protocol}`;
+    const what = `this client speaks protocol ${own.protocol}, the cluster ${cluster.protocol}`;
     const todo = `Install Skein ${cluster.version} here (see docs/fleet.md), or upgrade the cluster.`;
     return bad("versions", what, "The protocols are incompatible.", todo);
   }
@@ -103,7 +103,7 @@ export function checkWorkerReach(
   if (refused.length > 0) {
     const what = `${listed(refused.map(({ id }) => id))} cannot be reached from here`;
     const why = refused.map((one) => `${one.id}: ${one.why}`).join("\n");
-    const todo = "Open the port to the masters, which use it to detect a dead worker.";
+    const todo = "Allow the masters to reach this port. They use it to detect dead workers.";
     return warn("worker connections", what, why, todo);
   }
   return ok(

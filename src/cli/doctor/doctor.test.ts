@@ -255,7 +255,7 @@ const rows: readonly Row[] = [
     "another protocol",
     cluster.checkVersions({ ...versions, own: { version: "1.0.0", protocol: 2 } }),
     "bad",
-    "this program speaks protocol 2, the cluster 1",
+    "this client speaks protocol 2, the cluster 1",
   ],
   ["workers", reported.checkWorkers([worker], fakeStatus()), "ok", "1 active"],
   [

@@ -218,7 +218,7 @@ export function checkPort(port: number, owner: "nobody" | "skein" | "another"): 
 
 export function checkLoopback(trouble: string | undefined): Finding {
   if (trouble === undefined) return ok("loopback", "127.0.0.1 is reachable");
-  const why = "Masters, workers and this program talk over 127.0.0.1.";
+  const why = "Masters, workers and clients communicate over 127.0.0.1.";
   return bad("loopback", `127.0.0.1 is unreachable: ${trouble}`, why, "Check the firewall.");
 }
 

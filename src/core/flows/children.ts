@@ -72,7 +72,7 @@ export function checkChild(
 }
 
 export function gangCannotWait({ id }: Job): Refusal {
-  return refuse("cannot_wait", `The tasks of ${id} form a gang, and gang members cannot wait.`, {
+  return refuse("cannot_wait", `Job ${id} is a gang, and gang members cannot wait.`, {
     hint: "Run the gang from a parent task, and wait for other jobs in the parent.",
   });
 }

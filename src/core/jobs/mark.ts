@@ -30,7 +30,7 @@ export function markTask(turn: Turn, request: MarkTaskRequest): Answer {
   if (job.stopping !== null) return refuse("conflict", `Job ${job.id} is being stopped.`);
   if (job.gang) {
     const hint = "Cancel the job instead.";
-    return refuse("conflict", `The tasks of ${job.id} form a gang, and can only end together.`, {
+    return refuse("conflict", `Job ${job.id} is a gang, so its tasks can only end together.`, {
       hint,
     });
   }

@@ -136,13 +136,9 @@ export function resetTries(turn: Turn, job: Job, task: number): void {
 function checkAsk(turn: Turn, job: Job, task: number, ask: StepAsk): Refusal | undefined {
   if (!isWaitType(ask.type) && ask.type !== "stopped") return undefined;
   if (job.gang) {
-    return refuse(
-      "cannot_wait",
-      `The tasks of ${job.id} form a gang, and gang members cannot wait.`,
-      {
-        hint: "Invoke the gang from a parent task, and wait in the parent.",
-      },
-    );
+    return refuse("cannot_wait", `Job ${job.id} is a gang, and gang members cannot wait.`, {
+      hint: "Invoke the gang from a parent task, and wait in the parent.",
+    });
   }
   if (ask.type === "stopped") return undefined;
   if ("value" in ask) {

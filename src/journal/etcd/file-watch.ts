@@ -71,7 +71,9 @@ export class FileWatch {
       const text =
         "etcd is rejecting writes: its quota is exhausted, and it has raised the NOSPACE alarm.";
       const disarm = `etcdctl --endpoints=${hosts[0]} alarm disarm`;
-      return [{ kind: "file_full", text, todo: `Free space: ${defragment} && ${disarm}` }];
+      return [
+        { kind: "file_full", text, todo: `To reclaim space, run: ${defragment} && ${disarm}` },
+      ];
     }
     if (full.length === 0) return [];
     const shares = full.map(({ endpoint, share }) => `${hostOf(endpoint)} ${percent(share)}`);

@@ -181,7 +181,7 @@ export function refusedAtOpening(refusal: EtcdRefusal, { user, prefix }: EtcdPla
     return new JournalHalt("preflight", {
       what: `cannot create a journal under ${prefix} in etcd`,
       why: "its quota is exhausted",
-      todo: "Free space (etcdctl defrag, then etcdctl alarm disarm), or raise --quota-backend-bytes",
+      todo: "Free up space (etcdctl defrag, then etcdctl alarm disarm), or raise --quota-backend-bytes",
       cause: refusal,
     });
   }

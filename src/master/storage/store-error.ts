@@ -78,7 +78,7 @@ export function diskError(cause: unknown, what: string): StoreError {
   if (cause instanceof StoreError) return cause;
   const why = describeCause(cause);
   return isNoSpace(cause)
-    ? new StoreError("full", { what, why, todo: "Free space on this master's disk", cause })
+    ? new StoreError("full", { what, why, todo: "Free up space on this master's disk", cause })
     : new StoreError("failed", { what, why, todo: "Check this master's disk", cause });
 }
 

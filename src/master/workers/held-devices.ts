@@ -27,6 +27,6 @@ export function deviceReasons(loads: Loads, state: State, job: Job, task: number
     ({ isEnding, names }) => isEnding && job.amounts.some(([kind]) => Object.hasOwn(names, kind)),
   );
   if (!awaited) return [];
-  const text = `It is waiting for ${devicesText(awaited.names)} on worker ${held.id}, which an earlier task's process is using until it exits.`;
+  const text = `It is waiting for ${devicesText(awaited.names)} on worker ${held.id}. A process from an earlier task is still using the device.`;
   return [{ rule: "device", text, workers: [held.id] }];
 }

@@ -71,7 +71,8 @@ function adviceFor(text: string): string {
   const [, first, second] = (/^(\d+):(\d\d)$/.exec(text) ?? []).map(Number);
   if (second !== undefined) return `with units: ${first}h${second}m or ${first}m${second}s`;
   const [, number] = /^(\d+) *M$/.exec(text) ?? [];
-  if (number !== undefined) return `in minutes or days: ${number}m, or ${+number * 30}d for months`;
+  if (number !== undefined)
+    return `as ${number}m if you meant minutes, or as ${+number * 30}d if you meant months`;
   if (/\d *(?:mo|months?|y|yrs?|years?)\b|^P\d+[YM]/i.test(text)) {
     return "in days, such as 30d or 365d, because months and years differ in length";
   }

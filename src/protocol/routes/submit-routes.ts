@@ -27,7 +27,7 @@ const groupedSubmitSchema = z.strictObject({
 });
 
 const pass = z.string().optional().meta({
-  description: "The pass of the attempt that makes the request. Defaults to the request's token.",
+  description: "The calling attempt's pass. Defaults to the request's token.",
 });
 
 /** What a member says about its job is validated later, so that a bad member fails by itself. */

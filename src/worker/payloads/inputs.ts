@@ -169,7 +169,7 @@ export class InputResolver {
     return this.#requested({ path, method: "GET" }, signal, async (body) => {
       const bytes = await bytesIn(body);
       const found = createHash("sha256").update(bytes).digest("hex");
-      if (found !== hash) throw new Error(`payload ${hash} was received with hash ${found}`);
+      if (found !== hash) throw new Error(`payload hash mismatch: expected ${hash}, got ${found}`);
       return bytes;
     });
   }
@@ -336,8 +336,7 @@ export async function fetchPieces(
         await handle.write(chunk, 0, chunk.length, at);
         at += chunk.length;
       }
-      if (sum.digest("hex") !== hash)
-        throw new Error(`payload ${hash} was received with a different hash`);
+      if (sum.digest("hex") !== hash) throw new Error(`payload hash mismatch: expected ${hash}`);
     });
     if (answer.kind !== "ok") {
       const message = `A part of the command's stdin is not stored: ${answer.message}`;

@@ -198,7 +198,7 @@ const columnsOf = (isReplica: boolean): readonly Column<TaskView>[] => [
         <bdi dir="auto" title={message ?? ""}>
           {message?.split("\n", 1)[0] ??
             reason ??
-            (asleep ? "waiting for children or the store" : "")}
+            (asleep ? "waiting for child jobs or storage" : "")}
         </bdi>
       ) : (
         <bdi dir="auto">

@@ -69,7 +69,7 @@ export class LogDelivery {
   async begin(response: ResponseEvents): Promise<string | undefined> {
     if (await this.#ownWhole()) return undefined;
     const { from, worker, ran } = this.#o;
-    this.#why = `worker ${ran.worker || "?"}, which ran it, is unknown to this master`;
+    this.#why = `it ran on worker ${ran.worker || "?"}, which is unknown to this master`;
     if (worker !== undefined) {
       const workerLog = new WorkerLog(this.#context, this.#ask(worker));
       const problem = await workerLog.begun(response);

@@ -36,15 +36,11 @@ export async function handleGatewayBeat(
 ): Promise<RouteResponse<"gatewayBeat">> {
   const id = params.gateway;
   if (bearer.party !== "master" && !master.loop.peek((state) => idsFor(state, bearer.hash)(id))) {
-    throw new SkeinError(
-      "forbidden",
-      `The token of ${bearer.name} is not valid for gateway ${id}.`,
-      {
-        hint: bearer.shared
-          ? "That id has its own token. Start the gateway with another --id."
-          : `Start the gateway with --id ${bearer.name}.`,
-      },
-    );
+    throw new SkeinError("forbidden", `Token ${bearer.name} is not valid for gateway ${id}.`, {
+      hint: bearer.shared
+        ? "That id has its own token. Start the gateway with another --id."
+        : `Start the gateway with --id ${bearer.name}.`,
+    });
   }
   const heard = { id, beat, url: urlOf(master, beat, request.socket.remoteAddress ?? "") };
   const term = termOf(master);

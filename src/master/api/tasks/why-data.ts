@@ -85,7 +85,7 @@ export function roomText(
   }
   const most = `The most free space is on ${best.id}: ${sizeText(best.room.bytes)}.`;
   const todo =
-    "Free space with `skein data rm JOB`, add a worker with a larger disk or --data-max, or cancel the job.";
+    "Free up space with `skein data rm JOB`, add a worker with a larger disk or --data-max, or cancel the job.";
   return `${has}, which does not fit on any eligible worker. ${most} ${todo}`;
 }
 

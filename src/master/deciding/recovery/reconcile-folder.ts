@@ -146,7 +146,7 @@ function notTaken(first: number, last: number, why: string): JournalHalt {
   return new JournalHalt("head_went_back", {
     what: `the journal has lost batches ${first} to ${last}, which this master has, and they could not be appended again`,
     why,
-    todo: "Free space for the journal, then restart this master",
+    todo: "Free up space for the journal, then restart this master",
   });
 }
 

@@ -52,7 +52,7 @@ export function aboutSlowJournal({ about }: Finding, { journal }: Now): Advice[]
   const who = listed(about);
   const server = servers[journal.engine];
   const text = server
-    ? `Check the disks of ${server.name}, which holds the journal, and the network from ${who} to ${server.name}. One of them was probably slow.`
+    ? `The journal is stored in ${server.name}. Check its disks and its network connection to ${who}. One of them was probably slow.`
     : `Check what else writes to the journal's disk on ${who}. That disk was probably busy.`;
   return [say(text)];
 }
@@ -69,7 +69,7 @@ export function aboutSpace(finding: Finding, { own, journal, freeBytes }: Now): 
   const needed = Math.max(limits.diskReserveBytes, forJournal);
   const isShort = freeBytes !== undefined && freeBytes < needed && about.includes(own);
   const more = isShort ? `, which is ${sizeText(needed - freeBytes)} more than ${own} has now` : "";
-  return `Free space on the data directory's disk on ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
+  return `Free up space on the data directory's disk on ${listed(about)}. Skein needs ${sizeText(needed)} free${more}.`;
 }
 
 export function stepDown({ about }: Finding, { masters, leader }: Now): Advice[] {
@@ -99,7 +99,7 @@ export function aboutLeader(finding: Finding, now: Now): Advice[] {
   if (fate === "journal") {
     const server = servers[now.journal.engine];
     const text = server
-      ? `Check the logs of ${server.name}, which holds the journal. It probably ${server.outage}, or was unreachable.`
+      ? `The journal is stored in ${server.name}, so check its logs. It probably ${server.outage}, or was unreachable.`
       : `Check the system log on ${old} for errors on the journal's disk. That disk probably hung.`;
     return [say(text)];
   }
@@ -155,7 +155,7 @@ export function lossText({ about, fate }: Finding): string {
   if (fate === "silent") return lookAtMachine(about);
   if (fate !== "died")
     return `Check whether the machine running ${who} is reachable. It is probably powered off, hung or disconnected.`;
-  return `Check the log of ${who}. If the log ends without an error, the process was killed, possibly because it ran out of memory.`;
+  return `Check ${who}'s log. If the log ends without an error, the process was killed, possibly because it ran out of memory.`;
 }
 
 export function aboutFailing(

@@ -76,7 +76,7 @@ const table: Readonly<Record<KindName, Kind>> = {
     blocksTasks: true,
     remedy: (finding, now) => [
       say(
-        `Free space on or repair the disk of ${listed(finding.about)}. The master retries automatically.`,
+        `Repair the disk on ${listed(finding.about)}, or free up space there. The master retries automatically.`,
       ),
       ...stepDown(finding, now),
     ],
@@ -100,7 +100,7 @@ const table: Readonly<Record<KindName, Kind>> = {
   },
   ResultsWait: {
     sentence: (_, was) => `No master ${was} able to store the results of some tasks`,
-    remedy: () => [say("Free space on the masters' disks. The results will then be stored.")],
+    remedy: () => [say("Free up space on the masters' disks. The results will then be stored.")],
   },
   IdsForgotten: {
     sentence: (about, was) =>

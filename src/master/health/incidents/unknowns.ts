@@ -55,7 +55,7 @@ function unrecorded(findings: readonly Finding[]): string[] {
     one.kind === "DatabaseFull" ||
     (factsOf(one, "DiskFull").refusesSubmits ?? factsOf(one, "ArchiveTrouble").refusesSubmits);
   const isLeaderless = findings.some(({ kind }) => kind.startsWith("Leader"));
-  const whether = "Only your programs' logs can show whether any were sent.";
+  const whether = "Only your applications' logs can show whether any were sent.";
   return [
     ...(findings.some(refuses)
       ? [`The master rejected all submits during that time, and did not count them. ${whether}`]

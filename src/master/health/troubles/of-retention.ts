@@ -27,7 +27,7 @@ export function ofRetention(
   if (cut.length === 0) return [];
   const which = `${cut.length === 1 ? "queue" : "queues"} ${listed(cut)}`;
   const text =
-    `The archive is full at ${sizeText(bytesMax)}, so it retains the jobs of ${which} for only ${age(reachMs)}. ` +
+    `The archive has reached its ${sizeText(bytesMax)} limit, so jobs in ${which} are retained for only ${age(reachMs)}. ` +
     "After that, their ids no longer prevent duplicates.";
   const problem = warn(text, "skein queue set QUEUE --keep 1h", "/queues");
   return [asTrouble(problem, { name: "RetentionCut", about: "" })];

@@ -54,6 +54,6 @@ export async function checkRoom(dir: string, bytes: number): Promise<void> {
   throw new StoreError("full", {
     what: `The disk containing ${dir} is too small for the cluster checkpoint`,
     why: `it needs ${sizeText(needed)}, but only ${sizeText(bavail * bsize)} is free`,
-    todo: "Free space there, or give this master a larger disk",
+    todo: "Free up space there, or give this master a larger disk",
   });
 }

@@ -158,7 +158,7 @@ function decodeError({ code, why }: LogFailure): Error {
 
 function noRoom(): SkeinError {
   return new SkeinError("overloaded", "This master has no space for logs.", {
-    hint: "Free space on its disk. Workers retain task output, and push it once space is available.",
+    hint: "Free up space on its disk. Workers retain task output, and push it once space is available.",
     retryAfter: comeBackSeconds,
   });
 }

@@ -29,7 +29,7 @@ export interface Verdict {
 /** Stopping a systemd service signals all its processes. An attempt that fails then may run elsewhere. */
 export const interrupted: Verdict = {
   code: endReasons.drained.code,
-  reason: "its worker's system service was stopped while it was running",
+  reason: "its worker's systemd service was stopped while it was running",
   graceMs: 0,
   overSuccess: false,
 };

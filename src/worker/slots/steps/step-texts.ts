@@ -87,7 +87,7 @@ export function diverged({ step, what }: Gap, missing: string): SkeinError {
 }
 
 export function gapWarning({ step, what }: Gap): string {
-  return `The function checked for ${what} in the recorded error of the step ${quoted(step)}, which lacks it. ${gapAdvice}`;
+  return `The function checked for ${what} in the recorded error of the step ${quoted(step)}, but that was not recorded. ${gapAdvice}`;
 }
 
 const gapAdvice =

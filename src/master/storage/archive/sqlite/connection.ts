@@ -169,7 +169,7 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
   const code = sqliteExtendedCode(cause);
   const why = describeCause(cause);
   if (isSqliteNoSpace(cause, path)) {
-    const todo = "Free space on this master's disk";
+    const todo = "Free up space on this master's disk";
     return new StoreError("full", { what, why, todo, cause });
   }
   switch (sqliteCode(cause)) {
