@@ -1,4 +1,4 @@
-// The real SDK shares its submits and waits, against the real API.
+// The real SDK multiplexes its submits and waits, against the real API.
 
 import { hash } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
@@ -17,7 +17,7 @@ import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
 import { takeSeat } from "../src/sdk/flows/seats.ts";
 import { defineCommand, type Task } from "../src/sdk/index.ts";
 import { openNodeTransport, type NodeTransport } from "../src/sdk/node-transport.ts";
-import { SharedRequests } from "../src/sdk/sharing/shared-requests.ts";
+import { RequestMultiplexer } from "../src/sdk/multiplexing/multiplexer.ts";
 import { Skein } from "../src/sdk/skein.ts";
 
 const echo: Task<unknown, unknown> = defineCommand({ name: "echo", argv: ["cat"], stdin: "input" });
@@ -56,7 +56,7 @@ function program(
     return instead?.(request) ?? node.transport(request);
   };
   const client = createClient({ masters: [urlOf(world)], token, transport, retryMs, SubmitGroups });
-  new SharedRequests().add({ client });
+  new RequestMultiplexer().add({ client });
   return new Skein(client, async () => {});
 }
 

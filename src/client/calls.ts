@@ -1,4 +1,4 @@
-// Makes one call: chooses the master, retries, and gives up in time. Streams are opened through it too.
+// Makes one call: chooses the master, retries as retry.ts decides, and gives up in time. It also opens streams.
 //
 // - Every request is safe to retry. It is either idempotent or carries the same idempotency key on every try.
 // - A `not_leading` that names the leader redirects there. Any other `not_leading`, a failed connection, or
@@ -24,7 +24,6 @@ import { addresses } from "./paths.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import {
   asWaiting,
-  errorKinds,
   fromProblem,
   isFull,
   isOutage,
@@ -41,7 +40,8 @@ import {
   type TransportResponse,
 } from "./transport.ts";
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
-import { retryDelayMs, onAbort, pause, abortReason, type Patience } from "./wait.ts";
+import { backoffMs, clientRetries, failsOver, isRetryable } from "./retry.ts";
+import { onAbort, pause, abortReason, type Patience } from "./wait.ts";
 
 /** The options that every call of a client takes. */
 export interface CallOptions {
@@ -94,8 +94,6 @@ export interface CallerOptions {
 
 const silenceMsDefault = 15_000;
 const retryMsDefault = 30_000;
-/** Retrying rarely fixes an internal error. */
-const internalTriesMax = 2;
 
 /** Redirects to follow before backing off, in case masters name each other as leader. */
 const hopsMax = 3;
@@ -187,11 +185,12 @@ export class Caller {
         [begin, tries] = [performance.now(), 0];
         continue;
       }
-      const isEndless = isPatient && (this.#patience ? isOutage(error) : elsewhere.has(error.code));
-      if (!isEndless && !worthAnotherTry(error.code, tries)) throw error;
+      const isEndless = isPatient && (this.#patience ? isOutage(error) : failsOver(error.code));
+      if (!isEndless && !isRetryable(error, clientRetries, tries)) throw error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
-      const waitMs = atOnce ? 0 : (tried.waitMs ?? this.#waitMs(error, tries));
+      const { size } = this.#masters;
+      const waitMs = atOnce ? 0 : (tried.waitMs ?? backoffMs(error, clientRetries, tries, size));
       if (isEndless) begin = performance.now();
       const spentMs = performance.now() - begin;
       // A long poll notices a dropped connection only after its wait, which must not use up the retries.
@@ -360,18 +359,8 @@ export class Caller {
     if (leader !== undefined && this.#masters.follow(master, leader)) {
       return { ok: false, error, followed: true };
     }
-    if (elsewhere.has(error.code)) this.#masters.leave(master);
+    if (failsOver(error.code)) this.#masters.leave(master);
     return { ok: false, error };
-  }
-
-  #waitMs(error: SkeinError, tries: number): number {
-    const { size } = this.#masters;
-    if (elsewhere.has(error.code) && (tries + 1) % size !== 0) return 0;
-    const { retryAfter } = error.details;
-    const rounds = Math.floor(tries / size);
-    // A standby cannot know when there will be a leader, so its Retry-After is ignored.
-    if (retryAfter === undefined || error.code === "not_leading") return retryDelayMs(rounds);
-    return Math.max(retryAfter * 1_000, retryDelayMs(tries));
   }
 }
 
@@ -415,9 +404,6 @@ const unguarded: Guard = {
   unlink: () => {},
 };
 
-/** Errors after which another master may succeed. */
-const elsewhere: ReadonlySet<ErrorCode> = new Set(["not_leading", "unreachable", "stalled"]);
-
 type Tried<T> =
   | { readonly ok: true; readonly value: T }
   | {
@@ -432,11 +418,6 @@ type Tried<T> =
       /** The transport did not send the token to this address. */
       readonly refusal?: { readonly master: string; readonly error: SkeinError };
     };
-
-function worthAnotherTry(code: ErrorCode, tries: number): boolean {
-  if (code === "internal") return tries + 1 < internalTriesMax;
-  return errorKinds[code].retryable && code !== "wait_expired";
-}
 
 function gaveUp(error: SkeinError, tries: number, spentMs: number): SkeinError {
   const seconds = (spentMs / 1_000).toFixed(1);

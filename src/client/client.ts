@@ -45,7 +45,7 @@ export interface ClientOptions extends Looking, Omit<CallerOptions, "transport">
    * default. Two clients must never use the same id at the same time.
    */
   readonly clientId?: string | undefined;
-  /** Lets small submits share requests. The SDK passes the class, so that short commands do not load it. */
+  /** Batches small submits. The SDK passes the class, so that short commands do not load it. */
   readonly SubmitGroups?: typeof SubmitGroups | undefined;
 }
 

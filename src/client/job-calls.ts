@@ -46,6 +46,7 @@ import { outcomesType, pathOf, addresses } from "./paths.ts";
 import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
 import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
 import type { TransportResponse } from "./transport.ts";
+import { jobLineParser } from "./wait-stream.ts";
 import { abortReason } from "./wait.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
 
@@ -169,7 +170,7 @@ const bulkMs = 24 * 3_600_000;
 const streamSilenceMs = 45_000;
 
 export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups) {
-  return {
+  const calls: Pick<JobClient, "submit" | "submitJobs" | "part" | "close" | "cancelJob"> = {
     submit: async (submit, options = {}) => {
       const { waitMs } = options;
       if (options.signal?.aborted) throw abortReason(options.signal);
@@ -184,7 +185,8 @@ export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: Submi
         try {
           return await ask("submit", keyed, options);
         } catch (error) {
-          if (options.cancelOnAbort && options.signal?.aborted) await revoke(ask, keyed);
+          if (options.cancelOnAbort && options.signal?.aborted)
+            await revoke(calls, submit, { requestKey: key, traceparent });
           throw error;
         }
       };
@@ -200,17 +202,23 @@ export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: Submi
       return ask("part", { params: { job, part }, query, lines: body }, options);
     },
     close: (job, body = {}, options) => ask("close", { params: { job }, json: body }, options),
-  } satisfies Partial<JobClient>;
+    cancelJob: (job, body = {}, options) =>
+      ask("cancelJob", { params: { job }, json: body }, options),
+  };
+  return calls;
 }
 
 /** Cancels the job of an aborted submit. Resubmitting with the same key finds the job or creates it. */
-async function revoke(ask: AskRoute, request: AskRequest<"submit">): Promise<void> {
-  const options = { retryMs: 5_000 };
+export async function revoke(
+  client: Pick<JobClient, "submit" | "cancelJob">,
+  submit: SubmitInput | LinesSubmit,
+  { requestKey, traceparent }: SubmitOptions,
+): Promise<void> {
+  const retryMs = 5_000;
   try {
-    const job = await ask("submit", { ...request, query: {}, waitMs: 0 }, options);
+    const job = await client.submit(submit, { requestKey, traceparent, retryMs });
     if (job.skipped) return;
-    const json = { reason: "its client aborted the submit" };
-    await ask("cancelJob", { params: { job: job.id }, json }, options);
+    await client.cancelJob(job.id, { reason: "its client aborted the submit" }, { retryMs });
   } catch {
     // Best effort: the caller gets the abort error whether or not the cluster is reachable.
   }
@@ -237,8 +245,6 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
       const { waitMs } = options;
       return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);
     },
-    cancelJob: (job, body = {}, options) =>
-      ask("cancelJob", { params: { job }, json: body }, options),
     retryJob: (job, { fromStart, again, from, later, ...options } = {}) =>
       keys.use(options.signal, (key) =>
         ask("retryJob", { params: { job }, json: { fromStart, again, from, later }, key }, options),
@@ -321,7 +327,7 @@ export function streamCalls(caller: Caller) {
   } satisfies Partial<JobClient>;
 }
 
-// ── calls that many submits or waits share ───────────────────────────────────────────────
+// ── calls that batch many submits or waits ───────────────────────────────────────────────
 
 export interface GroupOptions extends CallOptions {
   /** How long the master waits for the jobs to end, in milliseconds. Defaults to 0. */
@@ -331,14 +337,14 @@ export interface GroupOptions extends CallOptions {
 /** Both calls yield the lines that have arrived together. They throw if the response is cut off. */
 export interface GroupClient {
   /**
-   * Submits small jobs, and tells of each when it is stored and when it ends. Give each a key.
-   * A function gives the body anew for each try.
+   * Submits small jobs, and reports when each is stored and when it ends. Give each a key.
+   * If `body` is a function, it is called for each try.
    */
   submitGroup(
     body: RouteBody<"submitJobs"> | (() => RouteBody<"submitJobs">),
     options?: GroupOptions,
   ): AsyncGenerator<readonly JobLine[], void, undefined>;
-  /** Tells of each of these jobs when it has ended. */
+  /** Reports each of these jobs when it ends. */
   waitJobs(
     body: RouteBody<"waitJobs">,
     options?: GroupOptions,
@@ -367,14 +373,10 @@ export function groupCalls(caller: Caller): GroupClient {
       streams: true,
     };
     const { body } = await caller.call(request, options, async (response) => response);
-    const decoder = new TextDecoder();
-    let rest = "";
+    const parse = jobLineParser();
     for await (const chunk of body) {
-      const text = rest + decoder.decode(chunk, { stream: true });
-      const end = text.lastIndexOf("\n");
-      rest = text.slice(end + 1);
-      // Responses are trusted and not validated.
-      if (end >= 0) yield JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[];
+      const parsed = parse(chunk);
+      if (parsed.length > 0) yield parsed;
     }
   }
   return {

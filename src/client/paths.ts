@@ -13,10 +13,10 @@ type Address<Name extends RouteName> = readonly [
 export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["path"] } = {
   enqueue: "/v1/enqueue",
   namedJob: "/v1/tasks/:task/jobs/:id",
-  namedResults: "/v1/results",
+  waitJobs: "/v1/jobs:wait",
   deleteJob: "/v1/jobs/:job",
 };
-type ProducerRoute = "enqueue" | "namedJob" | "namedResults" | "deleteJob";
+type ProducerRoute = "enqueue" | "namedJob" | "waitJobs" | "deleteJob";
 
 /** The method and the path of every route of the HTTP API, by name. */
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {

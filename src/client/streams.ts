@@ -10,7 +10,8 @@ import type * as OutcomeStream from "../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { TransportResponse } from "./transport.ts";
-import { retryDelayMs, pause, abortReason } from "./wait.ts";
+import { retryDelayMs } from "./retry.ts";
+import { pause, abortReason } from "./wait.ts";
 
 /** Any outcome record except the heartbeat. */
 export type OutcomeEvent = Exclude<OutcomeStream.OutcomeRecord, { kind: "pulse" }>;

@@ -1,11 +1,12 @@
-// Lets the small submits of a busy client share requests. A few submits at a time go out alone and at once.
-// These groups answer with whole views, and 0.6.0 understands them. The SDK's own are in sdk/sharing.
+// Encodes and sends the small submits of a busy client in groups. A few concurrent submits are not batched. The
+// response has complete job views, and masters of 0.6.0 support it. The SDK's encoding is in sdk/multiplexing.
 //
-// A group is tried only once. Whatever it does not confirm is sent again alone, with the same key and the same
-// bytes, so it creates no second job (K8). Retries, redirects and errors thus stay those of a single submit.
+// A group is tried only once. A submit that it does not confirm is resent individually, with the same key and the
+// same bytes, so it creates no second job (K8). Retries, redirects and errors thus remain those of a single submit.
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { Answer, AskRequest, AskRoute, RouteBody } from "./ask.ts";
+import { Batcher } from "./batcher.ts";
 
 /** Further submits are grouped while this many are unanswered. */
 const aloneMax = 8;
@@ -24,11 +25,25 @@ export interface SubmittedGroup<View> {
   readonly items: readonly { readonly job?: View; readonly problem?: unknown }[];
 }
 
+interface Member {
+  readonly submit: Grouped;
+  readonly done: (job: Job | undefined) => void;
+}
+
 export class SubmitGroups {
   readonly #ask: AskRoute;
   #unanswered = 0;
-  #group: { readonly submit: Grouped; readonly done: (job: Job | undefined) => void }[] = [];
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  readonly #batcher = new Batcher<Member>({
+    inFlightMax: Infinity,
+    sizeMax: groupMax,
+    sizeOf: () => 1,
+    countMax: () => groupMax,
+    schedule: (flush) => {
+      const timer = setTimeout(flush, gatherMs);
+      return () => clearTimeout(timer);
+    },
+    send: (group, release) => void this.#send(group, release),
+  });
   /** False once a master has shown that it is too old for groups. */
   #isOffered = true;
 
@@ -50,15 +65,11 @@ export class SubmitGroups {
 
   #join(submit: Grouped): Promise<Job | undefined> {
     return new Promise((done) => {
-      if (this.#group.push({ submit, done }) === groupMax) void this.#send();
-      else this.#timer ??= setTimeout(() => void this.#send(), gatherMs);
+      if (this.#batcher.add({ submit, done }) === groupMax) this.#batcher.flush();
     });
   }
 
-  async #send(): Promise<void> {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
-    const group = this.#group.splice(0);
+  async #send(group: readonly Member[], release: () => void): Promise<void> {
     const json = { submits: group.map(({ submit }) => submit) };
     let jobs: readonly (Job | undefined)[] = [];
     try {
@@ -67,6 +78,7 @@ export class SubmitGroups {
     } catch (error) {
       if (error instanceof SkeinError && error.code === "not_found") this.#isOffered = false;
     }
+    release();
     for (const [i, { done }] of group.entries()) done(jobs[i]);
   }
 }

@@ -1,4 +1,4 @@
-// Abortable waits, and the backoff between retries.
+// Abortable waits.
 
 import type { SkeinError } from "../protocol/errors.ts";
 
@@ -9,6 +9,9 @@ export interface Patience {
   /** Called with a sentence each time that a request fails due to an outage. */
   failed(cause: string): void;
 }
+
+/** A timer of more than this fires immediately. */
+export const timerMsMax: number = 2 ** 31 - 1;
 
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */
 export function pause(ms: number, signal?: AbortSignal): Promise<void> {
@@ -31,11 +34,6 @@ export function pause(ms: number, signal?: AbortSignal): Promise<void> {
 export function abortReason(signal: AbortSignal): Error {
   const reason: unknown = signal.reason;
   return reason instanceof Error ? reason : new Error("aborted", { cause: reason });
-}
-
-/** Exponential with full jitter, from 50 ms up to 2 s. */
-export function retryDelayMs(tries: number): number {
-  return Math.ceil(Math.random() * Math.min(2_000, 50 * 2 ** Math.min(tries, 10)));
 }
 
 /**

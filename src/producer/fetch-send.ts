@@ -1,34 +1,50 @@
 // Sends one try of a request with `fetch`, and chooses the address for the next (I6).
 //
 // - A standby names the leader. The next try goes there if it is one of the given addresses, or if both are on
-//   this machine. Any other could be out of reach behind a proxy, and without a pin nothing would prove whose it is.
-// - Any other failure that another master may not have moves on to the next address.
-// - An address that is silent is left after a while, which grows with each silence in a row. So a machine that
-//   is off does not use up a call's time, and a slow master still gets to answer.
+//   this machine. Any other could be unreachable behind a proxy, and without a pin it cannot be authenticated.
+// - Any other error that fails over moves on to the next address.
+// - A silent address is abandoned after a timeout, which doubles with each consecutive one. So a machine that is
+//   off does not use up a call's time, and a slow master still gets to respond.
 // - No redirect is followed.
 
-import { atLimit, type NamedRequest, type Send } from "../client/named/tries.ts";
+import { atLimit, type NamedRequest } from "../client/named/tries.ts";
+import { producerPaths } from "../client/paths.ts";
+import { failsOver } from "../client/retry.ts";
+import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
 import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { isPlainLoopback, type Place } from "./place.ts";
 
 const silenceMs = 1_500;
-/** Frameworks such as Next.js would otherwise keep the answer to a read. */
+/** Frameworks such as Next.js would otherwise cache the response to a read. */
 const always = { redirect: "manual", cache: "no-store" } as const;
-const elsewhere: readonly ErrorCode[] = ["not_leading", "unreachable", "stalled"];
 
-export function sendByFetch({ origins, token }: Place): Send {
+/** With `onLines`, the response is a stream. */
+export type FetchSend = (
+  request: NamedRequest,
+  signal: AbortSignal,
+  onLines?: OnLines,
+) => Promise<unknown>;
+
+export function openWaitBy(send: FetchSend): OpenWait {
+  return async (body, { waitMs, signal }, onLines) => {
+    const path = `${producerPaths.waitJobs}?wait=${waitMs}`;
+    await send({ method: "POST", path, body: JSON.stringify(body), waitMs }, signal, onLines);
+  };
+}
+
+export function sendByFetch({ origins, token }: Place): FetchSend {
   let turn = 0;
   /** A leader on this machine that a standby has named. */
   let learned: string | undefined;
   let silences = 0;
   const current = () => learned ?? origins[turn % origins.length] ?? "";
-  return async (request, signal) => {
+  return async (request, signal, onLines) => {
     const origin = current();
     const over = new AbortController();
     const ms = (request.waitMs ?? 0) + silenceMs * 2 ** Math.min(silences, 5);
     const forget = atLimit({ ms, signal }, () => over.abort());
     try {
-      const answer = await exchange(origin, token, request, over.signal);
+      const answer = await read(origin, await open(origin, token, request, over.signal), onLines);
       silences = 0;
       return answer;
     } catch (thrown) {
@@ -39,7 +55,7 @@ export function sendByFetch({ origins, token }: Place): Send {
         thrown instanceof SkeinError ? thrown : unreachable(origin, thrown, over.signal);
       const isForeign = origin === learned && error.code === "unauthorized";
       // Of several calls that fail at one address, only the first moves on.
-      if (origin === current() && (isForeign || elsewhere.includes(error.code))) {
+      if (origin === current() && (isForeign || failsOver(error.code))) {
         const { leader = "" } = error.details;
         const isGiven = leader !== origin && origins.includes(leader);
         turn = isGiven ? origins.indexOf(leader) : turn + 1;
@@ -52,15 +68,21 @@ export function sendByFetch({ origins, token }: Place): Send {
   };
 }
 
-async function exchange(origin: string, token: string, request: NamedRequest, signal: AbortSignal) {
+function open(origin: string, token: string, request: NamedRequest, signal: AbortSignal) {
   const { method, path, body = null, key } = request;
   const headers: Record<string, string> = { authorization: `Bearer ${token}` };
   if (body !== null) headers["content-type"] = "application/json";
   if (key !== undefined) headers["idempotency-key"] = key;
-  const response = await fetch(origin + path, { method, headers, body, signal, ...always });
-  const text = await response.text();
+  return fetch(origin + path, { method, headers, body, signal, ...always });
+}
+
+async function read(origin: string, response: Response, onLines: OnLines | undefined) {
   const { ok, status } = response;
-  const isJson = /json/.test(response.headers.get("content-type") ?? "");
+  const type = response.headers.get("content-type") ?? "";
+  if (ok && onLines && response.body && /ndjson/.test(type))
+    return readLines(response.body, onLines);
+  const text = await response.text();
+  const isJson = /json/.test(type);
   const json = isJson ? JSON.parse(text) : undefined;
   if (ok && isJson) return json;
   const retryAfter = Number(response.headers.get("retry-after")) || undefined;
@@ -69,12 +91,24 @@ async function exchange(origin: string, token: string, request: NamedRequest, si
   }
   // This came from a proxy, or from another program on that port.
   const detail = `${origin} answered with status ${status}, and not as a master does.`;
-  const code = status === 413 ? "too_large" : status === 429 ? "overloaded" : "unreachable";
+  // A proxy may allow only the routes that it knows. The waits then fall back to long polls.
+  const isBlocked = onLines && [403, 404, 405].includes(status);
+  const code = isBlocked ? "not_found" : (proxyCodes[status] ?? "unreachable");
   throw fromProblem(
     { code, detail, hint: "Check SKEIN_URL, and the proxy if there is one." },
     retryAfter,
   );
 }
+
+async function readLines(body: ReadableStream<Uint8Array>, onLines: OnLines): Promise<void> {
+  const [reader, parse] = [body.getReader(), jobLineParser()];
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    const lines = parse(next.value);
+    if (lines.length > 0) onLines(lines);
+  }
+}
+
+const proxyCodes: Readonly<Record<number, ErrorCode>> = { 413: "too_large", 429: "overloaded" };
 
 /** The usual advice for these errors is meant for the command line. */
 const hints: Readonly<Record<string, string>> = {

@@ -1,11 +1,11 @@
 import { runInNewContext } from "node:vm";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { requestJobsMax } from "../client/named/enqueues.ts";
-import { sharedResultsMax } from "../client/named/shared-results.ts";
+import { waitJobsMax } from "../client/wait-multiplexer.ts";
 import { formatToken, newToken } from "../protocol/access/token.ts";
 import { SkeinError, toProblem, type ErrorCode, type ErrorDetails } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
-import { createProducer, type NamedResultOptions, type ProducerOptions } from "./index.ts";
+import { createProducer, type ProducerOptions } from "./index.ts";
 
 interface Sent {
   readonly origin: string;
@@ -33,6 +33,8 @@ const silent: Answer = ({ signal }) =>
   new Promise((_, reject) => signal.addEventListener("abort", () => reject(new Error("aborted"))));
 const broken: Answer = () =>
   Promise.reject(new TypeError("fetch failed", { cause: new Error("reset") }));
+/** Masters of 0.7.0 reject a wait by name, so that `result` falls back to long polls. */
+const older = refusing("forbidden");
 const json = (value: unknown) => () => Response.json(value);
 
 /** The last answer repeats. */
@@ -361,9 +363,9 @@ describe("a job", () => {
       };
     const running = json({ jobId: "j", state: "running" });
     const done = json({ jobId: "j", state: "succeeded", result: 4 });
-    const answers = [after(20_000, running), after(19_990, broken), broken, running, done];
+    const answers = [older, after(20_000, running), after(19_990, broken), broken, running, done];
     expect(await ended(producer(answers, { callTimeout: "1s" }).job("t", "1").result())).toBe(4);
-    const late = producer([after(300, running)])
+    const late = producer([older, after(300, running)])
       .job("t", "1")
       .result({ timeout: 300 });
     sent = [];
@@ -376,76 +378,90 @@ describe("a job", () => {
       state: "failed",
       error: { name: "Declined", message: "no" },
     });
-    const error = await ended(producer([failed]).job("t", "1").result());
+    const error = await ended(producer([older, failed]).job("t", "1").result());
     expect(error).toMatchObject({ code: "task_failed", cause: { name: "Declined" } });
   });
 
   test("that gets no answer is unreachable for a read, and unknown for a change", async () => {
     const job = producer([broken]).job("t", "1");
     expect(await ended(job.view())).toMatchObject({ code: "unreachable" });
+    expect(await ended(job.result())).toMatchObject({ code: "unreachable" });
     expect(await ended(job.send("paid", 1))).toMatchObject({ code: "outcome_unknown" });
   });
 });
 
-describe("calls for results that begin together", () => {
-  const running = { jobId: "j", state: "running" };
-  const done = (result: unknown) => ({ jobId: "j", state: "succeeded", result });
-  const failed = { jobId: "j", state: "failed", error: { name: "Declined", message: "no" } };
-  const alone: Answer = ({ line }) => Response.json(done(`alone ${line.split("/")[5]}`));
-  const asked = () => sent.map(({ jobs }) => jobs.map(({ id }) => id).join());
-  function results(answers: Answer[], ids: string[], options: NamedResultOptions[] = []) {
-    const jobs = producer(answers);
-    const calls = ids.map((id, i) => jobs.job("t", id).result(options[i]));
-    return ended(Promise.all(calls.map((call) => call.catch((error) => error.code ?? error.name))));
+describe("waits for results", () => {
+  const opened = { kind: "opened", stream: "s", tookOver: false };
+  const lineOf = (job: unknown, result: unknown) => {
+    return { kind: "result", job, item: { jobId: "j", state: "succeeded", result } };
+  };
+  const ndjson = (body: string | ReadableStream) =>
+    new Response(body, { headers: { "content-type": "application/x-ndjson" } });
+  const textOf = (...lines: object[]) => lines.map((line) => `${JSON.stringify(line)}\n`).join("");
+  const all: Answer = ({ jobs }) => ndjson(textOf(opened, ...jobs.map((j) => lineOf(j, j.id))));
+  function results(answers: Answer[], ids: string[], options: ProducerOptions = {}) {
+    const jobs = producer(answers, options);
+    const calls = ids.map((id) => jobs.job("t", id).result());
+    return ended(Promise.all(calls.map((call) => call.catch((error) => error.code))));
   }
 
-  test("share requests, and each gets its own end as soon as that is known", async () => {
-    const answers = [
-      json({ items: [running, done(2), running] }),
-      json({ items: [done(null), failed] }),
-    ];
-    expect(await results(answers, ["1", "2", "3"])).toEqual([null, 2, "task_failed"]);
-    expect(asked()).toEqual(["1,2,3", "1,3"]);
-  });
-
-  test("fill no request above the master's limit", async () => {
-    expect(sharedResultsMax).toBe(limits.namedResultsMax);
-    const ids = Array.from({ length: sharedResultsMax + 2 }, (_, i) => String(i));
-    const all: Answer = ({ jobs }) => Response.json({ items: jobs.map(({ id }) => done(id)) });
+  test("fill no request above the master's limits", async () => {
+    expect(waitJobsMax).toBe(limits.waitJobsMax);
+    const ids = Array.from({ length: waitJobsMax + 2 }, (_, i) => String(i));
     expect(await results([all], ids)).toEqual(ids);
-    expect(sent.map(({ jobs }) => jobs.length)).toEqual([sharedResultsMax, 2]);
+    expect(sent.map(({ jobs }) => jobs.length)).toEqual([waitJobsMax, 2]);
+    const long = ids.map((id) => id.padEnd(limits.callerIdCharsMax, "語"));
+    expect(await results([all], long)).toEqual(long);
+    for (const { body } of sent) expect(Buffer.byteLength(body)).toBeLessThan(1_000_000);
   });
 
-  const slow: Answer = async () => {
-    await new Promise((resolve) => setTimeout(resolve, 1_000));
-    return Response.json({ items: [running, running] });
+  const cut: Answer = ({ jobs }) => {
+    const chunks = [Buffer.from(`${textOf(opened, lineOf(jobs[0], "1"))}{"kind":"res`)];
+    return ndjson(
+      new ReadableStream({
+        pull: (out) => (chunks[0] ? out.enqueue(chunks.pop()) : out.error(new Error("reset"))),
+      }),
+    );
   };
 
-  test.each([
-    ["is refused", refusing("too_large")],
-    ["breaks", broken],
-    ["is never answered", silent],
-    ["is answered by a stranger", json(null)],
-    ["does not have their results", json({ items: [null, null] })],
-    ["has waited for a second", slow],
-  ])("ask alone if their request %s", async (_, first) => {
-    expect(await results([first, alone], ["1", "2"])).toEqual(["alone 1", "alone 2"]);
-    expect(asked()).toEqual(["1,2", "", ""]);
+  test("stay on one stream through a failover, and resend only the unfinished jobs", async () => {
+    const answers = [cut, refusing("not_leading"), broken, silent, all];
+    expect(await results(answers, ["1", "2"], { url: `${a},${b}` })).toEqual(["1", "2"]);
+    expect(sent.map(({ jobs }) => jobs.map(({ id }) => id).join())).toEqual(["1,2", ..."2222"]);
+    expect(sent[1]?.origin).toBe(b);
   });
 
-  test("go on when one of them is aborted", async () => {
-    const stop = new AbortController();
-    const aborting: Answer = () => {
-      stop.abort();
-      return Response.json({ items: [running, done(2)] });
-    };
-    const got = await results([aborting], ["1", "2"], [{ signal: stop.signal }]);
-    expect(got).toEqual([DOMException.ABORT_ERR, 2]);
-    expect(asked()).toEqual(["1,2"]);
+  test("find the leader behind an address that is silent", async () => {
+    const answer: Answer = (one) => (one.origin === a ? silent(one) : all(one));
+    expect(await results([answer], ["1"], { url: `${a},${b}` })).toEqual(["1"]);
   });
 
-  test("ask alone if sharing could outlast their timeout", async () => {
-    await results([alone], ["1", "2"], [{ timeout: "2s" }, { timeout: "2s" }]);
-    expect(asked()).toEqual(["", ""]);
+  test("give up during an outage after their own callTimeout, without a request each", async () => {
+    let isDown = true;
+    const jobs = producer([(one) => (isDown ? broken(one) : all(one))]);
+    const patient = jobs.job("t", "1").result({ callTimeout: "60s" });
+    expect(await ended(jobs.job("t", "2").result())).toMatchObject({ code: "unreachable" });
+    isDown = false;
+    expect(await ended(patient)).toBe("1");
+    expect(new Set(sent.map(({ line }) => line))).toEqual(
+      new Set(["POST /v1/jobs:wait?wait=25000"]),
+    );
+  });
+
+  test("end after their timeout and callTimeout if the master is silent", async () => {
+    const call = producer([silent]).job("t", "1").result({ timeout: "1s" });
+    expect(await ended(call)).toMatchObject({ code: "unreachable" });
+  });
+
+  test("do not mistake the late result of a replaced job for that of its retry", async () => {
+    const { readable, writable } = new TransformStream();
+    const writer = writable.getWriter();
+    const jobs = producer([() => ndjson(readable), silent, all]);
+    const before = jobs.job("t", "1").result();
+    await writer.write(Buffer.from(textOf(opened)));
+    const after = jobs.job("t", "1").result();
+    await writer.write(Buffer.from(textOf(lineOf({ task: "t", id: "1" }, "old"))));
+    await writer.close();
+    expect(await ended(Promise.all([before, after]))).toEqual(["old", "1"]);
   });
 });

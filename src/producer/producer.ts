@@ -1,8 +1,9 @@
-// Makes a producer, which decides at each call which way leads to the cluster.
+// Creates a producer, which decides on each call how to reach the cluster.
 //
-// A module that makes a producer is also loaded by builds, which have no variables, and by slots, whose
-// attempts each have a pass of their own. So nothing is read or remembered before a call.
+// A module that creates a producer is also loaded by builds, which have no environment variables, and by slots,
+// whose attempts each have their own pass. So nothing is read or cached before a call.
 
+import { waitBy } from "../client/named/named-job.ts";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
@@ -15,7 +16,7 @@ import type {
 import type { Duration } from "../protocol/data/duration.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
-import { sendByFetch } from "./fetch-send.ts";
+import { openWaitBy, sendByFetch, type FetchSend } from "./fetch-send.ts";
 import { findPlace, variable } from "./place.ts";
 
 /** The options of `createProducer`. */
@@ -84,11 +85,10 @@ export interface Producer<App = unknown> {
  * const { width } = await jobs.job("resize", id).result();
  */
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
-  let own: NamedJobs | undefined;
+  const own = ownConnection(options);
   const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
-    const found = options.skein ?? ofAttempt(options) ?? own;
-    if (found instanceof Promise) return act(await found);
-    return act(found ?? (own = new NamedJobs(sendByFetch(findPlace(options)))));
+    const found = options.skein ?? ofAttempt(options) ?? own();
+    return act(found instanceof Promise ? await found : found);
   };
   const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
     Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
@@ -114,6 +114,26 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
   };
   // Types do not cross the wire, so trust the app's definitions.
   return producer as unknown as Producer<App>;
+}
+
+/**
+ * Returns a function that provides the connection for a call.
+ *
+ * In Cloudflare's workerd, I/O and timers belong to the incoming request that started them, and are dropped when it
+ * ends. A batch or a stream that served several requests would hang once its first request has ended. So there, a
+ * connection serves only the calls of one run of the microtask queue, which never spans two requests. Only the
+ * choice of the master is kept, which is plain data.
+ */
+function ownConnection(options: ProducerOptions): () => NamedJobs {
+  let send: FetchSend | undefined;
+  let jobs: NamedJobs | undefined;
+  return () => {
+    if (jobs) return jobs;
+    send ??= sendByFetch(findPlace(options));
+    // Unlike `navigator.userAgent`, this global exists at every compatibility date.
+    if ("WebSocketPair" in globalThis) queueMicrotask(() => (jobs = undefined));
+    return (jobs = new NamedJobs(send, { wait: waitBy({ openWait: openWaitBy(send) }) }));
+  };
 }
 
 interface Slot {

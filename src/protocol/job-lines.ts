@@ -1,11 +1,12 @@
 // The lines of JSON with which POST /v1/jobs:submit?wait and POST /v1/jobs:wait answer. A response ends when
 // all its jobs have ended or its time is over. The client then asks again for the jobs that remain (E3).
 
+import type { CallerRef } from "./apps/caller-id.ts";
 import type { Problem } from "./errors.ts";
-import type { EndState, JobState } from "./model.ts";
+import type { EndState, JobState, TaskError } from "./model.ts";
 
-/** One line of a response that many submits or waits share. Later versions may add kinds. */
-export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | DroppedLine;
+/** One line of a response to a batch of submits or waits. Later versions may add kinds. */
+export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | ResultLine | DroppedLine;
 
 /** The job of a member is stored. `member` counts from 0. */
 export interface AcceptedLine {
@@ -37,6 +38,27 @@ export interface EndedLine {
   readonly state: EndState;
   /** All outcomes of a small job, as a base64 outcome stream. */
   readonly outcome?: string;
+}
+
+/** A wait for a named job. With `waits: false`, the master reports its current state instead. */
+export interface NamedWait extends CallerRef {
+  readonly waits?: false | undefined;
+}
+
+/** The response of GET /v1/tasks/:task/jobs/:id/result?plain=true. */
+export interface NamedResult {
+  readonly jobId: string;
+  readonly state: JobState;
+  readonly result?: unknown;
+  readonly error?: TaskError;
+}
+
+export interface ResultLine {
+  readonly kind: "result";
+  /** The entry of the request. */
+  readonly job: NamedWait;
+  /** Absent if the job is missing, or its result is large or unreadable. Request that job individually. */
+  readonly item?: NamedResult | undefined;
 }
 
 /** The master does not wait for this job. */

@@ -10,9 +10,9 @@ import { startLaptop, type Laptop } from "./laptop.ts";
 import { urlOfAddress } from "./address.ts";
 import { defaultDataDir, dialerFor, findToken, mayHaveJoined } from "./locate.ts";
 import { checkTokenIsWhole, parseMasters, type Environment, type Located } from "./locate.ts";
+import { RequestMultiplexer } from "./multiplexing/multiplexer.ts";
 import { openNodeTransport } from "./node-transport.ts";
 import { noticeOwnCluster } from "./own-cluster-notice.ts";
-import { SharedRequests } from "./sharing/shared-requests.ts";
 import { Skein } from "./skein.ts";
 
 /** The options of `connect`. */
@@ -95,7 +95,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     // Learn the other masters now, in case the named one dies. Ignore failure.
     const known = laptop ? undefined : await client.masters({ signal, retryMs: 0 }).catch(() => {});
     if (known) cluster.remember?.(known.items.map(({ address }) => address));
-    new SharedRequests().add({ client });
+    new RequestMultiplexer().add({ client });
     return new Skein(client, closeAll, { isOwnCluster: laptop !== undefined, onLater });
   } catch (error) {
     await closeAll();

@@ -30,7 +30,7 @@ import {
   type Outcome,
 } from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
-import { sharingOf } from "./sharing/sharing.ts";
+import { multiplexed } from "./multiplexing/registry.ts";
 import { parseDuration, type Duration } from "../protocol/policy/units.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
 
@@ -187,7 +187,7 @@ export class JobHandle<out Output> {
   async wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
     const { timeout, signal } = options;
     if (timeout === undefined) {
-      await sharingOf(this.#client)?.ended(this.id, signal);
+      await multiplexed(this.#client)?.wait(this.id, { signal });
       return this.#untilEnded(Infinity, { signal });
     }
     const ms = parseDuration(timeout);
@@ -198,7 +198,11 @@ export class JobHandle<out Output> {
     const timer = setTimeout(stop, Math.min(ms + graceMs, timerMsMax));
     const unlink = signal && onAbort(signal, () => over.abort(signal.reason));
     try {
-      const job = await this.#untilEnded(ms, { signal: over.signal });
+      const endAt = performance.now() + ms;
+      const waiting = { signal: over.signal, timeoutMs: ms };
+      // The poll below retries an outage for the rest of the timeout, and reports an abort.
+      await multiplexed(this.#client)?.wait(this.id, waiting).catch(() => {});
+      const job = await this.#untilEnded(endAt - performance.now(), { signal: over.signal });
       if (isEndState(job.state)) return job;
       throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`);
     } finally {
@@ -319,8 +323,8 @@ export class JobHandle<out Output> {
     { signal }: WaitOptions,
     atEnd: boolean,
   ): AsyncGenerator<OutcomeEvent, void, undefined> {
-    const ended = atEnd ? await sharingOf(this.#client)?.ended(this.id, signal) : undefined;
-    if (ended?.outcome !== undefined) {
+    const ended = atEnd ? await multiplexed(this.#client)?.wait(this.id, { signal }) : undefined;
+    if (ended !== "timeout" && ended?.outcome !== undefined) {
       this.#onEnd();
       return yield* recordsIn(ended.outcome);
     }

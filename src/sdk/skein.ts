@@ -32,7 +32,7 @@ import type { FunctionCallOptions } from "./services/call.ts";
 import type { Calling } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
-import type { Receipt } from "./sharing/sharing.ts";
+import type { Receipt } from "./multiplexing/registry.ts";
 import { checkNames } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";

@@ -1,16 +1,18 @@
-// Sends enqueues until each is answered or its call ends (I5).
+// Encodes and sends batches of enqueues, until each has a response or its call ends (I5).
 //
-// - One request is in flight at a time, and the jobs that come meanwhile share the next. So jobs arrive in the
-//   order of their calls, unless the leader asks for one to be sent again.
-// - Every job has an id, so sending it again is safe.
-// - The end of one call leaves the others of its request alone. A request is aborted when nobody waits for it.
-// - A request that is refused whole, as by a proxy's size limit, is sent again in halves. So no caller gets an
+// - One request is in flight at a time, and the jobs that arrive meanwhile form the next batch. So jobs reach the
+//   leader in the order of their calls, unless it asks for one to be resent.
+// - Every job has an id, so resending it is safe.
+// - The end of one call does not affect the rest of its batch. A request is aborted when nobody waits for it.
+// - A request that is rejected entirely, as by a proxy's size limit, is resent in halves. So no caller gets an
 //   error for the job of another.
 
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
+import { Batcher } from "../batcher.ts";
 import { producerPaths } from "../paths.ts";
+import { backoffMs, namedRetries } from "../retry.ts";
 import { abortReason, pause } from "../wait.ts";
-import { atLimit, isRetried, waitMsAfter, whyOver, type Limit, type Send } from "./tries.ts";
+import { atLimit, isRetried, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
 
 export interface EncodedJob {
@@ -18,7 +20,7 @@ export interface EncodedJob {
   readonly id: string;
   readonly json: string;
   readonly bytes: number;
-  /** The id is random, so only this call can have made a job with it. */
+  /** The id is random, so only this call can have created a job with it. */
   readonly isOwn: boolean;
 }
 
@@ -27,7 +29,7 @@ interface Member {
   readonly limit: Limit;
   /** It is undefined once the job's call has an answer for it. */
   done: ((answer: Enqueued | Error) => void) | undefined;
-  /** The tries that may have made the job. */
+  /** The tries that may have created the job. */
   doubts: number;
   tries: number;
   last: SkeinError | undefined;
@@ -41,18 +43,26 @@ interface Member {
 export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
 const requestBytesMax = 1_000_000;
+const envelopeBytes = 16;
 
 /** How many of the jobs fit into one request. That is at least one, which the master may then refuse. */
 export function fitting(jobs: readonly Pick<EncodedJob, "bytes">[]): number {
-  let bytes = 16;
+  let bytes = envelopeBytes;
   const over = jobs.findIndex((job) => (bytes += job.bytes + 1) > requestBytesMax);
   return over === -1 ? jobs.length : Math.max(1, over);
 }
 
-export class Enqueues {
+export class EnqueueSender {
   readonly #send: Send;
-  #waiting: Member[] = [];
-  #isSending = false;
+  readonly #batcher = new Batcher<Member>({
+    inFlightMax: 1,
+    sizeMax: requestBytesMax - envelopeBytes,
+    sizeOf: ({ job }) => job.bytes + 1,
+    countMax: ({ most }) => most,
+    // The calls that a program makes before its next `await` form the first batch.
+    schedule: (flush) => queueMicrotask(flush),
+    send: (members, release) => void this.#try(members, release),
+  });
   #flight: { readonly members: readonly Member[]; readonly stop: AbortController } | undefined;
   /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
   #last: SkeinError | undefined;
@@ -85,32 +95,17 @@ export class Enqueues {
         };
       });
       const forget = atLimit(limit, () => {
-        for (const one of members) if (one.done) settle(one, this.#unanswered(one, limit));
+        for (const one of members) {
+          this.#batcher.delete(one);
+          if (one.done) settle(one, this.#unanswered(one, limit));
+        }
         if (this.#flight?.members.every(({ done }) => !done)) this.#flight.stop.abort();
       });
-      this.#wait(members);
+      for (const one of members) this.#batcher.add(one);
     });
   }
 
-  #wait(members: readonly Member[]): void {
-    this.#waiting.push(...members);
-    if (this.#isSending) return;
-    this.#isSending = true;
-    // The calls that a program makes before its next `await` share the first request.
-    queueMicrotask(() => void this.#sendAll());
-  }
-
-  async #sendAll(): Promise<void> {
-    for (;;) {
-      this.#waiting = this.#waiting.filter(({ done }) => done);
-      const first = this.#waiting.slice(0, this.#waiting[0]?.most).map(({ job }) => job);
-      if (first.length === 0) break;
-      await this.#try(this.#waiting.splice(0, fitting(first)));
-    }
-    this.#isSending = false;
-  }
-
-  async #try(members: readonly Member[]): Promise<void> {
+  async #try(members: readonly Member[], release: () => void): Promise<void> {
     const stop = new AbortController();
     this.#flight = { members, stop };
     for (const one of members) one.doubts++;
@@ -127,6 +122,7 @@ export class Enqueues {
       if (!stop.signal.aborted) await this.#failed(members, error, stop.signal);
     }
     this.#flight = undefined;
+    release();
   }
 
   #answered(member: Member, item: Item | undefined): void {
@@ -137,7 +133,7 @@ export class Enqueues {
     }
     const error = fromProblem(item.problem);
     if (!isRetried(error, member.limit)) return settle(member, error);
-    member.timer = setTimeout(() => this.#wait([member]), noteFailure(member, error));
+    member.timer = setTimeout(() => this.#batcher.add(member), noteFailure(member, error));
   }
 
   async #failed(members: readonly Member[], error: unknown, stop: AbortSignal): Promise<void> {
@@ -145,17 +141,21 @@ export class Enqueues {
     if (isRetried(error, members.at(-1)?.limit)) {
       this.#last = error;
       const waitMs = Math.min(...members.map((one) => noteFailure(one, error)));
-      this.#waiting.unshift(...members);
+      this.#requeue(members);
       // An abort only ends the pause.
       return pause(waitMs, stop).catch(() => {});
     }
     const isOfBody = error instanceof SkeinError && [400, 413, 422].includes(error.kind.status);
     if (isOfBody && members.length > 1) {
       for (const one of members) [one.most, one.doubts] = [members.length >> 1, one.doubts - 1];
-      return void this.#waiting.unshift(...members);
+      return this.#requeue(members);
     }
     for (const one of members)
       settle(one, error instanceof Error ? error : new Error(String(error)));
+  }
+
+  #requeue(members: readonly Member[]): void {
+    this.#batcher.requeue(members.filter(({ done }) => done));
   }
 
   #unanswered({ job, doubts, last }: Member, limit: Limit): Error {
@@ -190,8 +190,8 @@ function settle(member: Member, answer: Enqueued | Error): void {
 
 /** Returns how long to wait before the next try. */
 function noteFailure(member: Member, error: SkeinError): number {
-  // A leader that has no room has made nothing. After any other failure it may have.
+  // A leader that is out of capacity has created nothing. After any other failure it may have.
   if ([429, 507].includes(error.kind.status)) member.doubts--;
   member.last = error;
-  return waitMsAfter(error, member.tries++);
+  return backoffMs(error, namedRetries, member.tries++);
 }

@@ -1,21 +1,24 @@
-// The calls about one job that is known by its task and its caller's id. Each is sent again until it is
-// answered or its time is over.
+// The calls about one job that is identified by its task and its caller's id. Each is retried until it gets a
+// response or times out.
 
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
+import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { abortReason, pause } from "../wait.ts";
 import { producerPaths } from "../paths.ts";
+import { backoffMs, namedRetries } from "../retry.ts";
+import { WaitMultiplexer, type Waited } from "../wait-multiplexer.ts";
+import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
-import { sharedMsMax, type Ending, type SharedResults } from "./shared-results.ts";
-import { atLimit, isRetried, randomId, waitMsAfter, whyOver, withoutWait } from "./tries.ts";
+import { atLimit, isRetried, randomId, whyOver, withoutWait } from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
 
 export interface Line {
   readonly send: Send;
-  readonly results: SharedResults;
+  readonly wait: (job: NamedWait, options: WaitOptions) => Promise<Waited<ResultLine>>;
   /** Inside a task, this delays the attempt's success until the change is made. A failure must show as a rejection. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Inside a task, a call has another limit than its options say. */
@@ -26,6 +29,10 @@ export interface Line {
 const pollMs = 20_000;
 /** A standby that lags would call a job missing that has just been enqueued. */
 const strong = "?strong=true";
+
+export function waitBy(participant: WaitParticipant, waits = new WaitMultiplexer()): Line["wait"] {
+  return (job, options) => waits.wait(participant, job, options);
+}
 
 export function namedJob<Output>(line: Line, task: string, id: string): NamedJob<Output> {
   const { limitOf } = line;
@@ -49,14 +56,12 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     await read({ method: "DELETE", path: own }, left).catch(unlessMissing);
     return true;
   };
-  const shared = (signal: AbortSignal | undefined) => line.results.ended({ task, id }, signal);
   return {
     task,
     id,
     view: async (options = {}) => read({ method: "GET", path: path + strong }, limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
-    result: (options = {}) =>
-      resultOf(shared, read, `${path}/result`, options, limitOf) as Promise<Output>,
+    result: (options = {}) => resultOf(line, { task, id }, path, options) as Promise<Output>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
     retry: async ({ fromStart, again, from, later, ...options } = {}) =>
       change("POST", "/retry", { fromStart, again, from, later }, options),
@@ -105,18 +110,18 @@ async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: st
         forget = atLimit(limit, stop);
         request = withoutWait(request);
       }
-      await pause(waitMsAfter(last, tries), over.signal);
+      await pause(backoffMs(last, namedRetries, tries), over.signal);
     }
   } catch (error) {
     if (!over.signal.aborted) throw error;
-    throw unanswered(request, limit, last, id);
+    throw unanswered(request.method, limit, last, id);
   } finally {
     forget();
   }
 }
 
 function unanswered(
-  { method }: NamedRequest,
+  method: string,
   limit: Limit,
   last: SkeinError | undefined,
   id: string,
@@ -135,22 +140,24 @@ function unanswered(
 }
 
 async function resultOf(
-  shared: (signal: AbortSignal | undefined) => Promise<Ending | undefined>,
-  read: (request: NamedRequest, limit: Limit) => Promise<Ending>,
+  line: Line,
+  job: NamedWait,
   path: string,
   options: NamedResultOptions,
-  limitOf: Line["limitOf"],
 ): Promise<unknown> {
   const { timeout } = options;
   const timeoutMs = timeout === undefined ? Infinity : parseDuration(timeout, "timeout");
   const end = performance.now() + timeoutMs;
-  const limit = limitOf(options);
-  const known = timeoutMs >= sharedMsMax ? await shared(limit.signal) : undefined;
-  for (;;) {
-    if (limit.signal?.aborted) throw abortReason(limit.signal);
+  const limit = line.limitOf(options);
+  const poll = () => {
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
-    const request = { method: "GET", path: `${path}${strong}&plain=true&wait=${waitMs}`, waitMs };
-    const { jobId, state, result = null, error } = known ?? (await read(request, limit));
+    const query = `${strong}&plain=true&wait=${waitMs}`;
+    const request = { method: "GET", path: `${path}/result${query}`, waitMs };
+    return resend<NamedResult>(line.send, request, limit, job.id);
+  };
+  for (;;) {
+    const known = await fromStream(line, job, end - performance.now(), limit);
+    const { jobId, state, result = null, error } = known ?? (await poll());
     if (state === "succeeded") return result;
     if (state === "failed" || state === "cancelled") {
       const what = `Job ${jobId} ${state === "failed" ? "failed" : "was cancelled"}`;
@@ -170,4 +177,26 @@ async function resultOf(
       hint: "It goes on. Ask for its result again, or cancel it.",
     });
   }
+}
+
+/**
+ * Waits for the job's end, and reads its current state if `timeoutMs` passes first. Returns undefined if a long
+ * poll is needed: the masters are too old, the job is missing, or its result is large.
+ */
+async function fromStream(
+  { wait }: Line,
+  job: NamedWait,
+  timeoutMs: number,
+  limit: Limit,
+): Promise<NamedResult | undefined> {
+  const { signal, ms: retryMs } = limit;
+  try {
+    let line = timeoutMs > 0 ? await wait(job, { signal, timeoutMs, retryMs }) : "timeout";
+    if (line === "timeout")
+      line = await wait({ ...job, waits: false }, { signal, timeoutMs: retryMs, retryMs });
+    if (line !== "timeout") return line?.item;
+  } catch (error) {
+    throw unanswered("GET", limit, isRetried(error) ? error : undefined, job.id);
+  }
+  throw unanswered("GET", limit, undefined, job.id);
 }

@@ -11,10 +11,11 @@ test("an attempt learns that its enqueues were cut off, so it cannot succeed wit
   const tracked: Promise<unknown>[] = [];
   const jobs = new NamedJobs(
     () => Promise.reject(new SkeinError("attempt_over", "It is over.")),
-    (change) => {
+    {
+ track: (change) => {
       tracked.push(change);
       return change;
-    },
+    } },
   );
   await Promise.allSettled([jobs.enqueue("t"), jobs.enqueueMany([{ task: "t" }])]);
   const cutOff = { status: "rejected", reason: { code: "attempt_over" } };
@@ -32,17 +33,6 @@ test("a wait for a result can be turned into a request that is answered at once"
   expect(paths).toEqual([`${path}&wait=20000`, `${path}&wait=0`]);
 });
 
-test("so can a shared wait, which keeps its jobs", async () => {
-  const sent: unknown[] = [];
-  const jobs = new NamedJobs(async (request) => {
-    sent.push(withoutWait(request));
-    return { items: [{ state: "succeeded" }, { state: "succeeded" }] };
-  });
-  await Promise.all([jobs.job("t", "7").result(), jobs.job("t", "8").result()]);
-  const body = '{"jobs":[{"task":"t","id":"7"},{"task":"t","id":"8"}]}';
-  expect(sent).toEqual([{ method: "POST", path: "/v1/results?plain=true&wait=0", body }]);
-});
-
 test("a delete does not call a job missing that may be in a gap of the archive", async () => {
   const missing = toProblem(new SkeinError("not_found", "No job.", { partial: "It has a gap." }));
   const jobs = new NamedJobs(() => Promise.reject(fromProblem(missing)));
@@ -58,7 +48,8 @@ function inTask(errors: readonly SkeinError[], answer: (body: string | undefined
     return answer(request.body);
   };
   const patience: Patience = { during: (wait) => wait, failed: () => {} };
-  return { sent, jobs: namedJobsOf({ request: send }, { track: (change) => change, patience }) };
+  const task = { patience, token: "pass", over: new AbortController().signal };
+  return { sent, jobs: namedJobsOf({ request: send }, { ...task, track: (change) => change }) };
 }
 
 const outage = (["unreachable", "outcome_unknown", "journal_full"] as const).map(

@@ -4,10 +4,9 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { abortReason } from "../wait.ts";
-import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
+import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
 import { checkedJob } from "./plain-json.ts";
-import { SharedResults } from "./shared-results.ts";
 import { isRetried, limitOf as usualLimitOf, randomId } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
@@ -16,20 +15,16 @@ const utf8 = new TextEncoder();
 
 export class NamedJobs {
   readonly #line: Line;
-  readonly #enqueues: Enqueues;
+  readonly #enqueues: EnqueueSender;
 
-  constructor(
-    send: Line["send"],
-    track: Line["track"] = (change) => change,
-    limitOf = usualLimitOf,
-  ) {
+  constructor(send: Line["send"], given: Partial<Omit<Line, "send">> = {}) {
     this.#line = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
-      results: new SharedResults(send),
-      track,
-      limitOf,
+      wait: given.wait ?? (async () => undefined),
+      track: given.track ?? ((change) => change),
+      limitOf: given.limitOf ?? usualLimitOf,
     };
-    this.#enqueues = new Enqueues(this.#line.send);
+    this.#enqueues = new EnqueueSender(this.#line.send);
   }
 
   enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {

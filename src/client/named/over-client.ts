@@ -2,31 +2,44 @@
 
 import type { Added } from "../../protocol/added.ts";
 import { isOutage, type SkeinError } from "../../protocol/errors.ts";
+import { WaitMultiplexer } from "../wait-multiplexer.ts";
+import { openWaitWith, type WaitingClient } from "../wait-stream.ts";
 import type { Patience } from "../wait.ts";
-import type { Line } from "./named-job.ts";
+import { waitBy, type Line } from "./named-job.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { limitOf, type Limit, type NamedRequest, type Send } from "./tries.ts";
 
-interface Requesting {
+interface Requesting extends WaitingClient {
   request(request: NamedRequest, options: { signal: AbortSignal; retryMs?: 0 }): Promise<unknown>;
 }
 
 /** What the attempt provides in which the calls are made. */
 interface InTask extends Pick<Line, "track"> {
   readonly patience: Patience | undefined;
+  readonly token: string;
+  readonly over: AbortSignal;
 }
+
+/** The attempts of a slot have one connection pool, so they wait on one stream. */
+const slotWaits = new WaitMultiplexer();
 
 export function namedJobsOf(client: Added<Requesting>, task?: InTask): NamedJobs {
   // The client tries once, because only `NamedJobs` knows who still waits.
   const send: Send = (request, signal) => client.request(request, { signal, retryMs: 0 });
-  if (!task?.patience) return new NamedJobs(send, task?.track);
-  const { track, patience } = task;
+  const openWait = openWaitWith(client, 0);
+  if (!task) return new NamedJobs(send, { wait: waitBy({ openWait }) });
+  const { track, patience, token: pass, over } = task;
+  const wait = waitBy({ openWait, pass, over }, slotWaits);
+  if (!patience) return new NamedJobs(send, { wait, track });
   return new NamedJobs(
     // A read is not tracked, so the client retries it, and accounts for the wait.
     (request, signal) =>
       request.method === "GET" ? client.request(request, { signal }) : send(request, signal),
-    (change) => track(patience.during(change)),
-    (options) => throughOutages(limitOf(options), patience),
+    {
+      wait,
+      track: (change) => track(patience.during(change)),
+      limitOf: (options) => throughOutages(limitOf(options), patience),
+    },
   );
 }
 

@@ -1,8 +1,9 @@
-// What all calls about named jobs share: one try of a request, and the time limit of a call.
+// The common parts of all calls about named jobs: one try of a request, and the time limit of a call.
 
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { onAbort, retryDelayMs } from "../wait.ts";
+import { isRetryable, namedRetries } from "../retry.ts";
+import { onAbort, timerMsMax } from "../wait.ts";
 import type { NamedCallOptions } from "./types.ts";
 
 export interface NamedRequest {
@@ -16,12 +17,12 @@ export interface NamedRequest {
   readonly waitMs?: number | undefined;
 }
 
-/** The same read, to be answered at once. */
+/** The same read, without the wait. */
 export function withoutWait({ method, path, body }: NamedRequest): NamedRequest {
   return { method, body, path: path.replace(/&wait=\d+$/, "&wait=0") };
 }
 
-/** Sends a request once, and returns the JSON of the answer. After a failure it chooses the next master. */
+/** Sends a request once, and returns the JSON of the response. After a failure it chooses the next master. */
 export type Send = (request: NamedRequest, signal: AbortSignal) => Promise<unknown>;
 
 export interface Limit {
@@ -30,9 +31,6 @@ export interface Limit {
   /** Decides whether the call is retried after an error. By default, every retryable error is. */
   readonly retries?: (error: SkeinError) => boolean;
 }
-
-/** A timer of more than this fires at once. */
-const timerMsMax = 2 ** 31 - 1;
 
 /** @throws SkeinError `invalid`, or the reason of a signal that is aborted already */
 export function limitOf({ callTimeout = 5_000, signal }: NamedCallOptions): Limit {
@@ -55,17 +53,10 @@ export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
 }
 
 export function isRetried(error: unknown, limit?: Limit): error is SkeinError {
-  return error instanceof SkeinError && (limit?.retries?.(error) ?? error.kind.retryable);
+  return error instanceof SkeinError && (limit?.retries?.(error) ?? isRetryable(error, namedRetries));
 }
 
-export function waitMsAfter({ code, details }: SkeinError, tries: number): number {
-  // A standby cannot know when there will be a leader, so its Retry-After is ignored.
-  const askedMs = code === "not_leading" ? 0 : (details.retryAfter ?? 0) * 1_000;
-  // A call has only seconds, so it must not sleep through the end of an election.
-  return Math.max(askedMs, retryDelayMs(Math.min(tries, 3)));
-}
-
-/** The end of a sentence that says why a call got no answer. */
+/** The end of a sentence that says why a call got no response. */
 export function whyOver({ ms, signal }: Limit, last: SkeinError | undefined): string {
   const end = signal?.aborted ? "the call was aborted." : `no leader answered within ${ms} ms.`;
   return last ? `${end} The last try: ${last.message}` : end;

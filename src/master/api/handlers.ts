@@ -48,7 +48,7 @@ import { handleLogs } from "./logs/task-logs.ts";
 import { handleCancelNamedJob, handleChangeJob } from "./named/by-id.ts";
 import { handleNamedJob, handleRetryNamedJob } from "./named/by-id.ts";
 import { handleEnqueue } from "./named/enqueue.ts";
-import { handleNamedResult, handleNamedResults } from "./named/result.ts";
+import { findNamedWaits, handleNamedResult, handleNamedResults } from "./named/result.ts";
 import { handleMoment } from "./past/handle-moment.ts";
 import { handleWhatIf } from "./past/what-if.ts";
 import { handleErrors } from "./pictures/errors.ts";
@@ -231,7 +231,7 @@ export function createHandlers(
   return {
     ...handlers,
     events: (context, call) => handleEvents(context, call, streams),
-    waitJobs: handleWaitJobs(),
+    waitJobs: handleWaitJobs(findNamedWaits),
     overview: () => handleOverview(overview),
     openapi: handleOpenapi(version),
     reference: handleReference(version),

@@ -30,6 +30,15 @@ const pass = z.string().optional().meta({
   description: "The pass of the attempt that this is for. Defaults to the request's token.",
 });
 
+/** An invalid name or id matches no job, so it does not fail the other waits of its request. */
+const namedWaitSchema = z
+  .strictObject({
+    task: z.string(),
+    id: z.string(),
+    waits: z.literal(false).optional().meta({ description: "Reports the current state instead." }),
+  })
+  .meta({ description: "A named job, whose line has its result. A producer may list only these." });
+
 /** What a member says about its job is validated later, so that a bad member fails by itself. */
 const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({
   base: z.int().min(0).meta({ description: "The place of its spec in `specs`." }),
@@ -84,11 +93,11 @@ export const submitRoutes = {
   waitJobs: {
     method: "POST",
     path: "/v1/jobs:wait",
-    may: may.view,
+    may: [...may.view, "producer"],
     summary: "Get a line for each of these jobs when it has ended, for up to ?wait=MS",
     query: z.object({ wait: waitQuery.optional() }),
     body: z.strictObject({
-      jobs: z.array(z.union([jobId, z.strictObject({ job: jobId, pass })])).max(limits.waitJobsMax),
+      jobs: z.array(z.union([jobId, z.strictObject({ job: jobId, pass }), namedWaitSchema])).max(limits.waitJobsMax),
       takeOver: z.string().max(64).optional().meta({
         description:
           "The `stream` of an earlier response. That one ends, and this one also waits for its jobs, for the rest of its time.",

@@ -5,7 +5,8 @@
 
 import { createHash } from "node:crypto";
 import type { Client } from "../../client/index.ts";
-import { pause, retryDelayMs } from "../../client/wait.ts";
+import { retryDelayMs } from "../../client/retry.ts";
+import { pause } from "../../client/wait.ts";
 import { saveFile } from "../../files/save.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";

@@ -1,7 +1,7 @@
 // Opens the SDK for one attempt. A slot loads this file when a task first uses `ctx.skein`.
 //
 // - The connections and the idempotency keys belong to the slot. A warm slot thus dials nothing, and the
-//   masters remember one client for it, not one for each parent. Its attempts also share requests.
+//   masters remember one client for it, not one for each parent. The requests of its attempts are multiplexed.
 // - All calls fail once the attempt is over, also those that would cancel a child. The core decides what
 //   becomes of children (F3), and a next attempt claims them (F2).
 
@@ -12,15 +12,14 @@ import {
   type SubmittedView,
   type WholeClient,
 } from "../../client/index.ts";
-import { groupCalls } from "../../client/job-calls.ts";
+import { groupCalls, revoke } from "../../client/job-calls.ts";
 import { IdempotencyKeys, newClientId } from "../../client/keys.ts";
 import { withoutWait } from "../../client/named/tries.ts";
 import { SubmitGroups } from "../../client/submit-groups.ts";
 import { abortReason, onAbort } from "../../client/wait.ts";
 import { makeFilesWith } from "../data/files.ts";
-import { SharedRequests } from "../sharing/shared-requests.ts";
-import { sharingOf } from "../sharing/sharing.ts";
-import { revoke } from "../sharing/submits.ts";
+import { RequestMultiplexer } from "../multiplexing/multiplexer.ts";
+import { multiplexed } from "../multiplexing/registry.ts";
 import { Skein } from "../skein.ts";
 import { submitsChildren, type Parent } from "../submit/parent.ts";
 import { PutFiles } from "./put-files.ts";
@@ -32,7 +31,7 @@ type SubmitOptions = NonNullable<Parameters<Client["submit"]>[1]>;
 
 const keys = new IdempotencyKeys(newClientId());
 /** A slot has one worker, and so one way to the leader. */
-const requests = new SharedRequests(keys);
+const requests = new RequestMultiplexer(keys);
 
 export async function openForAttempt(parent: Parent): Promise<Skein> {
   const { token, over, patience } = parent;
@@ -51,8 +50,8 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
 }
 
 function forChildren(client: WholeClient, parent: Parent): WholeClient {
-  const seats = new Seats(client, parent.over, async (job, signal) =>
-    sharingOf(wrapped)?.ended(job, signal),
+  const seats = new Seats(client, parent.over, async (job, options) =>
+    multiplexed(wrapped)?.wait(job, options),
   );
   const files = new PutFiles(client, parent);
   const send = async (submit: Submit, options: SubmitOptions) => {

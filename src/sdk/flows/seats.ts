@@ -6,12 +6,12 @@
 // they take turns with short polls.
 
 import type { Client, JobView } from "../../client/index.ts";
+import { onGone } from "../../client/participant.ts";
 import { onAbort, pause } from "../../client/wait.ts";
 import { limits } from "../../protocol/limits.ts";
 import { isEndState } from "../../protocol/model.ts";
 import { Semaphore } from "../data/semaphore.ts";
-import { onGone } from "../sharing/sharer.ts";
-import type { Sharing } from "../sharing/sharing.ts";
+import type { MultiplexedCalls } from "../multiplexing/registry.ts";
 
 type Leave = () => void;
 type JobOptions = NonNullable<Parameters<Client["job"]>[1]>;
@@ -19,7 +19,7 @@ type JobOptions = NonNullable<Parameters<Client["job"]>[1]>;
 const polls = new Semaphore(limits.slotConnectionsMax / 4);
 const pollMs = 250;
 
-/** The seats belong to the slot, as the connections do. The other half is for submits and shared waits. */
+/** The seats belong to the slot, as the connections do. The other half is for submits and multiplexed waits. */
 const slot = { free: limits.slotConnectionsMax / 2, queue: new Set<() => void>() };
 
 /** Returns undefined if all seats are taken. Leaving a second time does nothing. */
@@ -49,13 +49,13 @@ export async function pollOnSeat<T>(
 
 export class Seats {
   readonly #client: Client;
-  readonly #ended: Sharing["ended"];
+  readonly #wait: MultiplexedCalls["wait"];
   readonly #over: AbortSignal;
 
-  constructor(client: Client, over: AbortSignal, ended: Sharing["ended"]) {
+  constructor(client: Client, over: AbortSignal, wait: MultiplexedCalls["wait"]) {
     this.#client = client;
     this.#over = over;
-    this.#ended = ended;
+    this.#wait = wait;
   }
 
   /** Like `client.job`. Without a seat, it may return before `waitMs` is over. */
@@ -89,7 +89,7 @@ export class Seats {
     }
   }
 
-  /** Returns undefined if the wait cannot be shared. After `ms` it stops waiting, and needs no seat. */
+  /** Returns undefined if the wait cannot be multiplexed. After `ms` it stops waiting, and needs no seat. */
   async #seatOrEnd(job: string, signal?: AbortSignal, ms?: number): Promise<Leave | undefined> {
     signal?.throwIfAborted();
     const enough = new AbortController();
@@ -105,8 +105,8 @@ export class Seats {
     const timer = ms === undefined ? undefined : setTimeout(stop, ms, needsNoSeat);
     const forget = signal && onAbort(signal, () => stop(undefined));
     try {
-      const line = await this.#ended(job, enough.signal);
-      return leave ?? (line && needsNoSeat);
+      const line = await this.#wait(job, { signal: enough.signal });
+      return leave ?? (line ? needsNoSeat : undefined);
     } catch (error) {
       if (leave) return leave;
       throw error;

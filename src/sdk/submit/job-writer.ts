@@ -20,7 +20,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { Dependency } from "../../protocol/model.ts";
 import { isDetached } from "../aliases.ts";
 import { packedBefore } from "../bundling/same-code.ts";
-import { sharingOf, type Receipt } from "../sharing/sharing.ts";
+import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
@@ -154,7 +154,7 @@ export class JobWriter {
     const { signal } = options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
-    const submitter = sharingOf(this.#client) ?? this.#client;
+    const submitter = multiplexed(this.#client) ?? this.#client;
     const job = await this.#submitted<Receipt>(() =>
       this.#uploads.sendWith<Receipt>(
         payloads,

@@ -7,6 +7,7 @@
 //   has rebuilt its state.
 
 import type { FastifyReply } from "fastify";
+import type { Job } from "../../../core/state.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { JobLine } from "../../../protocol/job-lines.ts";
@@ -38,7 +39,7 @@ const headers = { "cache-control": "no-store", "x-accel-buffering": "no" };
 export class EndStream {
   readonly #context: ApiContext;
   /** The jobs that have not ended, each with the function that stops listening. */
-  readonly #listening = new Map<number, () => void>();
+  readonly #listening = new Map<number | string, () => void>();
   /** The reads of the archive that are under way. */
   #reads = 0;
   #text = "";
@@ -61,26 +62,30 @@ export class EndStream {
 
   /** Call it only while the state is durable, or for a job that is retired. */
   follow(id: string): void {
-    const { master, watch } = this.#context;
+    const { master } = this.#context;
     const job = master.loop.peek(({ jobs, jobNumbers }) => jobs.get(jobNumbers.get(id) ?? 0));
     if (!job) return this.#read(id, this.#findRetired(id));
     const { number, ended } = job;
     if (ended !== "") return this.#tell({ id, number, state: ended, tasks: job.tasks.count });
-    if (this.#isOver || this.#listening.has(number)) return;
-    const release = job.open ? watch.hold(number) : undefined;
-    const stop = () => {
-      this.#listening.delete(number);
-      unlisten();
-      release?.();
+    this.#listen(number, job, (state) => this.#tell({ id, number, state, tasks: job.tasks.count }));
+  }
+
+  /** Writes the line from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
+  followResult(
+    number: number | undefined,
+    read: (ended: EndState | undefined) => Promise<JobLine>,
+  ): void {
+    const tell = (ended: EndState | undefined) => {
+      const telling = read(ended).then((line) => {
+        // A reader that has fallen behind asks again for the remaining jobs (E1).
+        if (this.#isBehind()) this.stop();
+        else this.say(line);
+      });
+      this.#read("", telling);
     };
-    const unlisten = master.hub.listen(number, {
-      onEnd: (_at, state) => {
-        stop();
-        this.#tell({ id, number, state, tasks: job.tasks.count });
-      },
-      onMissed: this.stop,
-    });
-    this.#listening.set(number, stop);
+    const job = this.#context.master.loop.peek(({ jobs }) => jobs.get(number ?? 0));
+    if (job?.ended === "") this.#listen(`result ${job.number}`, job, tell);
+    else tell(job?.ended);
   }
 
   /** Writes to this response from now on, and ends the one before. The first call sets how long jobs may take. */
@@ -105,6 +110,29 @@ export class EndStream {
     for (const stop of this.#listening.values()) stop();
     queueMicrotask(this.#flush);
   };
+
+  #listen(key: number | string, job: Job, onEnd: (state: EndState) => void): void {
+    if (this.#isOver || this.#listening.has(key)) return;
+    const { master, watch } = this.#context;
+    const release = job.open ? watch.hold(job.number) : undefined;
+    const stop = () => {
+      this.#listening.delete(key);
+      unlisten();
+      release?.();
+    };
+    const unlisten = master.hub.listen(job.number, {
+      onEnd: (_at, state) => {
+        stop();
+        onEnd(state);
+      },
+      onMissed: this.stop,
+    });
+    this.#listening.set(key, stop);
+  }
+
+  #isBehind(): boolean {
+    return this.#text.length + (this.#reader?.body.waiting ?? 0) >= limits.readerBytesMax;
+  }
 
   #turnTo(reader: Reader): void {
     this.#reader?.done();
@@ -134,8 +162,7 @@ export class EndStream {
   #tell({ id, number, state, tasks }: EndedJob): void {
     const say = (outcome: string | undefined) => {
       // A reader that has fallen behind fetches the outcomes at its own pace (E1).
-      const waiting = this.#text.length + (this.#reader?.body.waiting ?? 0);
-      const fits = outcome !== undefined && waiting < limits.readerBytesMax;
+      const fits = outcome !== undefined && !this.#isBehind();
       this.say(fits ? { kind: "ended", id, state, outcome } : { kind: "ended", id, state });
     };
     const found = smallOutcomes(this.#context.master, number, tasks);

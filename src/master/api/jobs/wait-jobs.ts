@@ -1,21 +1,32 @@
-// POST /v1/jobs:wait: waits for many jobs on one connection. Any master answers, unless an attempt waits: it
-// lends its cpu and memory meanwhile (F5), which only the leader can decide.
+// POST /v1/jobs:wait: waits for many jobs on one connection. Any master responds, with two exceptions. An attempt
+// that waits for a child lends its cpu and memory (F5), which only the leader can decide. And only the leader knows
+// which job has a caller's id.
 
 import { randomUUID } from "node:crypto";
+import { may } from "../../../protocol/access/may.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { DroppedLine } from "../../../protocol/job-lines.ts";
+import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
+import { requireAccess } from "../../access/bearer.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { answered, ApiContext, Call, Handler } from "../http/handler.ts";
 import { EndStream } from "./end-stream.ts";
 import { memberBearers } from "./member-passes.ts";
 import { isOfCluster } from "./submit-group.ts";
 
-export function handleWaitJobs(): Handler<"waitJobs"> {
+type Entry = Call<"waitJobs">["body"]["jobs"][number];
+type FindNamed = (
+  context: ApiContext,
+  waits: readonly NamedWait[],
+) => Promise<(stream: EndStream) => void>;
+
+export function handleWaitJobs(findNamed: FindNamed): Handler<"waitJobs"> {
   /** By the name of their newest response. Only its reader knows that name. */
   const streams = new Map<string, EndStream>();
   return async (context, call) => {
     const { body, query, reply } = call;
     const jobs = await admitted(context, call);
+    const named = body.jobs.filter((job) => isNamed(job));
+    const followNamed = named.length > 0 ? await findNamed(context, named) : undefined;
     const name = randomUUID();
     const open = () => {
       const earlier = streams.get(body.takeOver ?? "");
@@ -26,6 +37,7 @@ export function handleWaitJobs(): Handler<"waitJobs"> {
         if (typeof job === "string") stream.follow(job);
         else stream.say(job);
       }
+      followNamed?.(stream);
       const first = { kind: "opened", stream: name, tookOver: stream === earlier } as const;
       return stream.answer(reply, query.wait ?? 0, first);
     };
@@ -39,15 +51,21 @@ export function handleWaitJobs(): Handler<"waitJobs"> {
   };
 }
 
-/** Returns the id of each job, or the reason that its caller may not wait for it. */
+function isNamed(job: Entry): job is Extract<Entry, NamedWait> {
+  return typeof job !== "string" && "task" in job;
+}
+
+/** Returns each job id, or the reason that its caller may not wait for it. */
 async function admitted(
   context: ApiContext,
   { bearer, body }: Call<"waitJobs">,
 ): Promise<readonly (string | DroppedLine)[]> {
-  if (!bearer.pass && body.jobs.every((job) => typeof job === "string")) return body.jobs;
+  const jobs = body.jobs.filter((job) => !isNamed(job));
+  if (jobs.length > 0) requireAccess(bearer, { may: may.view, act: "wait for a job by its job id" });
+  if (!bearer.pass && jobs.every((job) => typeof job === "string")) return jobs;
   const { master } = context;
   const bearerFor = memberBearers(context, bearer);
-  const all = body.jobs.map(async (one): Promise<string | DroppedLine> => {
+  const all = jobs.map(async (one): Promise<string | DroppedLine> => {
     const { job: id, pass: given } = typeof one === "string" ? { job: one, pass: undefined } : one;
     try {
       const { pass } = bearerFor(given);

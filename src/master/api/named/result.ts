@@ -1,16 +1,19 @@
 // GET /v1/tasks/:task/jobs/:id/result: the state of a named job, and its result or error as the slot wrote it. A
-// stored result is inlined, because a producer may not read payloads. POST /v1/results does this for many jobs.
+// stored result is inlined, because a producer may not read payloads. POST /v1/results does this for many jobs,
+// and POST /v1/jobs:wait streams their results.
 
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
+import type { NamedResult, NamedWait } from "../../../protocol/job-lines.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
+import type { EndStream } from "../jobs/end-stream.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { outcomeError, storedOf } from "../jobs/outcome-json.ts";
 import { handleNamedJob } from "./by-id.ts";
@@ -47,6 +50,37 @@ export async function handleNamedResults(
     found ? resultJson(master, found, query).catch(() => "null") : "null",
   );
   return new JsonText(`{"items":[${(await Promise.all(items)).join()}]}`);
+}
+
+/** Looks the jobs up on the leader. Returns a function that adds them to the stream of POST /v1/jobs:wait. */
+export async function findNamedWaits(
+  { master, reads }: ApiContext,
+  waits: readonly NamedWait[],
+): Promise<(stream: EndStream) => void> {
+  // A standby that lags could still have the job that a retry has replaced.
+  await reads.ready({ strong: true });
+  const all = await findAll(master, waits);
+  return (stream) => {
+    for (const [i, job] of waits.entries()) {
+      const found = all[i];
+      stream.followResult(job.waits === false ? undefined : found?.number, async (ended) => {
+        const now = found && { ...found, state: ended ?? found.state };
+        // A job that was retired or deleted since the lookup has no known end.
+        const isKnown = now && (job.waits === false || isEndState(now.state));
+        return { kind: "result", job, item: isKnown ? await itemOf(master, now) : undefined };
+      });
+    }
+  };
+}
+
+async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | undefined> {
+  try {
+    // Parsing keeps a result with line breaks or invalid JSON from corrupting the other lines.
+    return (JSON.parse(await resultJson(master, job, { plain: "true" })) as NamedResult) ?? undefined;
+  } catch {
+    // The route for one job reports the error.
+    return undefined;
+  }
 }
 
 /** Returns the numbers of all jobs, or of none if one has ended or is not in the state. */

@@ -82,7 +82,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/attempt/steps": "",
   "GET /v1/attempt/undo": "",
   "PATCH /v1/jobs/:job": "SOAC",
-  "POST /v1/jobs:wait": people,
+  "POST /v1/jobs:wait": `${people}P`,
   "PUT /v1/jobs/:job/parts/:part": "SOAC",
   "POST /v1/jobs/:job/close": "SOAC",
   "POST /v1/jobs/:job/tasks/:task/cancel": "SOAC",

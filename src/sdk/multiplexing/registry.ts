@@ -1,7 +1,8 @@
-// How the SDK reaches the requests that its callers share. A client without them, such as that of a short
-// command, makes each call alone and never loads their code.
+// How the SDK finds the multiplexed calls of a client. A client without them, such as that of a short command,
+// sends one request per call and never loads their code.
 
 import type { Client, LinesSubmit, SubmitOptions, SubmittedView } from "../../client/index.ts";
+import type { Waited, WaitOptions } from "../../client/wait-multiplexer.ts";
 import type { EndedLine } from "../../protocol/job-lines.ts";
 
 /** What the SDK needs to know of a job that it has submitted. */
@@ -13,19 +14,18 @@ export interface Receipt extends Pick<
   readonly ending?: Promise<EndedLine | undefined> | undefined;
 }
 
-export interface Sharing {
+export interface MultiplexedCalls {
   /** Like `client.submit` with `cancelOnAbort`. It may return before `waitMs` is over. */
   submit(submit: LinesSubmit, options: SubmitOptions): Promise<Receipt>;
-  /** Waits for a job's end. Without a line, the caller must ask by itself, which also reports what is wrong. */
-  ended(job: string, signal: AbortSignal | undefined): Promise<EndedLine | undefined>;
+  wait(job: string, options: WaitOptions): Promise<Waited<EndedLine>>;
 }
 
-const all = new WeakMap<Client, Sharing>();
+const all = new WeakMap<Client, MultiplexedCalls>();
 
-export function setSharing(client: Client, sharing: Sharing): void {
-  all.set(client, sharing);
+export function setMultiplexed(client: Client, calls: MultiplexedCalls): void {
+  all.set(client, calls);
 }
 
-export function sharingOf(client: Client): Sharing | undefined {
+export function multiplexed(client: Client): MultiplexedCalls | undefined {
   return all.get(client);
 }

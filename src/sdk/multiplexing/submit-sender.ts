@@ -1,37 +1,47 @@
-// Sends the small submits of one turn of the event loop in one request. A submit without company goes alone.
+// Encodes and sends the small submits of one turn of the event loop as a group. A single submit is not batched.
 //
-// - Whatever a group does not confirm is sent again alone, with the same key and the same bytes, so it creates no
-//   second job (K8).
-// - A caller that leaves does not cut the request of the others. Sent again, they would find their own jobs, and
-//   take them for older ones.
-// - A member is confirmed before its job ends. So a caller who waits does not use up the window of keys.
-// - Only a request with a seat waits for its jobs. The callers of the others wait together (waits.ts). A submit
-//   thus always finds a connection.
+// - A submit that its group does not confirm is resent individually, with the same key and the same bytes, so it
+//   creates no second job (K8).
+// - A caller that aborts does not abort the request of the others. If they were resent, they would find their own
+//   jobs and mistake them for older ones.
+// - A member is confirmed before its job ends, so a caller that waits does not use up the window of keys.
+// - Only a request with a seat waits for its jobs. The other callers use the wait multiplexer, so a submit always
+//   finds a connection.
 
 import { setImmediate as endOfTurn } from "node:timers/promises";
 import type { RouteBody } from "../../client/ask.ts";
-import type { Client, JobLine, LinesSubmit, SubmitOptions } from "../../client/index.ts";
+import { Batcher } from "../../client/batcher.ts";
+import type { JobLine, LinesSubmit, SubmitOptions, WholeClient } from "../../client/index.ts";
+import { revoke, type GroupClient } from "../../client/job-calls.ts";
 import type { IdempotencyKeys } from "../../client/keys.ts";
-import { onAbort } from "../../client/wait.ts";
+import { hasGivenUp, OlderMasters, onGone, type Participant } from "../../client/participant.ts";
+import { onAbort, type Patience } from "../../client/wait.ts";
 import { fromProblem, type Problem } from "../../protocol/errors.ts";
 import type { AcceptedLine, EndedLine } from "../../protocol/job-lines.ts";
 import { limits } from "../../protocol/limits.ts";
 import { splitSpec, type SplitSpec } from "../../protocol/own-fields.ts";
 import { defer, type Deferred } from "../deferred.ts";
-import { hasGivenUp, OlderMasters, onGone, type Sharer } from "./sharer.ts";
-import type { Receipt } from "./sharing.ts";
+import type { Receipt } from "./registry.ts";
 
 const seatsMax = 8;
-/** While this many groups are unanswered, the next one grows. */
-const unansweredMax = 4;
+const inFlightMax = 4;
 /** For fewer members, a second request costs more than it gains. */
 const splitAt = 48;
 /** A character may take three bytes. The last quarter is for the names of fields and for idempotency keys. */
 const groupCharsMax = limits.groupBytesMax / 4;
 const linesCharsMax = 2 * limits.inlineBytesMax;
 
+export interface Submitter extends Participant {
+  readonly client: WholeClient;
+  readonly patience?: Patience | undefined;
+  /** Has the attempt's pass, but its requests outlive the attempt, so they can carry those of others. */
+  readonly lasting?: GroupClient;
+  /** The trace context of submits that have none. */
+  readonly traceparent?: string | undefined;
+}
+
 interface Submitting {
-  readonly sharer: Sharer;
+  readonly submitter: Submitter;
   readonly submit: LinesSubmit;
   readonly options: SubmitOptions;
   readonly requestKey: string | undefined;
@@ -45,7 +55,7 @@ interface Member extends Submitting, Pick<SplitSpec, "common"> {
   readonly lines: string;
   /** What it adds to the body of a group, at most. */
   readonly chars: number;
-  /** Undefined means that it must go alone. */
+  /** Undefined means that it must be sent individually. */
   readonly answer: Deferred<Receipt | undefined>;
   /** Set once it is sent. Aborts the unanswered request of its group, if all members have aborted. */
   recall: (() => void) | undefined;
@@ -54,83 +64,75 @@ interface Member extends Submitting, Pick<SplitSpec, "common"> {
 /** The ends that a response still waits for, by the job's id. */
 type Endings = Map<string, Deferred<EndedLine | undefined>>;
 
-export class SharedSubmits {
+export class SubmitSender {
   readonly #keys: IdempotencyKeys;
   readonly #older = new OlderMasters();
-  #queue = new Set<Member>();
-  #isDue = false;
+  readonly #batcher = new Batcher<Member>({
+    inFlightMax,
+    sizeMax: groupCharsMax,
+    sizeOf: ({ chars }) => chars,
+    countMax: (_first, queued, inFlight) => {
+      // With two groups, the client prepares one while the master decides the other.
+      const count = inFlight === 0 && queued >= splitAt ? Math.ceil(queued / 2) : queued;
+      return Math.min(count, limits.groupMembersMax);
+    },
+    schedule: (flush) => void setImmediate(flush),
+    send: (members, release) => {
+      if (members.length > 1 || this.#seats <= 0) return void this.#sendGroup(members, release);
+      members[0]?.answer.resolve(undefined);
+      release();
+    },
+  });
   /** Set while a group waits to be written. */
   #written: Promise<void> | undefined;
-  #unanswered = 0;
   #seats = seatsMax;
 
   constructor(keys: IdempotencyKeys) {
     this.#keys = keys;
   }
 
-  submit(sharer: Sharer, submit: LinesSubmit, options: SubmitOptions): Promise<Receipt> {
-    const send = (requestKey?: string) => this.#send({ sharer, submit, options, requestKey });
+  submit(submitter: Submitter, submit: LinesSubmit, options: SubmitOptions): Promise<Receipt> {
+    const send = (requestKey?: string) => this.#send({ submitter, submit, options, requestKey });
     // A user's key already makes the request safe to repeat.
     return submit.head.key === undefined ? this.#keys.use(options.signal, send) : send();
   }
 
   async #send(submitting: Submitting): Promise<Receipt> {
-    const { sharer, submit, options, requestKey } = submitting;
+    const { submitter, submit, options, requestKey } = submitting;
     const { signal } = options;
-    const isGone = signal?.aborted || sharer.over?.aborted;
+    const isGone = signal?.aborted || submitter.over?.aborted;
     const member = isGone || this.#older.areKnown ? undefined : toMember(submitting);
-    if (!member) return this.#alone(submitting);
-    this.#queue.add(member);
-    if (this.#queue.size === splitAt / 2) this.#flushEarly();
-    this.#soon();
-    const forget = onGone(sharer, signal, () => {
-      this.#queue.delete(member);
+    if (!member) return this.#sendSingle(submitting);
+    if (this.#batcher.add(member) === splitAt / 2) this.#flushEarly();
+    const forget = onGone(submitter, signal, () => {
+      this.#batcher.delete(member);
       if (signal?.aborted) member.recall?.();
       member.answer.resolve(undefined);
     });
     try {
       // Another attempt may carry the request, and only that one's client would notice the wait.
       const { promise } = member.answer;
-      const receipt = await (sharer.patience?.during(promise) ?? promise);
+      const receipt = await (submitter.patience?.during(promise) ?? promise);
       if (receipt) return receipt;
     } finally {
       forget?.();
     }
     if (member.recall && signal?.aborted)
-      await revoke(sharer.client, submit, { ...options, requestKey });
-    return this.#alone(submitting);
+      await revoke(submitter.client, submit, { ...options, requestKey });
+    return this.#sendSingle(submitting);
   }
 
-  async #alone({ sharer, submit, options, requestKey }: Submitting): Promise<Receipt> {
+  async #sendSingle({ submitter, submit, options, requestKey }: Submitting): Promise<Receipt> {
     const { signal, traceparent } = options;
     // With older masters, each caller needs a connection of its own anyway.
     const waitMs = this.#seats-- > 0 || this.#older.areKnown ? options.waitMs : undefined;
     try {
-      const alone = { signal, cancelOnAbort: true, traceparent, waitMs, requestKey };
-      return await sharer.client.submit(submit, alone);
+      const single = { signal, cancelOnAbort: true, traceparent, waitMs, requestKey };
+      return await submitter.client.submit(submit, single);
     } finally {
       this.#seats++;
     }
   }
-
-  #soon(): void {
-    if (this.#isDue || this.#queue.size === 0) return;
-    this.#isDue = true;
-    setImmediate(() => {
-      this.#isDue = false;
-      this.#flush();
-    });
-  }
-
-  readonly #flush = (): void => {
-    while (this.#queue.size > 0 && this.#unanswered < unansweredMax) {
-      const members = this.#take();
-      if (members.length === 1 && this.#seats > 0) members[0]?.answer.resolve(undefined);
-      else void this.#sendGroup(members);
-    }
-    // The discarded tables of a long-lived set keep its members alive until a full garbage collection.
-    if (this.#queue.size === 0) this.#queue = new Set();
-  };
 
   /**
    * undici writes a request at the end of the event loop's turn. The callers of another group must not run before
@@ -138,32 +140,16 @@ export class SharedSubmits {
    */
   #flushEarly(): void {
     process.nextTick(() => {
-      this.#flush();
+      this.#batcher.flush();
       this.#written ??= endOfTurn().then(() => void (this.#written = undefined));
     });
   }
 
-  #take(): Member[] {
-    const { size } = this.#queue;
-    // With two groups, the client prepares one while the master decides the other.
-    const share = this.#unanswered === 0 && size >= splitAt ? Math.ceil(size / 2) : size;
-    const most = Math.min(share, limits.groupMembersMax);
-    const members: Member[] = [];
-    let chars = 0;
-    for (const member of this.#queue) {
-      chars += member.chars;
-      if (members.length === most || chars > groupCharsMax) break;
-      members.push(member);
-      this.#queue.delete(member);
-    }
-    return members;
-  }
-
-  async #sendGroup(members: readonly Member[]): Promise<void> {
-    const [{ sharer }] = members as [Member]; // a group is never empty
+  async #sendGroup(members: readonly Member[], release: () => void): Promise<void> {
+    const [{ submitter }] = members as [Member]; // a group is never empty
     // A response that waits must end with its attempt. One for several attempts must not, so it does not wait.
-    const isOwn = members.every((member) => member.sharer === sharer);
-    const carrier = isOwn ? sharer.client : (sharer.lasting ?? sharer.client);
+    const isOwn = members.every((member) => member.submitter === submitter);
+    const carrier = isOwn ? submitter.client : (submitter.lasting ?? submitter.client);
     const mayWait = isOwn && this.#seats > 0;
     const waitMs = mayWait
       ? members.find(({ options }) => options.waitMs)?.options.waitMs
@@ -171,38 +157,33 @@ export class SharedSubmits {
     const endings: Endings | undefined = waitMs ? new Map() : undefined;
     const stop = members.every(({ options }) => options.signal) ? new AbortController() : undefined;
     let isAnswered = false;
-    const answered = () => {
-      if (!isAnswered) this.#unanswered--;
-      isAnswered = true;
-      this.#soon();
-    };
     const recall = () => {
       if (!isAnswered && members.every(hasAborted)) stop?.abort();
     };
     let sent = members;
     // A retry would otherwise create a job long after its caller has aborted.
-    const body = () => bodyOf((sent = members.filter((member) => !hasAborted(member))), sharer);
+    const body = () => bodyOf((sent = members.filter((member) => !hasAborted(member))), submitter);
     for (const member of members) member.recall = recall;
-    this.#unanswered++;
     if (endings) this.#seats--;
     try {
-      // Each attempt has its own reasons to wait or to give up, which only its own calls can hear.
-      const options = { waitMs, signal: stop?.signal, retryMs: sharer.pass ? 0 : undefined };
+      // Each attempt has its own reasons to wait or to give up, which only its own calls can see.
+      const options = { waitMs, signal: stop?.signal, retryMs: submitter.pass ? 0 : undefined };
       for await (const lines of carrier.submitGroup(body, options)) {
         if (this.#written) await endOfTurn();
-        answered();
-        for (const line of lines) hear(line, sent, endings);
+        isAnswered = true;
+        release();
+        for (const line of lines) handleLine(line, sent, endings);
       }
     } catch (error) {
       this.#older.note(error);
-      if (!isAnswered && !stop?.signal.aborted && hasGivenUp(sharer, error)) {
+      if (!isAnswered && !stop?.signal.aborted && hasGivenUp(submitter, error)) {
         for (const { answer } of members) answer.reject(error);
-        // Each in the queue gets its own retries and its own error, and need not wait for one group after the other.
-        for (const { answer } of this.#queue) answer.resolve(undefined);
-        this.#queue.clear();
+        // Each queued submit gets its own retries and its own error, instead of waiting for group after group.
+        for (const { answer } of this.#batcher.drain()) answer.resolve(undefined);
       }
     } finally {
-      answered();
+      isAnswered = true;
+      release();
       if (endings) this.#seats++;
       for (const { answer } of members) answer.resolve(undefined);
       for (const ending of endings?.values() ?? []) ending.resolve(undefined);
@@ -215,19 +196,19 @@ function hasAborted({ options }: Member): boolean {
 }
 
 /** Returns undefined for a submit that is too large for a group. */
-function toMember({ sharer, submit, options, requestKey }: Submitting): Member | undefined {
+function toMember({ submitter, submit, options, requestKey }: Submitting): Member | undefined {
   const { lines } = submit;
   if (typeof lines !== "string" || lines.length > linesCharsMax) return undefined;
   const { common, own } = splitSpec(submit.head.spec);
   const base = JSON.stringify(common);
   if (base.length > limits.groupSpecCharsMax) return undefined;
   const head = { ...submit.head, spec: own };
-  const rest = JSON.stringify([head, options.traceparent ?? sharer.traceparent, sharer.pass]);
+  const rest = JSON.stringify([head, options.traceparent ?? submitter.traceparent, submitter.pass]);
   const chars = base.length + lines.length + rest.length;
   if (chars > groupCharsMax) return undefined;
   const answer = defer<Receipt | undefined>();
   return {
-    sharer,
+    submitter,
     submit,
     options,
     requestKey,
@@ -241,10 +222,10 @@ function toMember({ sharer, submit, options, requestKey }: Submitting): Member |
   };
 }
 
-function bodyOf(all: readonly Member[], carrier: Sharer): RouteBody<"submitJobs"> {
+function bodyOf(all: readonly Member[], carrier: Submitter): RouteBody<"submitJobs"> {
   const specs: unknown[] = [];
   const places = new Map<string, number>();
-  const members = all.map(({ sharer, options, requestKey, common, base, head, lines }) => {
+  const members = all.map(({ submitter, options, requestKey, common, base, head, lines }) => {
     let place = places.get(base);
     if (place === undefined) places.set(base, (place = specs.push(common) - 1));
     return {
@@ -252,15 +233,15 @@ function bodyOf(all: readonly Member[], carrier: Sharer): RouteBody<"submitJobs"
       head,
       lines,
       idempotencyKey: requestKey,
-      traceparent: options.traceparent ?? sharer.traceparent,
+      traceparent: options.traceparent ?? submitter.traceparent,
       waits: Boolean(options.waitMs),
-      pass: sharer === carrier ? undefined : sharer.pass,
+      pass: submitter === carrier ? undefined : submitter.pass,
     };
   });
   return { specs, members };
 }
 
-function hear(line: JobLine, members: readonly Member[], endings: Endings | undefined): void {
+function handleLine(line: JobLine, members: readonly Member[], endings: Endings | undefined): void {
   if (line.kind === "accepted" || line.kind === "refused") {
     const member = members[line.member];
     if (member && line.kind === "accepted") accept(member, line, endings);
@@ -287,25 +268,9 @@ function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T | 
   });
 }
 
-/** A member goes alone if it may be retried, or if its attempt must hear the refusal or can mend its cause. */
-function refuse({ sharer, answer }: Member, problem: Problem): void {
-  const isFinal = sharer.pass ? problem.code === "cannot_wait" : !problem.retryable;
+/** A member is resent individually if it is retryable, or if its attempt must see the error or can fix it. */
+function refuse({ submitter, answer }: Member, problem: Problem): void {
+  const isFinal = submitter.pass ? problem.code === "cannot_wait" : !problem.retryable;
   if (isFinal) answer.reject(fromProblem(problem));
   else answer.resolve(undefined);
-}
-
-/** Cancels the job of an aborted submit. Submitting again with the same key finds the job or creates it. */
-export async function revoke(
-  client: Client,
-  submit: Parameters<Client["submit"]>[0],
-  { requestKey, traceparent }: SubmitOptions,
-): Promise<void> {
-  const retryMs = 5_000;
-  try {
-    const job = await client.submit(submit, { requestKey, traceparent, retryMs });
-    if (job.skipped) return;
-    await client.cancelJob(job.id, { reason: "its client aborted the submit" }, { retryMs });
-  } catch {
-    // Best effort: the caller gets the abort error whether or not the cluster is reachable.
-  }
 }

@@ -1,0 +1,50 @@
+// The retry policy of all calls: which errors are retried, which of them fail over to another master, and how
+// long to back off. The client (calls.ts) and the calls about named jobs differ only in their `RetryLimits`.
+
+import type { ErrorCode, SkeinError } from "../protocol/errors.ts";
+
+export interface RetryLimits {
+  /** The ceiling of the exponential backoff. A master's Retry-After may exceed it. */
+  readonly backoffMsMax: number;
+  /** The number of tries after which an `internal` error is final. */
+  readonly internalTriesMax: number;
+}
+
+/** Retrying rarely fixes an internal error, so it is reported long before `retryMs` is over. */
+export const clientRetries: RetryLimits = { backoffMsMax: 2_000, internalTriesMax: 2 };
+
+/**
+ * A call with a `callTimeout` has only seconds, so it must not sleep through the end of an election. An internal
+ * error may follow a stored change, so it is retried until the call fails with `outcome_unknown` and the job's id.
+ */
+export const namedRetries: RetryLimits = { backoffMsMax: 400, internalTriesMax: Infinity };
+
+/** `tries` counts the earlier failures of the call. */
+export function isRetryable({ code, kind }: SkeinError, limits: RetryLimits, tries = 0): boolean {
+  if (code === "internal") return tries + 1 < limits.internalTriesMax;
+  return kind.retryable && code !== "wait_expired";
+}
+
+/** Whether another master may succeed where this one failed. */
+export function failsOver(code: ErrorCode): boolean {
+  return code === "not_leading" || code === "unreachable" || code === "stalled";
+}
+
+/** The delay before the next try. A call fails over without one until it has tried all `masters`. */
+export function backoffMs(
+  { code, details: { retryAfter } }: SkeinError,
+  { backoffMsMax }: RetryLimits,
+  tries: number,
+  masters = 1,
+): number {
+  if (failsOver(code) && (tries + 1) % masters !== 0) return 0;
+  // A standby cannot know when there will be a leader, so its Retry-After is ignored.
+  if (retryAfter === undefined || code === "not_leading")
+    return retryDelayMs(Math.floor(tries / masters), backoffMsMax);
+  return Math.max(retryAfter * 1_000, retryDelayMs(tries, backoffMsMax));
+}
+
+/** Exponential with full jitter, starting at 50 ms. */
+export function retryDelayMs(tries: number, msMax = clientRetries.backoffMsMax): number {
+  return Math.ceil(Math.random() * Math.min(msMax, 50 * 2 ** tries));
+}

@@ -1,0 +1,300 @@
+// Waits for any number of jobs on one connection, whether by job id or by task and caller's id. A request lists
+// the new jobs and takes over the previous response, which then ends. Only one request opens at a time, so each
+// knows the name of the last.
+//
+// A waiter is either unsent or belongs to one stream. When a stream ends without being taken over, its waiters
+// are unsent again. That one rule covers an expired wait, a broken connection and a failover (E3).
+//
+// A proxy that buffers responses would deliver nothing until the slowest job ends. So if the first line of a
+// response is late, the requests become short polls, until one of them arrives unbuffered. A slow master looks the
+// same, which is why the fallback is not one long poll per job: that would flood it with connections.
+
+import { SkeinError } from "../protocol/errors.ts";
+import type { EndedLine, JobLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
+import { hasGivenUp, OlderMasters, onGone, type Participant } from "./participant.ts";
+import { backoffMs, namedRetries, retryDelayMs } from "./retry.ts";
+import type { OpenWait, WaitBody } from "./wait-stream.ts";
+import { abortReason, pause, timerMsMax } from "./wait.ts";
+
+/** The master's limit. A test compares the two, because the table of limits is too large for the producer. */
+export const waitJobsMax = 1_000;
+/** Keeps a request below 1 MB, even if each character takes three bytes. */
+const keyCharsMax = 250_000;
+/** Proxies commonly end a request that is silent for 30 s or more. */
+const streamMs = 25_000;
+const firstLineMs = 1_500;
+const pollMs = 500;
+/** A stream that ends sooner than this without reporting a job is followed by a backoff. */
+const shortStreamMs = 400;
+
+export interface WaitParticipant extends Participant {
+  readonly openWait: OpenWait;
+}
+
+export interface WaitOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly timeoutMs?: number | undefined;
+  /** How long to retry during an outage, in addition to any retries of `openWait`. */
+  readonly retryMs?: number | undefined;
+}
+
+/** Undefined means that the caller must send a request of its own, which also reports any error. */
+export type Waited<Line> = Line | "timeout" | undefined;
+
+interface Waiter {
+  readonly participant: WaitParticipant;
+  readonly job: string | NamedWait;
+  readonly key: string;
+  readonly since: number;
+  readonly retryMs: number;
+  readonly resolve: (line: Waited<EndedLine | ResultLine>) => void;
+  readonly reject: (error: Error) => void;
+  among: Set<Waiter>;
+  /** The number of the stream that it was last sent with. */
+  stream: number;
+}
+
+interface Stream {
+  readonly number: number;
+  readonly began: number;
+  readonly stop: AbortController;
+  /** Undefined until its first line has arrived. */
+  name: string | undefined;
+  waiters: Set<Waiter>;
+  isTakenOver: boolean;
+}
+
+/** Use one instance for job ids and another for names, because masters of 0.7.0 support only the former. */
+export class WaitMultiplexer {
+  readonly #schedule: (send: () => void) => unknown;
+  /** Masters of 0.7.0 forbid the route to producers. */
+  readonly #older = new OlderMasters("forbidden");
+  readonly #byKey = new Map<string, Set<Waiter>>();
+  readonly #unsent = new Set<Waiter>();
+  readonly #streams = new Set<Stream>();
+  #streamCount = 0;
+  /** The open stream that the next request takes over. */
+  #newest: Stream | undefined;
+  /** Set while a request is scheduled or opening. It resolves when that has a first line or has failed. */
+  #opening: Promise<void> | undefined;
+  /** The master still waits for a job whose caller has left. */
+  #hasLeftovers = false;
+  #isPolling = false;
+  #shortStreams = 0;
+  #failingSince: number | undefined;
+  #carrier: WaitParticipant | undefined;
+
+  /** `schedule` delays a request, so that the waits that begin together are sent together. */
+  constructor(schedule = (send: () => void): unknown => queueMicrotask(send)) {
+    this.#schedule = schedule;
+  }
+
+  wait(by: WaitParticipant, job: string, options: WaitOptions): Promise<Waited<EndedLine>>;
+  wait(by: WaitParticipant, job: NamedWait, options: WaitOptions): Promise<Waited<ResultLine>>;
+  async wait(
+    participant: WaitParticipant,
+    job: string | NamedWait,
+    { signal, timeoutMs = Infinity, retryMs = 0 }: WaitOptions,
+  ): Promise<Waited<EndedLine | ResultLine>> {
+    if (signal?.aborted) throw abortReason(signal);
+    const key = keyOf(job);
+    if (this.#older.areKnown || participant.over?.aborted || key.length > keyCharsMax) return;
+    let forget: (() => void) | undefined;
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    try {
+      return await new Promise((resolve, reject) => {
+        const [since, among] = [performance.now(), this.#unsent];
+        const waiter = { participant, job, key, since, retryMs, resolve, reject, among, stream: 0 };
+        among.add(waiter);
+        this.#byKey.set(key, (this.#byKey.get(key) ?? new Set<Waiter>()).add(waiter));
+        this.#sendSoon();
+        const leave = (outcome?: "timeout") => {
+          this.#hasLeftovers = true;
+          this.#remove(waiter);
+          if (signal?.aborted) reject(abortReason(signal));
+          else resolve(outcome);
+        };
+        forget = onGone(participant, signal, leave);
+        if (timeoutMs < Infinity)
+          timer = setTimeout(leave, Math.min(timeoutMs, timerMsMax), "timeout");
+      });
+    } finally {
+      forget?.();
+      clearTimeout(timer);
+    }
+  }
+
+  #remove(waiter: Waiter): void {
+    waiter.among.delete(waiter);
+    const others = this.#byKey.get(waiter.key);
+    others?.delete(waiter);
+    if (others?.size === 0) this.#byKey.delete(waiter.key);
+    if (this.#byKey.size > 0) return;
+    this.#carrier = undefined;
+    // An open response or a backoff would keep the program from exiting.
+    if (this.#hasLeftovers) for (const { stop } of this.#streams) stop.abort();
+    this.#hasLeftovers = false;
+  }
+
+  #sendSoon(): void {
+    if (this.#opening || this.#unsent.size === 0) return;
+    const opening = new Promise<void>((resolve) => {
+      const opened = () => {
+        if (this.#opening === opening) this.#opening = undefined;
+        resolve();
+        this.#sendSoon();
+      };
+      this.#schedule(() => void this.#send(opened));
+    });
+    this.#opening = opening;
+  }
+
+  async #send(opened: () => void): Promise<void> {
+    const carrier = this.#unsent.size > 0 ? this.#chooseCarrier() : undefined;
+    if (!carrier) return opened();
+    const stream: Stream = {
+      number: ++this.#streamCount,
+      began: performance.now(),
+      stop: new AbortController(),
+      name: undefined,
+      waiters: new Set(),
+      isTakenOver: false,
+    };
+    const { signal } = stream.stop;
+    this.#streams.add(stream);
+    const failure = await this.#read(stream, carrier, opened);
+    if (stream.name === undefined && !signal.aborted) this.#fail(stream, carrier, failure);
+    if (this.#newest === stream) this.#newest = undefined;
+    // Only the first line of the next request shows whether it has taken this stream over.
+    if (stream.name === undefined) opened();
+    else await this.#opening;
+    // A stream that broke may have lost lines before it was taken over.
+    if (stream.waiters.size > 0 && (!stream.isTakenOver || failure !== undefined)) {
+      const ms = this.#backoffMs(stream, failure);
+      if (ms > 0) await pause(ms, signal).catch(() => {});
+      move(stream.waiters, this.#unsent);
+      this.#sendSoon();
+    }
+    this.#streams.delete(stream);
+  }
+
+  /**
+   * A master cuts the stream soon after its carrier's attempt ends (D9), and then all waiters are sent again. So
+   * a carrier is kept. The next is of median age: the newest wait may be short, and the oldest may end next.
+   */
+  #chooseCarrier(): WaitParticipant | undefined {
+    if (this.#carrier && !this.#carrier.over?.aborted) return this.#carrier;
+    const byAge = [...this.#byKey.values()];
+    const [waiter] = byAge[(byAge.length - 1) >> 1] ?? [];
+    return (this.#carrier = waiter?.participant);
+  }
+
+  /** Sends the request and handles its lines. Returns the error that ended it, if any. */
+  async #read(stream: Stream, carrier: WaitParticipant, opened: () => void): Promise<unknown> {
+    const before = this.#newest;
+    const body = { jobs: this.#take(stream, carrier), takeOver: before?.name };
+    const options = { waitMs: this.#isPolling ? pollMs : streamMs, signal: stream.stop.signal };
+    const startPolling = () => {
+      this.#isPolling = true;
+      // A poll that took over a stream would last as long as that stream.
+      this.#newest = undefined;
+      stream.stop.abort();
+    };
+    const timer = this.#isPolling ? undefined : setTimeout(startPolling, firstLineMs);
+    let openedAt: number | undefined;
+    try {
+      return await carrier.openWait(body, options, (lines) => {
+        clearTimeout(timer);
+        openedAt ??= performance.now();
+        for (const line of lines) this.#onLine(line, stream, before);
+        opened();
+      });
+    } catch (error) {
+      return error;
+    } finally {
+      clearTimeout(timer);
+      // A buffered response arrives all at once.
+      const lastedMs = openedAt === undefined ? 0 : performance.now() - openedAt;
+      if (timer === undefined && lastedMs > pollMs / 2) this.#isPolling = false;
+    }
+  }
+
+  #take(stream: Stream, carrier: WaitParticipant): WaitBody["jobs"] {
+    const jobs: WaitBody["jobs"] = [];
+    let chars = 0;
+    for (const waiter of this.#unsent) {
+      const { job, participant } = waiter;
+      chars += waiter.key.length;
+      if (jobs.length === waitJobsMax || chars > keyCharsMax) break;
+      // Any pass may read a named job, and its attempt lends nothing while it waits.
+      const needsPass = typeof job === "string" && participant !== carrier;
+      jobs.push(needsPass ? { job, pass: participant.pass } : job);
+      this.#unsent.delete(waiter);
+      waiter.among = stream.waiters.add(waiter);
+      waiter.stream = stream.number;
+    }
+    return jobs;
+  }
+
+  #onLine(line: JobLine, stream: Stream, before: Stream | undefined): void {
+    if (line.kind === "ended") this.#settle(line.id, stream, line);
+    else if (line.kind === "result") this.#settle(keyOf(line.job), stream, line);
+    else if (line.kind === "dropped") this.#settle(line.id, stream, undefined);
+    if (line.kind !== "opened") return;
+    stream.name = line.stream;
+    this.#newest = stream;
+    this.#failingSince = undefined;
+    if (!line.tookOver || !before) return;
+    before.isTakenOver = true;
+    // A buffered response would have ended before its name was known.
+    this.#isPolling = false;
+    move(stream.waiters, before.waiters);
+    stream.waiters = before.waiters;
+  }
+
+  #settle(key: string, stream: Stream, line: EndedLine | ResultLine | undefined): void {
+    this.#shortStreams = 0;
+    for (const waiter of this.#byKey.get(key) ?? []) {
+      // A retry takes over its caller's id, so an older response may be about the job that it replaced.
+      if (waiter.stream === 0 || waiter.stream > stream.number) continue;
+      this.#remove(waiter);
+      waiter.resolve(line);
+    }
+  }
+
+  /** Handles a request that did not open. The cause is its carrier or the masters, never another attempt. */
+  #fail({ waiters, began }: Stream, carrier: WaitParticipant, error: unknown): void {
+    this.#older.note(error);
+    this.#carrier = undefined;
+    const now = performance.now();
+    const failingSince = (this.#failingSince ??= now);
+    const isDown = hasGivenUp(carrier, error);
+    for (const waiter of [...waiters, ...this.#unsent]) {
+      const { participant, job, since, retryMs } = waiter;
+      // An attempt that waits for a named job is not asleep, so its own client must account for an outage.
+      if (participant !== carrier && typeof job === "string" && !this.#older.areKnown) continue;
+      // A waiter that came later has not had its own time for retries.
+      if (isDown && (since > began || now < Math.max(since, failingSince) + retryMs)) continue;
+      this.#hasLeftovers = true;
+      this.#remove(waiter);
+      if (isDown) waiter.reject(error);
+      else waiter.resolve(undefined);
+    }
+  }
+
+  #backoffMs({ began }: Stream, failure: unknown): number {
+    if (performance.now() - began > shortStreamMs) return (this.#shortStreams = 0);
+    const tries = this.#shortStreams++;
+    if (failure instanceof SkeinError) return backoffMs(failure, namedRetries, tries);
+    return tries === 0 ? 0 : retryDelayMs(tries - 1);
+  }
+}
+
+function keyOf(job: string | NamedWait): string {
+  return typeof job === "string" ? job : JSON.stringify([job.task, job.id, job.waits]);
+}
+
+function move(from: Set<Waiter>, to: Set<Waiter>): void {
+  for (const waiter of from) waiter.among = to.add(waiter);
+  from.clear();
+}

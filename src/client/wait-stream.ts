@@ -1,0 +1,45 @@
+// One request to POST /v1/jobs:wait, as the client and the producer each send it.
+
+import type { JobLine, NamedWait } from "../protocol/job-lines.ts";
+
+export interface WaitBody {
+  readonly jobs: (string | NamedWait | { job: string; pass: string | undefined })[];
+  readonly takeOver: string | undefined;
+}
+
+interface WaitOptions {
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+}
+
+/** Receives the lines that have arrived together. */
+export type OnLines = (lines: readonly JobLine[]) => void;
+
+/** Resolves when the response ends, and rejects if it does not begin or is cut off. */
+export type OpenWait = (body: WaitBody, options: WaitOptions, onLines: OnLines) => Promise<void>;
+
+export interface WaitingClient {
+  waitJobs(
+    body: WaitBody,
+    options: WaitOptions & { readonly retryMs: number | undefined },
+  ): AsyncIterable<readonly JobLine[]>;
+}
+
+export function openWaitWith(client: WaitingClient, retryMs: number | undefined): OpenWait {
+  return async (body, { waitMs, signal }, onLines) => {
+    for await (const lines of client.waitJobs(body, { waitMs, signal, retryMs })) onLines(lines);
+  };
+}
+
+/** Returns a function that takes the chunks of one response, and returns the lines that each completes. */
+export function jobLineParser(): (chunk: Uint8Array) => JobLine[] {
+  const decoder = new TextDecoder();
+  let rest = "";
+  return (chunk) => {
+    const text = rest + decoder.decode(chunk, { stream: true });
+    const end = text.lastIndexOf("\n");
+    rest = text.slice(end + 1);
+    // Responses are trusted and not validated.
+    return end < 0 ? [] : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[]);
+  };
+}

@@ -1,0 +1,177 @@
+// Waits for the results of named jobs, through the real producer and SDK, against the real API.
+
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
+import { running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
+import { holder, passOf } from "../src/master/api/tokens/holders.fixture.ts";
+import { createProducer, type Producer } from "../src/producer/index.ts";
+import { SkeinError, toProblem } from "../src/protocol/errors.ts";
+import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
+import { connect } from "../src/sdk/index.ts";
+
+const upTo = (count: number) => Array.from({ length: count }, (_, i) => i);
+const codeOf = (error: SkeinError) => error.code;
+
+let world: ApiWorld;
+let w1: number;
+let place: { url: string; token: string };
+let connections: number;
+let requests: string[];
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  world.master.sessions.stop();
+  w1 = await world.register("w1", { cpu: 1_000_000_000 }, manifestOf(["echo"]));
+  const { text: token } = await holder(world, "producer", "web");
+  place = { url: `http://127.0.0.1:${world.port}`, token };
+  [connections, requests] = [0, []];
+  world.api.server.on("connection", () => connections++);
+  world.api.server.on("request", ({ url = "" }) => requests.push(url));
+});
+afterEach(async () => {
+  vi.unstubAllGlobals();
+  await world[Symbol.asyncDispose]();
+});
+
+const waitedFor = () => world.master.hub.size;
+const longPolls = () => requests.filter((url) => url.includes("/result?"));
+
+/** Job i has the id and the input i. */
+function enqueue(jobs: Pick<Producer, "enqueueMany">, count: number, delay?: string) {
+  const all = upTo(count).map((i) => ({ task: "echo", input: i, id: `${i}`, delay }));
+  return jobs.enqueueMany(all, { callTimeout: "60s" });
+}
+
+/** Puts a proxy in front of the producer's wait requests. */
+function proxyWaits(respond: (forward: () => Promise<Response>) => Promise<Response>): void {
+  const direct = fetch;
+  vi.stubGlobal("fetch", (url: string, init: RequestInit) =>
+    url.includes(":wait") ? respond(() => direct(url, init)) : direct(url, init),
+  );
+}
+
+test("10,000 waits need a few connections, and an enqueue beside them succeeds", async () => {
+  const count = Number(process.env["COUNT"] ?? 10_000);
+  await using skein = await connect(place);
+  await enqueue(skein, count, "1h");
+  for (const jobs of [createProducer({ skein }), createProducer(place)]) {
+    const stop = new AbortController();
+    const { signal } = stop;
+    connections = 0;
+    const results = upTo(count).map((i) => jobs.job("echo", `${i}`).result({ signal }).catch(String));
+    await expect.poll(waitedFor, { timeout: 20_000 }).toBe(count);
+    expect(await jobs.enqueue("echo", 0, { delay: "1h" })).toMatchObject({ created: true });
+    console.log("CONNECTIONS", connections);
+    expect(connections).toBeLessThan(8);
+    stop.abort(new Error("enough"));
+    expect(new Set(await Promise.all(results))).toEqual(new Set(["Error: enough"]));
+    await expect.poll(waitedFor).toBe(0);
+  }
+});
+
+test("each caller gets its own result or error, also after the connection breaks", async () => {
+  const jobs = createProducer(place);
+  const enqueued = await enqueue(jobs, 4);
+  const finish = (i: number) => world.work(w1, enqueued[i]?.jobId ?? "");
+  await finish(0);
+  world.master.hub.missed();
+  const ids = ["0", "1", "2", "3", "missing", "x".repeat(300)];
+  const results = ids.map((id) => jobs.job("echo", id).result().catch(codeOf));
+  await expect.poll(waitedFor).toBe(3);
+  await finish(1);
+  expect(await Promise.all([results[0], results[1], results[4], results[5]])).toEqual([
+    0,
+    1,
+    "not_found",
+    "invalid",
+  ]);
+  requests = [];
+  world.api.server.closeAllConnections();
+  await expect.poll(() => requests.length).toBeGreaterThan(0);
+  await finish(2);
+  await jobs.job("echo", "3").cancel();
+  expect([await results[2], await results[3], longPolls()]).toEqual([2, "task_failed", []]);
+});
+
+test("waits that time out together need no request each, and timeout 0 gets a result", async () => {
+  const jobs = createProducer(place);
+  const enqueued = await enqueue(jobs, 100);
+  const late = upTo(100).map((i) => jobs.job("echo", `${i}`).result({ timeout: 20 }));
+  expect(await Promise.allSettled(late)).toMatchObject(
+    enqueued.map(({ jobId }) => ({ reason: { code: "wait_expired", details: { job: jobId } } })),
+  );
+  await world.work(w1, enqueued[7]?.jobId ?? "");
+  expect([await jobs.job("echo", "7").result({ timeout: 0 }), longPolls()]).toEqual([7, []]);
+  await expect.poll(waitedFor).toBe(0);
+});
+
+test("results that exceed the master's buffer arrive in several responses", async () => {
+  const jobs = createProducer(place);
+  const input = "x".repeat(15_000);
+  const enqueued = await jobs.enqueueMany(upTo(100).map(() => ({ task: "echo", input })));
+  await Promise.all(enqueued.map(({ jobId }) => world.work(w1, jobId)));
+  const results = await Promise.all(enqueued.map(({ id }) => jobs.job("echo", id).result()));
+  expect([new Set(results), longPolls()]).toEqual([new Set([input]), []]);
+});
+
+test("behind a proxy that buffers responses, a slow job does not hold up a fast one", async () => {
+  proxyWaits(async (forward) => {
+    const response = await forward();
+    return new Response(await response.text(), response);
+  });
+  const [jobs, stop] = [createProducer(place), new AbortController()];
+  const { signal } = stop;
+  const [, fast] = await enqueue(jobs, 2);
+  const results = ["0", "1"].map((id) => jobs.job("echo", id).result({ signal }).catch(String));
+  await world.work(w1, fast?.jobId ?? "");
+  expect(await results[1]).toBe(1);
+  expect(requests).toContain("/v1/jobs:wait?wait=500");
+  stop.abort(new Error("enough"));
+  expect([await results[0], longPolls()]).toEqual(["Error: enough", []]);
+});
+
+const refusal = (code: "forbidden" | "invalid") =>
+  Response.json(toProblem(new SkeinError(code, "No.")), { status: 400 });
+
+test.each([
+  ["a master of 0.7.0 rejects a producer's wait", () => refusal("forbidden")],
+  ["a master of 0.7.0 rejects a wait by name", () => refusal("invalid")],
+  ["a proxy blocks the route", () => new Response("<html>", { status: 403 })],
+])("if %s, the calls use long polls", async (_, reject) => {
+  let rejected = 0;
+  proxyWaits(async () => (rejected++, reject()));
+  const jobs = createProducer(place);
+  for (const [i, { id, jobId }] of (await enqueue(jobs, 2)).entries()) {
+    const result = jobs.job("echo", id).result();
+    await expect.poll(waitedFor).toBe(1);
+    await world.work(w1, jobId);
+    expect(await result).toBe(i);
+  }
+  expect([rejected, longPolls().length]).toEqual([1, 2]);
+});
+
+test("the attempts of a slot wait on one stream, which outlives the attempt that opened it", async () => {
+  const enqueued = await enqueue(createProducer(place), 2);
+  const parent = await world.submit([1, 2]);
+  await running(world, parent, 1);
+  const { number: job } = await viewOf(world, parent);
+  const attempts = [new AbortController(), new AbortController()];
+  const results: Promise<unknown>[] = [];
+  for (const [task, { signal: over }] of attempts.entries()) {
+    const token = passOf({ job, task, attempt: 1 }).headers["authorization"]?.slice(7);
+    const rest = { returned: over, track: (change: unknown) => change, onGivenUp() {} };
+    const skein = await openForAttempt({ url: place.url, token, over, ...rest } as never);
+    results.push(skein.job("echo", `${task}`).result().catch(codeOf));
+    await expect.poll(waitedFor).toBe(task + 1);
+  }
+  attempts[0]?.abort(new SkeinError("attempt_over", "It has ended."));
+  expect(await results[0]).toBe("attempt_over");
+  await world.work(w1, enqueued[1]?.jobId ?? "");
+  expect([await results[1], longPolls()]).toEqual([1, []]);
+});
+
+test("a producer's token cannot wait for a job by its job id", async () => {
+  const headers = { authorization: `Bearer ${place.token}` };
+  const jobs = [{ task: "echo", id: "1" }, await world.submit([1])];
+  expect((await world.post("/v1/jobs:wait", { jobs }, { headers })).json["code"]).toBe("forbidden");
+});
