@@ -51,14 +51,16 @@ function proxyWaits(respond: (forward: () => Promise<Response>) => Promise<Respo
 }
 
 test("10,000 waits need a few connections, and an enqueue beside them succeeds", async () => {
-  const count = Number(process.env["COUNT"] ?? 10_000);
+  const count = 10_000;
   await using skein = await connect(place);
   await enqueue(skein, count, "1h");
   for (const jobs of [createProducer({ skein }), createProducer(place)]) {
     const stop = new AbortController();
     const { signal } = stop;
     connections = 0;
-    const results = upTo(count).map((i) => jobs.job("echo", `${i}`).result({ signal }).catch(String));
+    const results = upTo(count).map((i) =>
+      jobs.job("echo", `${i}`).result({ signal }).catch(String),
+    );
     await expect.poll(waitedFor, { timeout: 20_000 }).toBe(count);
     expect(await jobs.enqueue("echo", 0, { delay: "1h" })).toMatchObject({ created: true });
     console.log("CONNECTIONS", connections);

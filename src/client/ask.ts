@@ -82,7 +82,7 @@ export interface Looking {
    * about, unless a call gives its own. All other calls are about now.
    */
   readonly at?: At | undefined;
-  /** Called with `asOf` of each answer about a moment, before the call resolves. */
+  /** Called with `asOf` of each response about a moment, before the call resolves. */
   readonly onAsOf?: ((asOf: AsOf) => void) | undefined;
 }
 
@@ -136,9 +136,9 @@ export function askByPath(caller: Caller, request: NamedRequest, options: CallOp
   );
 }
 
-/** An older master lacks the routes that sum up jobs, so it cannot say by itself that it is too old. */
+/** An older master lacks the routes that summarize jobs, so it cannot report that it is too old. */
 export function explainNoSummaries(error: unknown): never {
   if (!lacksRoute(error)) throw error;
-  const message = "A master is older than 0.7.0, so it cannot sum up jobs and their errors.";
+  const message = "A master is older than 0.7.0, so it cannot summarize jobs and their errors.";
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }

@@ -48,6 +48,6 @@ export interface LogsOptions extends CallOptions {
 export type At = Date | string;
 
 export interface WhyOptions extends CallOptions {
-  /** Also say what the task waited for before it started, in the field `waited`. */
+  /** Also report what the task waited for before it started, in the field `waited`. */
   readonly waited?: boolean | undefined;
 }

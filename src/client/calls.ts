@@ -4,12 +4,12 @@
 // - A `not_leading` that names the leader redirects there. Any other `not_leading`, a failed connection, or
 //   `stalled` moves on to the next master immediately. After a full round, and on any other retryable error,
 //   the call waits for Retry-After or a jittered backoff.
-// - An address that must not get the token is skipped. The call fails at once only if all addresses are such.
+// - An address that must not get the token is skipped. The call fails immediately only if that is true of all.
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
 // - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
 //   With `patience`, it also waits for the journal and the store (T6).
-// - A refusal with `waits` is asked again without a limit, unless the call has its own `retryMs` (D12).
+// - An error with `waits` is retried without a limit, unless the call has its own `retryMs` (D12).
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.
 // - Silent masters: with several masters, one that goes silent is treated as disconnected, even by long polls
@@ -88,7 +88,7 @@ export interface CallerOptions {
   readonly patience?: Patience | undefined;
   /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
   readonly waitsForRoom?: boolean | undefined;
-  /** Called with each error that a master answers with, whether or not the call is then retried. */
+  /** Called with each error that a master responds with, whether or not the call is then retried. */
   readonly onRefused?: ((error: SkeinError) => void) | undefined;
 }
 
@@ -255,7 +255,7 @@ export class Caller {
         return { ok: false, error: skipped, refusal: { master, error: refusal } };
       }
       const why = error instanceof Error ? messageOf(error) : String(error);
-      const message = `${master} does not answer: ${why}`;
+      const message = `${master} did not respond: ${why}`;
       const details = { cause: error, ...(isSilence(error) && { hint: slowMasterHint }) };
       return { ok: false, error: new SkeinError("unreachable", message, details) };
     } finally {
@@ -349,7 +349,7 @@ export class Caller {
       return { ok: false, error, isTold: true };
     }
     if (error.code === "not_found" && this.#isOlderCopy) {
-      const message = `${error.message} An older copy of the cluster's data was put back.`;
+      const message = `${error.message} An older copy of the cluster's data was restored.`;
       return { ok: false, error: new SkeinError("older_copy", message) };
     }
     const { leader } = error.details;
@@ -379,7 +379,7 @@ function resumes({ path }: CallRequest): boolean {
 /** For a task, the address in the message of `unreachable` is only that of its worker's tunnel. */
 function outageText({ code, message, cause }: SkeinError): string {
   if (code !== "unreachable") return message;
-  return isSilence(cause) ? "The leader has not answered in time." : "No leader can be reached.";
+  return isSilence(cause) ? "The leader did not respond in time." : "No leader can be reached.";
 }
 
 function isLongPoll({ path }: CallRequest): boolean {

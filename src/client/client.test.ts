@@ -95,7 +95,7 @@ describe("a call", () => {
     const client = createClient({ masters: ["http://127.0.0.1:1"], token: "t", retryMs: 200 });
     await expect(client.status()).rejects.toMatchObject({
       code: "unreachable",
-      message: expect.stringMatching(/127\.0\.0\.1:1 does not answer: .* \(\d+ tries, 0\.\d s\)/),
+      message: expect.stringMatching(/127\.0\.0\.1:1 did not respond: .* \(\d+ tries, 0\.\d s\)/),
     });
   });
 
@@ -279,10 +279,10 @@ describe("the fetch transport", () => {
     };
     expect((await fetchTransport({ ...request, silenceMs: 10_000 })).status).toBe(200);
     master.hooks.push(() => true);
-    await expect(fetchTransport(request)).rejects.toThrow("no byte for 100 ms");
+    await expect(fetchTransport(request)).rejects.toThrow("no data received for 100 ms");
     master.hooks.splice(0, 1, (_, response) => response.write("half"));
     const response = await fetchTransport(request);
-    await expect(collect(response.body)).rejects.toThrow("no byte for 100 ms");
+    await expect(collect(response.body)).rejects.toThrow("no data received for 100 ms");
   });
 });
 

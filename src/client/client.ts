@@ -51,7 +51,7 @@ export interface ClientOptions extends Looking, Omit<CallerOptions, "transport">
 
 /**
  * A cluster's API. Every method accepts a signal, fails over between masters, and retries for up to
- * `retryMs`. Failures are SkeinErrors with a `code`. With `{ at }`, a read answers for that moment.
+ * `retryMs`. Failures are SkeinErrors with a `code`. With `{ at }`, a read returns the state at that moment.
  */
 export interface Client
   extends
@@ -59,7 +59,7 @@ export interface Client
     Added<Omit<WholeClient, FirstCall | "names">>,
     AddedList<Pick<WholeClient, "names">> {}
 
-/** A client that Skein has made. A mock of `Client` may lack the calls that came after 0.1.0. */
+/** A client that Skein has created. A mock of `Client` may lack the calls that came after 0.1.0. */
 export interface WholeClient extends MomentReads<PresentClient>, Omit<PresentClient, MomentRoute> {}
 
 /** A client that was created with `at`. */
@@ -102,7 +102,7 @@ export interface PresentClient
   readonly clientId: string;
   /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */
   readonly hasPass?: boolean;
-  /** Sends a request whose JSON is written already to any route, and returns the JSON of the answer. */
+  /** Sends a request with an already serialized body to any route, and returns the parsed response. */
   request(request: NamedRequest, options?: CallOptions): Promise<unknown>;
 }
 

@@ -51,7 +51,7 @@ export interface ClusterClient {
   report(query?: Query<"report">, options?: CallOptions): Promise<ReportView>;
   /** Replays a past load with other workers or queues. It changes nothing, and can take a minute. */
   whatIf(body?: WhatIfInput, options?: CallOptions): Promise<WhatIfView>;
-  /** What `skein drill` says first and last. Both calls can be repeated. */
+  /** The first and last calls of `skein drill`. Both calls can be repeated. */
   beginDrill(id: string, body: RouteBody<"beginDrill">, options?: CallOptions): Promise<BegunDrill>;
   endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
   /** The apps that workers have loaded, with their versions and tasks. */
@@ -78,7 +78,7 @@ export interface ClusterClient {
   forgetWorker(worker: string, options?: CallOptions & { readonly force?: boolean }): Promise<void>;
   /** How many workers a pool needs for the work that runs and waits. */
   demand(query?: Partial<Query<"demand">>, options?: CallOptions): Promise<DemandView>;
-  /** What `skein autoscale` says each second. */
+  /** The heartbeat of `skein autoscale`, sent every second. */
   poolBeat(pool: string, beat: RouteBody<"poolBeat">, options?: CallOptions): Promise<PoolAnswer>;
   queues(query?: Partial<Query<"queues">>, options?: CallOptions): Promise<Page<QueueView>>;
   queue(queue: string, options?: CallOptions): Promise<QueueDetailView>;

@@ -160,8 +160,8 @@ async function sendStream(caller: Caller, upload: Upload, options: CallOptions):
     .finally(unlink);
   // Responses are trusted and not validated.
   if (isSent || size === 0) return JSON.parse(text) as Uploaded;
-  throw new SkeinError("usage", "This client's transport did not send the bytes.", {
-    hint: "Make it send the `stream` of a request.",
+  throw new SkeinError("usage", "This client's transport did not send the request body.", {
+    hint: "A custom transport must send the request's `stream`.",
   });
 }
 
@@ -170,10 +170,11 @@ function readRequest(hash: string, { range }: ReadOptions): CallRequest {
   return { method: "GET", path: pathOf("payload", { hash }), headers };
 }
 
-/** An older master lacks the routes for data, so it cannot say by itself that it is too old. */
+/** An older master lacks the routes for data, so it cannot report that it is too old. */
 function explainOldMaster(error: unknown): never {
   if (!lacksRoute(error)) throw error;
-  const message = "A master is older than 0.3.0, so the cluster cannot keep files and names.";
+  const message =
+    "A master is older than 0.3.0, so the cluster cannot store files or named values.";
   throw new SkeinError("not_yet", message, { cause: error });
 }
 
@@ -196,7 +197,7 @@ export interface DataClient {
   kept(name: string, options?: CallOptions): Promise<string | undefined>;
   /** Saves a step of the task whose pass this client has. The line is as for `keep`. */
   save(step: number, line: Uint8Array | string, options?: CallOptions): Promise<void>;
-  /** The step from which that task goes on, or undefined if there is none. */
+  /** The checkpoint from which that task resumes, or undefined if there is none. */
   saved(
     options?: CallOptions,
   ): Promise<{ readonly step: number; readonly line: string } | undefined>;
@@ -255,7 +256,7 @@ export function dataCalls(askAny: AskRoute, caller: Caller, keys: IdempotencyKey
 /** The master checks names. These few would not reach it, because they cannot be part of a URL. */
 function inPath(name: string): { readonly name: string } {
   if (!/^\.{0,2}$|\p{Surrogate}/u.test(name)) return { name };
-  throw new SkeinError("invalid", `${JSON.stringify(name)} cannot be the name of a value.`, {
+  throw new SkeinError("invalid", `${JSON.stringify(name)} is not a valid name for a value.`, {
     hint: "Use a name such as genome.fa.",
   });
 }

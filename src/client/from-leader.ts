@@ -6,7 +6,7 @@ import { onAbort } from "./wait.ts";
 
 const patienceMs = 2_000;
 
-/** Asks the leader if the first answer lacks them. If the leader does not answer soon, that of a standby will do. */
+/** Asks the leader if the first response lacks them. If the leader is slow, the standby's response is used. */
 export async function orFromLeader<
   View,
   Options extends CallOptions & { readonly at?: string | undefined },

@@ -104,7 +104,7 @@ export interface JobClient {
   cancelJobs(body: RouteBody<"cancelJobs">, options?: CallOptions): Promise<BulkView>;
   /** Retries all matching jobs that ended without success. The call is idempotent across its own retries. */
   retryJobs(body: RouteBody<"retryJobs">, options?: CallOptions): Promise<BulkView>;
-  /** Cancels a job, and deletes it with its children and retries. A whole id that is gone already is no error. */
+  /** Cancels a job, and deletes it with its children and retries. It is not an error if a full id is already deleted. */
   deleteJob(job: string, options?: CallOptions): Promise<DeletedView>;
   /** Deletes all jobs that match a filter. With `dryRun`, it only lists them. */
   deleteJobs(body: RouteBody<"deleteJobs">, options?: CallOptions): Promise<BulkView>;
@@ -138,16 +138,16 @@ export interface JobClient {
     body?: RouteBody<"cancelTask">,
     options?: CallOptions,
   ): Promise<TaskView>;
-  /** Gives an unfinished task its outcome by hand, and cancels its attempt. */
+  /** Sets the outcome of an unfinished task manually, and cancels its attempt. */
   markTask(
     job: string,
     task: number,
     body: RouteBody<"markTask">,
     options?: CallOptions,
   ): Promise<TaskView>;
-  /** Gives a task that asks another attempt. */
+  /** Starts another attempt of a held task. */
   retryTask(job: string, task: number, options?: CallOptions): Promise<TaskView>;
-  /** Says that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
+  /** Reports that this attempt waits for a child, so that it lends its cpu and memory. It needs a pass. */
   waits(job: string, options?: CallOptions): Promise<{ readonly asleep: boolean }>;
   why(job: string, task: number, options?: WhyOptions): Promise<WhyView>;
   /** Streams outcomes as they are recorded. Each arrives once, even across reconnects. */
@@ -388,7 +388,7 @@ export function groupCalls(caller: Caller): GroupClient {
 
 type Waiting = CallOptions & { readonly waitMs?: number | undefined };
 
-/** Each call is one request, unlike those of a producer. `id` is the caller's id, and `job` is the one that Skein made. */
+/** Each call is one request, unlike those of a producer. `id` is the caller's id, and `job` is the one that Skein assigned. */
 export interface NamedClient {
   /** Enqueues up to 1,000 jobs. Give each an id, because the call may be repeated. */
   enqueue(body: RouteBody<"enqueue">, options?: CallOptions): Promise<Answer<"enqueue">>;
@@ -413,7 +413,7 @@ export interface NamedClient {
     body: RouteBody<"changeNamedJob">,
     options?: CallOptions,
   ): Promise<JobView>;
-  /** Gives a named job that does not run another time or priority. */
+  /** Changes the time or priority of a named job that is not running. */
   changeJob(job: string, body: RouteBody<"changeJob">, options?: CallOptions): Promise<JobView>;
 }
 

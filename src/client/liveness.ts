@@ -69,7 +69,7 @@ export class LivenessMonitor {
     watched.asking = true;
     const asked = performance.now();
     const given = new AbortController();
-    const timer = setTimeout(() => given.abort(new Error(`no answer in ${askMs} ms`)), askMs);
+    const timer = setTimeout(() => given.abort(new Error(`no response within ${askMs} ms`)), askMs);
     try {
       await this.#ask(master, given.signal);
       watched.heardAt = performance.now();

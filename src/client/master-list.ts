@@ -5,7 +5,7 @@
 // - Where masters come and go, a learned address is dropped when it is no longer listed (M6). Few clients ask
 //   for that list again, so those that have failed also give way to a leader at a new address.
 // - When several calls fail on the same master, the list advances once rather than once per call.
-// - If the leader's own address fails, the list goes on after the master that named it. The leader may still
+// - If the leader's own address fails, the list continues after the master that named it. The leader may still
 //   be reachable at another configured address, such as a forwarded port.
 
 import { SkeinError } from "../protocol/errors.ts";
@@ -112,6 +112,6 @@ function checkOrigin(master: string): string {
   const origin = originOf(master);
   if (origin !== undefined) return origin;
   throw new SkeinError("usage", `"${master}" is not a valid master address.`, {
-    hint: "Write it as http://host:port.",
+    hint: "Use the form http://host:port.",
   });
 }

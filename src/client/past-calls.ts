@@ -88,9 +88,13 @@ export function askWhatIf(
 }
 
 function noMoments(name: keyof typeof addresses): SkeinError {
-  return new SkeinError("bad_request", `${addresses[name].join(" ")} cannot answer for a moment.`, {
-    hint: "Only the status, and the reads of jobs, tasks, workers, queues, services and schedules take `at`.",
-  });
+  return new SkeinError(
+    "bad_request",
+    `${addresses[name].join(" ")} does not support reading a past moment.`,
+    {
+      hint: "Only the status and reads of jobs, tasks, workers, queues, services and schedules accept `at`.",
+    },
+  );
 }
 
 function textOf(at: At): string {
@@ -98,9 +102,13 @@ function textOf(at: At): string {
   const text = isTime ? at.toISOString() : String(at);
   // A number could mean ms since 1970 as well as a batch.
   if ((isTime || typeof at === "string") && parseWhen(text) !== undefined) return text;
-  throw new SkeinError("bad_request", `at: ${JSON.stringify(text.slice(0, 64))} is not a moment.`, {
-    hint: 'Give a Date, a time such as "2026-11-17T14:03:00Z", or the id of an event such as "4711.2".',
-  });
+  throw new SkeinError(
+    "bad_request",
+    `at: ${JSON.stringify(text.slice(0, 64))} is not a valid time or event id.`,
+    {
+      hint: 'Pass a Date, a time such as "2026-11-17T14:03:00Z", or the id of an event such as "4711.2".',
+    },
+  );
 }
 
 interface Reader<T> {
@@ -147,6 +155,6 @@ function isAboutNow(response: TransportResponse): boolean {
 }
 
 function cannotLookBack(master: string): SkeinError {
-  const message = `The master at ${master} runs a version before 0.6.0, which cannot look back.`;
-  return new SkeinError("not_yet", message, { hint: "Upgrade it, or ask another master." });
+  const message = `The master at ${master} runs a version before 0.6.0, which cannot read past state.`;
+  return new SkeinError("not_yet", message, { hint: "Upgrade it, or use another master." });
 }

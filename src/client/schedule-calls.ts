@@ -1,4 +1,4 @@
-// The calls that read and change what submits jobs by itself: schedules and hooks.
+// The calls that read and change what submits jobs automatically: schedules and hooks.
 
 import type {
   ScheduleChangedView,
@@ -42,7 +42,7 @@ export interface ScheduleClient {
     name: string,
     options?: CallOptions,
   ): Promise<{ readonly name: string; readonly done: boolean }>;
-  /** Makes one run outside the plan, and returns its job. */
+  /** Starts one unscheduled run, and returns its job. */
   runSchedule(
     name: string,
     body?: RouteBody<"runSchedule">,

@@ -9,7 +9,7 @@ import type { CallOptions } from "./calls.ts";
 import type { IdempotencyKeys } from "./keys.ts";
 
 export interface WaitOptions extends CallOptions {
-  /** How long the master may wait before it answers. */
+  /** How long the master may wait before it responds. */
   readonly waitMs?: number | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface ServiceClient {
     options?: WaitOptions,
   ): Promise<{ readonly name: string; readonly done: boolean }>;
   gateways(options?: WaitOptions): Promise<GatewaysView>;
-  /** What a gateway says each second. The table is null if the gateway has the newest. */
+  /** A gateway's heartbeat, sent every second. The table is null if the gateway has the newest. */
   gatewayBeat(
     gateway: string,
     beat: Beat,

@@ -55,7 +55,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
     }
     barren = heard || performance.now() - opened > 1_000 ? 0 : barren + 1;
     if (barren > barrenMax) {
-      const text = `A stream was cut ${barren} times before its first byte.`;
+      const text = `The stream was disconnected ${barren} times before any data arrived.`;
       throw new SkeinError("unreachable", text, { cause });
     }
     await pause(retryDelayMs(barren), source.signal);

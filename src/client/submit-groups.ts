@@ -8,7 +8,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import type { Answer, AskRequest, AskRoute, RouteBody } from "./ask.ts";
 import { Batcher } from "./batcher.ts";
 
-/** Further submits are grouped while this many are unanswered. */
+/** Further submits are grouped while this many are in flight. */
 const aloneMax = 8;
 /** With small groups, the client prepares one while the master decides another. */
 const groupMax = 16;

@@ -64,11 +64,11 @@ export function tokenCalls(askAny: AskRoute) {
   } satisfies TokenClient;
 }
 
-/** A master of 0.1.0 has none of these routes, so it cannot say by itself that it is too old (L11). */
+/** A master of 0.1.0 has none of these routes, so it cannot report that it is too old (L11). */
 async function explainOld(error: unknown, ask: AskRoute, options?: CallOptions): Promise<never> {
   if (!lacksRoute(error)) throw error;
   const { master } = await ask("status", {}, options);
   const who = master.version === "0.1.0" ? `Master ${master.id}` : "A master";
-  const message = `${who} runs 0.1.0, which cannot read tokens.`;
+  const message = `${who} runs 0.1.0, which does not support tokens.`;
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }

@@ -52,7 +52,7 @@ export const fetchTransport: Transport = async (request) => {
 
 function checkFetchMayCarry(token: string, { protocol, hostname, origin }: URL): void {
   if (parseToken(token)?.pin !== undefined) {
-    const message = "This token has a pin, which fetch cannot check. The token was not sent.";
+    const message = "This token has a pin, which fetch cannot verify. The token was not sent.";
     throw new SkeinError("usage", message, {
       hint: 'Use `(await connect()).client` from "skein", or a token from `skein token create --via URL`.',
     });
@@ -63,7 +63,7 @@ function checkFetchMayCarry(token: string, { protocol, hostname, origin }: URL):
   if (process?.env?.["SKEIN_ALLOW_PLAIN_HTTP"] === "1") return;
   const message = `${origin} is not a loopback address, and plain HTTP would expose the token. The token was not sent.`;
   throw new SkeinError("usage", message, {
-    hint: "Use https. If a tunnel of your own protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+    hint: "Use https. If your own tunnel protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
   });
 }
 
@@ -76,7 +76,7 @@ export function asRefusal(error: unknown): SkeinError | undefined {
 
 /** A slow master needs other advice than one that cannot be reached. */
 export const slowMasterHint =
-  "The connection was open, so the master may only be overloaded or paused. Check the load on its machine, and try again.";
+  "The connection was open, so the master may only be overloaded or paused. Check the load on its machine, and retry.";
 
 /** Whether a transport gave up on an open connection. Skein's own say so in `wasOpen`, and undici by a code. */
 export function isSilence(error: unknown): boolean {
@@ -148,7 +148,7 @@ interface SilenceWatch {
 function watchSilence({ signal, silenceMs }: TransportRequest): SilenceWatch {
   const controller = new AbortController();
   const follow = () => controller.abort(signal?.reason);
-  const give = () => controller.abort(new Error(`no byte for ${silenceMs} ms`));
+  const give = () => controller.abort(new Error(`no data received for ${silenceMs} ms`));
   let isOver = false;
   let timer = setTimeout(give, silenceMs);
   if (signal?.aborted) follow();

@@ -40,6 +40,8 @@ export function jobLineParser(): (chunk: Uint8Array) => JobLine[] {
     const end = text.lastIndexOf("\n");
     rest = text.slice(end + 1);
     // Responses are trusted and not validated.
-    return end < 0 ? [] : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[]);
+    return end < 0
+      ? []
+      : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[]);
   };
 }

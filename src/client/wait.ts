@@ -69,6 +69,6 @@ export function onceWaiting(say: (text: string) => void): (error: SkeinError) =>
   return ({ code, message, details }) => {
     if (!details.waits || said.has(code)) return;
     said.add(code);
-    say(`A call to the cluster waits. ${message}`);
+    say(`A call to the cluster is waiting. ${message}`);
   };
 }

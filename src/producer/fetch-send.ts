@@ -90,7 +90,7 @@ async function read(origin: string, response: Response, onLines: OnLines | undef
     throw fromProblem({ ...json, hint: hints[json.code] ?? json.hint }, retryAfter);
   }
   // This came from a proxy, or from another program on that port.
-  const detail = `${origin} answered with status ${status}, and not as a master does.`;
+  const detail = `${origin} responded with status ${status}, and the response did not come from a Skein master.`;
   // A proxy may allow only the routes that it knows. The waits then fall back to long polls.
   const isBlocked = onLines && [403, 404, 405].includes(status);
   const code = isBlocked ? "not_found" : (proxyCodes[status] ?? "unreachable");
@@ -112,9 +112,8 @@ const proxyCodes: Readonly<Record<number, ErrorCode>> = { 413: "too_large", 429:
 
 /** The usual advice for these errors is meant for the command line. */
 const hints: Readonly<Record<string, string>> = {
-  not_leading:
-    "Name every master in SKEIN_URL, or let the proxy send to the masters' --proxy-port.",
-  wrong_host: "If a proxy passes this name on, start the master with --allow-host NAME.",
+  not_leading: "List every master in SKEIN_URL, or point the proxy at the masters' --proxy-port.",
+  wrong_host: "If a proxy forwards this host name, start the master with --allow-host NAME.",
   unauthorized: "Set SKEIN_TOKEN to a token from `skein token create NAME --role producer`.",
 };
 
@@ -123,8 +122,8 @@ function unreachable(origin: string, cause: unknown, over: AbortSignal): SkeinEr
   const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
   const said = inner instanceof Error ? inner.message || inner.name : String(inner);
   const hint = /CERT|LEAF_SIGNATURE/.test(String(Reflect.get(Object(inner), "code")))
-    ? "fetch needs a certificate for this name that it trusts. Start the master with --cert, or use a proxy that ends TLS. For an authority of your own, set NODE_EXTRA_CA_CERTS."
-    : "Check SKEIN_URL, and that a master runs there.";
-  const why = over.aborted ? "it is silent" : said;
-  return new SkeinError("unreachable", `${origin} does not answer: ${why}.`, { cause, hint });
+    ? "fetch needs a trusted certificate for this host name. Start the master with --cert, or use a proxy that terminates TLS. For a private CA, set NODE_EXTRA_CA_CERTS."
+    : "Check SKEIN_URL, and that a master is running there.";
+  const why = over.aborted ? "the request timed out" : said;
+  return new SkeinError("unreachable", `${origin} did not respond: ${why}.`, { cause, hint });
 }

@@ -1,4 +1,4 @@
-// Finds the addresses and the token of a producer, and refuses those with which `fetch` would expose the token.
+// Finds the addresses and the token of a producer, and rejects those with which `fetch` would expose the token.
 
 import { parseToken, passUrlName } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -20,19 +20,19 @@ export function findPlace(given: { url?: string | undefined; token?: string | un
     const hint = `Set SKEIN_URL and SKEIN_TOKEN, which ${create} prints, or pass the options url and token.`;
     throw invalid(`The producer has no ${missing}.`, hint);
   }
-  if (!/^[!-~]+$/.test(token)) throw invalid("The token is damaged.", "Copy it again.");
+  if (!/^[!-~]+$/.test(token)) throw invalid("The token is malformed.", "Copy it again.");
   const parts = parseToken(token);
   // The address of a command's pass is a tunnel of its worker, which checks the pin.
   const isTunnelled = parts?.pass !== undefined && urls === variable(passUrlName);
   if (parts?.pin !== undefined && !isTunnelled) {
-    const hint = `Make one without a pin by ${create}. In Node, connect() of "skein" takes any token.`;
-    throw invalid("This token has a pin, which fetch cannot check. The token was not sent.", hint);
+    const hint = `Create one without a pin by running ${create}. In Node, connect() from "skein" accepts any token.`;
+    throw invalid("This token has a pin, which fetch cannot verify. The token was not sent.", hint);
   }
   const exposed = origins.find((origin) => origin.startsWith("http:") && !isPlainLoopback(origin));
   if (exposed !== undefined && variable("SKEIN_ALLOW_PLAIN_HTTP") !== "1") {
     throw invalid(
       `${exposed} is not a loopback address, and plain HTTP would expose the token. The token was not sent.`,
-      "Use https. If a tunnel of your own protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
+      "Use https. If your own tunnel protects this connection, set SKEIN_ALLOW_PLAIN_HTTP=1.",
     );
   }
   return { origins, token };
@@ -65,7 +65,7 @@ function originOf(address: string): string {
   if (url && /^https?:$/.test(url.protocol) && url.href === `${url.origin}/`) return url.origin;
   throw invalid(
     "The producer's address is not valid.",
-    "Write SKEIN_URL as https://HOST:PORT, without a path or a password, and with commas between several.",
+    "Set SKEIN_URL to https://HOST:PORT, without a path or a password. Separate multiple addresses with commas.",
   );
 }
 

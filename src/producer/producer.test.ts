@@ -106,7 +106,7 @@ describe("its settings", () => {
   test.each([
     [{ token: newToken("ab".repeat(16)) }, /has a pin/],
     [{ token: undefined }, /no token/],
-    [{ token: `${token}\nx` }, /damaged/],
+    [{ token: `${token}\nx` }, /malformed/],
     [{ url: "http://a.test" }, /would expose the token/],
     [{ url: "https://a.test/skein" }, /not valid/],
     [{ url: token }, /not valid/],
@@ -134,14 +134,14 @@ describe("an input", () => {
   circle["self"] = circle;
 
   test.each([
-    [{ a: [1, new Map()] }, ".a[1] is an object of the class Map"],
+    [{ a: [1, new Map()] }, ".a[1] is an instance of Map"],
     [{ n: 1n }, ".n is a bigint"],
     [NaN, "it is NaN"],
     [[undefined], "[0] is undefined"],
-    [{ at: new Date(0) }, ".at is an object of the class Date"],
-    [Buffer.of(1), "class Buffer"],
-    [new Error("x"), "class Error"],
-    [new AbortController(), "class AbortController"],
+    [{ at: new Date(0) }, ".at is an instance of Date"],
+    [Buffer.of(1), "instance of Buffer"],
+    [new Error("x"), "instance of Error"],
+    [new AbortController(), "instance of AbortController"],
     [{ f: () => 1 }, ".f is a function"],
     [{ $skein: "Map", of: [] }, '"$skein"'],
     [circle, "contains itself"],
@@ -261,7 +261,7 @@ describe("enqueues", () => {
 
   test("without an answer in time throw the id and the reason, and cancel nothing", async () => {
     const error = await ended(producer([broken]).enqueue("t"));
-    const message = expect.stringMatching(/within 5000 ms.*a\.test does not answer: reset/);
+    const message = expect.stringMatching(/within 5000 ms.*a\.test did not respond: reset/);
     expect(error).toMatchObject({ code: "outcome_unknown", message });
     expect((error as SkeinError).details.id).toBe(sent[0]?.jobs[0]?.id);
     expect(new Set(sent.map(({ line }) => line))).toEqual(new Set(["POST /v1/enqueue"]));
@@ -317,7 +317,9 @@ describe("the leader", () => {
 
   test("is not mistaken for a page that answers everything with 200", async () => {
     const error = await ended(producer([() => new Response("<html>")]).enqueue("t"));
-    expect(error).toMatchObject({ message: expect.stringContaining("not as a master does") });
+    expect(error).toMatchObject({
+      message: expect.stringContaining("did not come from a Skein master"),
+    });
   });
 });
 

@@ -25,9 +25,9 @@ export interface ProducerOptions {
   readonly url?: string | undefined;
   /** A token from `skein token create NAME --role producer`. Defaults to `$SKEIN_TOKEN`. */
   readonly token?: string | undefined;
-  /** How long each call keeps trying to get an answer. Defaults to "5s". It never ends a job. */
+  /** How long each call keeps retrying. Defaults to "5s". It never ends a job. */
   readonly callTimeout?: Duration | undefined;
-  /** Sends through what `connect()` has returned, which takes any token. `url` and `token` are then unused. */
+  /** Sends through what `connect()` has returned, which accepts any token. `url` and `token` are then unused. */
   readonly skein?: Connection | undefined;
   /** For `sql`: the `skein_schema` of the journal's URL. Defaults to "skein". */
   readonly schema?: string | undefined;
@@ -43,9 +43,9 @@ interface Connection {
 export interface Producer<App = unknown> {
   /**
    * Enqueues one job, and resolves when the cluster has stored it durably. The input is plain JSON. Calls that
-   * are made at the same time share a request.
+   * are made at the same time are batched.
    *
-   * @throws SkeinError `outcome_unknown` if no answer came in time, with the id to send again in
+   * @throws SkeinError `outcome_unknown` if no response arrived in time, with the id to resend in
    * `details.id`; `unknown_task`, `bad_input`, `invalid`, `queue_full` …
    */
   enqueue<Name extends TaskName<App>>(
@@ -53,9 +53,9 @@ export interface Producer<App = unknown> {
     ...rest: InputAnd<InputOf<App, Name>, EnqueueOptions>
   ): Promise<Enqueued>;
   /**
-   * Enqueues any number of jobs, of any tasks. `callTimeout` holds for each request of up to 1,000 jobs.
+   * Enqueues any number of jobs, of any tasks. `callTimeout` applies to each request of up to 1,000 jobs.
    *
-   * @throws SkeinError if any job may not be enqueued. `details.failed` lists those, and the others are enqueued.
+   * @throws SkeinError if any job may not have been enqueued. `details.failed` lists those, and the others were enqueued.
    */
   enqueueMany(jobs: Iterable<JobOf<App>>, options?: NamedCallOptions): Promise<Enqueued[]>;
   /**
@@ -76,7 +76,7 @@ export interface Producer<App = unknown> {
 }
 
 /**
- * Makes a producer, which does nothing until its first call, and needs no closing. Inside a task it uses the
+ * Creates a producer, which does nothing until its first call, and needs no closing. Inside a task it uses the
  * pass of the attempt, and its jobs are not that task's children.
  *
  * @example
@@ -148,11 +148,13 @@ function ofAttempt({ url }: ProducerOptions): Promise<Connection> | undefined {
   const slot: Slot | undefined = Reflect.get(globalThis, Symbol.for("skein.slot"));
   if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
   if (slot.loading) {
-    const message = "A producer was called while a task's module was loaded on a worker.";
-    throw new SkeinError("inside_task", message, { hint: "Call it in a task's run instead." });
+    const message = "A producer was called while a worker was loading the task's module.";
+    throw new SkeinError("inside_task", message, {
+      hint: "Call it from a task's run function instead.",
+    });
   }
   if (slot.aliases) return slot.connect({});
-  throw new SkeinError("not_yet", "This worker is too old for a producer inside a task.", {
+  throw new SkeinError("not_yet", "This worker is too old to support a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",
   });
 }

@@ -6,7 +6,13 @@ import type { Problem } from "./errors.ts";
 import type { EndState, JobState, TaskError } from "./model.ts";
 
 /** One line of a response to a batch of submits or waits. Later versions may add kinds. */
-export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | ResultLine | DroppedLine;
+export type JobLine =
+  | AcceptedLine
+  | RefusedLine
+  | OpenedLine
+  | EndedLine
+  | ResultLine
+  | DroppedLine;
 
 /** The job of a member is stored. `member` counts from 0. */
 export interface AcceptedLine {

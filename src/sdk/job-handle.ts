@@ -201,7 +201,9 @@ export class JobHandle<out Output> {
       const endAt = performance.now() + ms;
       const waiting = { signal: over.signal, timeoutMs: ms };
       // The poll below retries an outage for the rest of the timeout, and reports an abort.
-      await multiplexed(this.#client)?.wait(this.id, waiting).catch(() => {});
+      await multiplexed(this.#client)
+        ?.wait(this.id, waiting)
+        .catch(() => {});
       const job = await this.#untilEnded(endAt - performance.now(), { signal: over.signal });
       if (isEndState(job.state)) return job;
       throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`);

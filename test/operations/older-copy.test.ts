@@ -99,7 +99,7 @@ test("after an older copy is put back, a new job gets no other job's outcome, an
   expect(JSON.parse(await skein("results", job))).toMatchObject({ stdout: "NEW\n" });
   await worker.says(/stopping its tasks and restarting/);
   expect(await waits.ended(), waits.stderr).toBe(5);
-  expect(waits.stderr).toMatch(/older copy of .* data was put back/);
+  expect(waits.stderr).toMatch(/older copy of .* data was (put back|restored)/);
   const [aside = ""] = readdirSync(join(dir, "worker", "workers", "w1", "set-aside"));
   const kept = join(dir, "worker", "workers", "w1", "set-aside", aside, "spool.skein");
   expect(readFileSync(kept).includes("OLD")).toBe(true);

@@ -98,7 +98,7 @@ test("why says of a job's tasks that they have succeeded, and that they are canc
 
 test("the answer of a master that ignores the moment is not shown", async () => {
   await using old = await fakeCluster({ "GET /v1/jobs": () => page([]) });
-  const stderr = expect.stringContaining("cannot look back");
+  const stderr = expect.stringContaining("cannot read past state");
   expect(await old.run("job list --at 2h")).toMatchObject({ code: 5, stdout: "", stderr });
 });
 

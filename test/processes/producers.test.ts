@@ -14,7 +14,7 @@ import { Terminal } from "../tools/terminal.ts";
 
 const terminal = await Terminal.open();
 afterAll(() => terminal[Symbol.asyncDispose]());
-const hasBun = await installApp(terminal, "producers");
+const hasRuntimes = await installApp(terminal, "producers");
 const [cert, key] = [join(terminal.project, "cert.pem"), join(terminal.project, "key.pem")];
 const trust = { NODE_EXTRA_CA_CERTS: cert, SSL_CERT_FILE: cert, no_proxy: "*", NO_PROXY: "*" };
 
@@ -91,12 +91,33 @@ test("Node makes every call through the proxy", async () => {
   expect(JSON.parse((await terminal.ok("node script.js node", proxied)).stdout)).toEqual(everyCall);
 });
 
-test.skipIf(!hasBun)("Bun makes every call by --cert (needs the npm registry)", async () => {
+test.skipIf(!hasRuntimes)("Bun makes every call by --cert (needs the npm registry)", async () => {
   const arch = process.arch === "arm64" ? "aarch64" : process.arch;
   const bun = `node_modules/@oven/bun-${process.platform}-${arch}/bin/bun --no-install`;
   const { stdout } = await terminal.ok(`${bun} script.js bun`, { ...direct, DO_NOT_TRACK: "1" });
   expect(JSON.parse(stdout)).toEqual(everyCall);
 });
+
+test.skipIf(!hasRuntimes)(
+  "in workerd, concurrent requests use one producer at module level (needs the npm registry)",
+  async () => {
+    const define = { "process.env": JSON.stringify(direct) };
+    const entryPoints = [join(terminal.project, "workerd.js")];
+    const outfile = join(terminal.project, "workerd-bundle.js");
+    await build({ entryPoints, outfile, define, bundle: true, format: "esm" });
+    const workerd = terminal.start(
+      "node_modules/@cloudflare/workerd-*/bin/workerd serve workerd.capnp --control-fd 1",
+    );
+    const [, port] = await workerd.prints(/"port":(\d+)/);
+    const squares = async (n: number) => (await fetch(`http://127.0.0.1:${port}/${n}`)).text();
+    const numbers = [1, 2, 3, 4, 5, 6, 7, 8];
+    expect(await Promise.all(numbers.map(squares))).toEqual(
+      numbers.map((n) => `[${n * n},${n * n}]`),
+    );
+    expect(await squares(9)).toBe("[81,81]");
+    workerd.child.kill("SIGKILL");
+  },
+);
 
 test("Python enqueues by plain HTTP calls", async () => {
   expect((await terminal.ok("python3 enqueue.py", proxied)).stdout).toBe("True 81\n");

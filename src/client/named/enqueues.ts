@@ -27,7 +27,7 @@ export interface EncodedJob {
 interface Member {
   readonly job: EncodedJob;
   readonly limit: Limit;
-  /** It is undefined once the job's call has an answer for it. */
+  /** It is undefined once the job's call has a result for it. */
   done: ((answer: Enqueued | Error) => void) | undefined;
   /** The tries that may have created the job. */
   doubts: number;
@@ -35,7 +35,7 @@ interface Member {
   last: SkeinError | undefined;
   /** The most jobs of a request that begins with this one. */
   most: number;
-  /** The timer that brings it back after a refusal. */
+  /** The timer that queues it again after a rejection. */
   timer: ReturnType<typeof setTimeout> | undefined;
 }
 
@@ -71,7 +71,7 @@ export class EnqueueSender {
     this.#send = send;
   }
 
-  /** Resolves with an answer or an error for each of one or more jobs. */
+  /** Resolves with a result or an error per job. `jobs` must not be empty. */
   add(jobs: readonly EncodedJob[], limit: Limit): Promise<(Enqueued | Error)[]> {
     return new Promise((resolve) => {
       const answers: (Enqueued | Error)[] = [];
@@ -162,11 +162,11 @@ export class EnqueueSender {
     if (doubts === 0 && limit.signal?.aborted) return abortReason(limit.signal);
     if (doubts === 0 && last) return last;
     const cause = last ?? this.#last;
-    const what = `It is not known whether the job ${JSON.stringify(job.id)} of ${job.task} was enqueued`;
+    const what = `It is unknown whether job ${JSON.stringify(job.id)} of task ${job.task} was enqueued`;
     return new SkeinError("outcome_unknown", `${what}: ${whyOver(limit, cause)}`, {
       id: job.id,
       cause: limit.signal?.aborted ? limit.signal.reason : cause,
-      hint: `Enqueue it again with this id, which cannot make a second job.${cause ? ` ${cause.hint}` : ""}`,
+      hint: `Enqueue it again with the same id, which cannot create a duplicate.${cause ? ` ${cause.hint}` : ""}`,
     });
   }
 }
@@ -176,9 +176,13 @@ type Item = Enqueued | { readonly problem: Problem };
 function itemsOf(answer: unknown, count: number): readonly Item[] {
   const items: unknown = Reflect.get(Object(answer), "items");
   if (Array.isArray(items) && items.length === count) return items;
-  throw new SkeinError("unreachable", "The answer to an enqueue is not that of a master.", {
-    hint: "Check SKEIN_URL.",
-  });
+  throw new SkeinError(
+    "unreachable",
+    "The response to the enqueue did not come from a Skein master.",
+    {
+      hint: "Check SKEIN_URL.",
+    },
+  );
 }
 
 function settle(member: Member, answer: Enqueued | Error): void {

@@ -21,7 +21,7 @@ export interface Line {
   readonly wait: (job: NamedWait, options: WaitOptions) => Promise<Waited<ResultLine>>;
   /** Inside a task, this delays the attempt's success until the change is made. A failure must show as a rejection. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
-  /** Inside a task, a call has another limit than its options say. */
+  /** Inside a task, this overrides the limit in a call's options. */
   readonly limitOf: (options: NamedCallOptions) => Limit;
 }
 
@@ -98,7 +98,7 @@ async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: st
   try {
     for (let tries = 0; ; tries++) {
       try {
-        // Answers are trusted and not validated.
+        // Responses are trusted and not validated.
         return (await send(request, over.signal)) as T;
       } catch (error) {
         if (over.signal.aborted || !isRetried(error, limit)) throw error;
@@ -120,23 +120,18 @@ async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: st
   }
 }
 
-function unanswered(
-  method: string,
-  limit: Limit,
-  last: SkeinError | undefined,
-  id: string,
-) {
+function unanswered(method: string, limit: Limit, last: SkeinError | undefined, id: string) {
   const { signal } = limit;
-  const [job, why] = [`the job ${JSON.stringify(id)}`, whyOver(limit, last)];
+  const [job, why] = [`job ${JSON.stringify(id)}`, whyOver(limit, last)];
   const details = { id, cause: signal?.aborted ? signal.reason : last };
   if (method !== "GET") {
-    const hint = `Look at the job, or repeat the call. ${last?.hint ?? ""}`.trim();
-    const message = `It is not known whether ${job} was changed: ${why}`;
+    const hint = `Check the job's state, or retry the call. ${last?.hint ?? ""}`.trim();
+    const message = `It is unknown whether ${job} was changed: ${why}`;
     return new SkeinError("outcome_unknown", message, { ...details, hint });
   }
   if (signal?.aborted) return abortReason(signal);
-  const hint = last?.hint ?? "Try again, or give a longer callTimeout.";
-  return new SkeinError("unreachable", `Nothing is known of ${job}: ${why}`, { ...details, hint });
+  const hint = last?.hint ?? "Retry the call, or increase callTimeout.";
+  return new SkeinError("unreachable", `Failed to read ${job}: ${why}`, { ...details, hint });
 }
 
 async function resultOf(
@@ -172,9 +167,9 @@ async function resultOf(
       );
     }
     if (performance.now() < end) continue;
-    throw new SkeinError("wait_expired", `Job ${jobId} has not ended within ${timeoutMs} ms.`, {
+    throw new SkeinError("wait_expired", `Job ${jobId} did not finish within ${timeoutMs} ms.`, {
       job: jobId,
-      hint: "It goes on. Ask for its result again, or cancel it.",
+      hint: "The job is still active. Wait for its result again, or cancel it.",
     });
   }
 }

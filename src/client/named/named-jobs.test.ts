@@ -9,14 +9,12 @@ import { withoutWait, type NamedRequest } from "./tries.ts";
 
 test("an attempt learns that its enqueues were cut off, so it cannot succeed without them", async () => {
   const tracked: Promise<unknown>[] = [];
-  const jobs = new NamedJobs(
-    () => Promise.reject(new SkeinError("attempt_over", "It is over.")),
-    {
- track: (change) => {
+  const jobs = new NamedJobs(() => Promise.reject(new SkeinError("attempt_over", "It is over.")), {
+    track: (change) => {
       tracked.push(change);
       return change;
-    } },
-  );
+    },
+  });
   await Promise.allSettled([jobs.enqueue("t"), jobs.enqueueMany([{ task: "t" }])]);
   const cutOff = { status: "rejected", reason: { code: "attempt_over" } };
   expect(await Promise.allSettled(tracked)).toMatchObject([cutOff, cutOff]);

@@ -73,7 +73,7 @@ export class NamedJobs {
 
 function explainOlder(error: unknown): never {
   if (!lacksRoute(error)) throw error;
-  const message = "A master is older than 0.7.0, so it knows no jobs by name.";
+  const message = "A master is older than 0.7.0, so it does not support named jobs.";
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }
 
@@ -99,10 +99,10 @@ function partly(
   });
   const { index = 0, error } = failed[0] ?? {};
   const known = error instanceof SkeinError ? error : undefined;
-  const message = `${failed.length} of ${all.length} jobs may not be enqueued. The first is job ${index}: ${error?.message}`;
+  const message = `${failed.length} of ${all.length} jobs may not have been enqueued. The first is job ${index}: ${error?.message}`;
   return new SkeinError(known?.code ?? "outcome_unknown", message, {
     failed,
     cause: error,
-    hint: `${known?.hint ?? ""} The others are enqueued. details.failed has the index, id and error of each that may not be.`.trim(),
+    hint: `${known?.hint ?? ""} The other jobs were enqueued. details.failed lists the index, id and error of each affected job.`.trim(),
   });
 }

@@ -13,7 +13,7 @@ interface Requesting extends WaitingClient {
   request(request: NamedRequest, options: { signal: AbortSignal; retryMs?: 0 }): Promise<unknown>;
 }
 
-/** What the attempt provides in which the calls are made. */
+/** The attempt that makes the calls. */
 interface InTask extends Pick<Line, "track"> {
   readonly patience: Patience | undefined;
   readonly token: string;

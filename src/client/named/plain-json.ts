@@ -1,5 +1,5 @@
-// Checks what a caller gives, before anything is sent. Callers in every language send the same plain JSON, so
-// a value that JSON would change without a word is refused.
+// Validates a caller's arguments before anything is sent. Callers in every language send the same plain JSON, so
+// a value that JSON would silently change is rejected.
 
 import { SkeinError } from "../../protocol/errors.ts";
 import type { JobToEnqueue } from "./types.ts";
@@ -17,7 +17,7 @@ export function checkedJob(
   return { task, id, input, at: timeText(at), after: afterOf(after), ...settings };
 }
 
-/** The route says `job` where the SDK says `id`. It refuses whatever else a program without types gives. */
+/** The route says `job` where the SDK says `id`. It rejects anything else that an untyped program passes. */
 function afterOf(after: JobToEnqueue["after"]): unknown {
   if (!after?.map) return after;
   return after.map((one) =>
@@ -25,7 +25,7 @@ function afterOf(after: JobToEnqueue["after"]): unknown {
   );
 }
 
-/** A value that contains itself reaches this depth at once. */
+/** A value that contains itself reaches this depth quickly. */
 const depthMax = 200;
 
 /** `what` names the value in the error. @throws SkeinError `bad_input` */
@@ -34,7 +34,7 @@ export function checkPlain(value: unknown, what: string): void {
   if (!flaw) return;
   const place = flaw.place === "" ? "it" : flaw.place.slice(0, 100);
   throw new SkeinError("bad_input", `${what} is not plain JSON: ${place} ${flaw.why}.`, {
-    hint: "Use only objects, arrays, strings, finite numbers, booleans and null. Send a Date or a bigint as text, and a Map or a Set as an array.",
+    hint: "Use only objects, arrays, strings, finite numbers, booleans and null. Send a Date or a bigint as a string, and a Map or a Set as an array.",
   });
 }
 
@@ -62,7 +62,7 @@ function whyNotPlain(value: unknown): string | undefined {
   if (typeof value !== "object")
     return value === undefined ? "is undefined" : `is a ${typeof value}`;
   if (Array.isArray(value)) return undefined;
-  if ("$skein" in value) return 'has the key "$skein", which Skein keeps for itself';
+  if ("$skein" in value) return 'has the key "$skein", which is reserved';
   // An object of another realm, as in Jest or an edge runtime, has another Object.prototype.
   const parent: unknown = Object.getPrototypeOf(value);
   const hasClass = parent !== null && Object.getPrototypeOf(parent) !== null;
@@ -70,7 +70,7 @@ function whyNotPlain(value: unknown): string | undefined {
     Object.prototype.toString.call(value) === "[object Object]" &&
     typeof Reflect.get(value, "toJSON") !== "function" &&
     (!hasClass || Object.keys(value).length > 0);
-  return isRecord ? undefined : `is an object of the class ${value.constructor?.name}`;
+  return isRecord ? undefined : `is an instance of ${value.constructor?.name}`;
 }
 
 /** Returns a time as text, which the master then checks. @throws SkeinError `invalid` */
@@ -79,7 +79,7 @@ export function timeText(at: Date | string | undefined, option = "at"): string |
   // JSON would write an invalid Date as null.
   if (Number.isFinite(at.getTime?.())) return at.toISOString();
   throw new SkeinError("invalid", `The option ${option} is not a valid Date.`, {
-    hint: 'Give a valid Date, or text with a zone: "2027-03-01T09:00:00Z".',
+    hint: 'Pass a valid Date, or a string with a time zone: "2027-03-01T09:00:00Z".',
   });
 }
 
@@ -87,8 +87,8 @@ export function timeText(at: Date | string | undefined, option = "at"): string |
 export function checkSegment(text: string, what: string): string {
   // A URL drops "." and "..", however they are written, and cannot hold half of a character.
   if (typeof text === "string" && !/^\.{0,2}$|\p{Cs}/u.test(text)) return text;
-  const shown = typeof text === "string" ? JSON.stringify(text) : `of the type ${typeof text}`;
+  const shown = typeof text === "string" ? JSON.stringify(text) : `of type ${typeof text}`;
   throw new SkeinError("invalid", `${what} cannot be ${shown}.`, {
-    hint: 'Give a string of 1 to 255 whole characters, other than "." and "..".',
+    hint: 'Pass a well-formed string of 1 to 255 characters, other than "." and "..".',
   });
 }

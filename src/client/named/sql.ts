@@ -8,8 +8,8 @@ export function enqueueSql(task: string, input?: unknown, options: SqlOptions = 
   const { schema = "skein", ...given } = options;
   // The name becomes part of the statement.
   if (typeof schema !== "string" || !/^[a-z_][a-z\d_]{0,62}$/.test(schema)) {
-    throw new SkeinError("invalid", "The option schema is not a name that a journal can have.", {
-      hint: "Give the skein_schema of the journal's URL.",
+    throw new SkeinError("invalid", "The schema option is not a valid schema name.", {
+      hint: "Pass the value of skein_schema from the journal's URL.",
     });
   }
   const { task: _task, input: _input, id, ...settings } = checkedJob({ ...given, task, input });

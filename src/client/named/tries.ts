@@ -37,8 +37,8 @@ export function limitOf({ callTimeout = 5_000, signal }: NamedCallOptions): Limi
   signal?.throwIfAborted();
   const ms = parseDuration(callTimeout, "callTimeout");
   if (ms > 0) return { ms, signal };
-  throw new SkeinError("invalid", "callTimeout is 0, so no call could be answered.", {
-    hint: 'Give a time such as "2s".',
+  throw new SkeinError("invalid", "callTimeout must be greater than 0.", {
+    hint: 'Pass a duration such as "2s".',
   });
 }
 
@@ -53,13 +53,15 @@ export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
 }
 
 export function isRetried(error: unknown, limit?: Limit): error is SkeinError {
-  return error instanceof SkeinError && (limit?.retries?.(error) ?? isRetryable(error, namedRetries));
+  return (
+    error instanceof SkeinError && (limit?.retries?.(error) ?? isRetryable(error, namedRetries))
+  );
 }
 
 /** The end of a sentence that says why a call got no response. */
 export function whyOver({ ms, signal }: Limit, last: SkeinError | undefined): string {
-  const end = signal?.aborted ? "the call was aborted." : `no leader answered within ${ms} ms.`;
-  return last ? `${end} The last try: ${last.message}` : end;
+  const end = signal?.aborted ? "the call was aborted." : `no leader responded within ${ms} ms.`;
+  return last ? `${end} Last error: ${last.message}` : end;
 }
 
 /** `crypto.randomUUID` is missing on pages that are not secure. */

@@ -1,4 +1,4 @@
-// What a program gives and gets when it enqueues jobs by name, in `skein/producer` and in the SDK alike.
+// The options and results of enqueuing jobs by name, in `skein/producer` and in the SDK alike.
 
 import type { JobState, Overlap } from "../../protocol/model.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
@@ -7,28 +7,28 @@ import type { JobView } from "../../protocol/views.ts";
 
 /** What ends one call about a named job. Neither ends the job. */
 export interface NamedCallOptions {
-  /** How long the call keeps trying to get an answer. Defaults to "5s". Inside a task, a call waits out any outage. */
+  /** How long the call keeps retrying. Defaults to "5s". Inside a task, a call waits out any outage. */
   readonly callTimeout?: Duration | undefined;
   /** Aborts the call. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The settings of a named job. They go before those of its task's definition. */
+/** The settings of a named job. They override those of its task's definition. */
 export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "environment" | "cache"> {
   /**
    * Your id for the job, which means "once": while a job of this task has it, a repeat returns that job.
    * It is random by default.
    */
   readonly id?: string | undefined;
-  /** The job starts no sooner than this. Text needs a zone: "2027-03-01T09:00:00Z". A past time means now. */
+  /** The job starts no sooner than this. A string needs a time zone: "2027-03-01T09:00:00Z". A past time means now. */
   readonly at?: Date | string | undefined;
   /** The job waits at least this long. */
   readonly delay?: Duration | undefined;
   /** The W3C trace context that the job's spans continue. */
   readonly traceparent?: string | undefined;
-  /** The tenants of a queue take turns. */
+  /** A queue serves its tenants round-robin. */
   readonly tenant?: string | undefined;
-  /** Lists can filter by them, and the task finds them in `ctx.labels`. */
+  /** Lists can filter by labels, and the task finds them in `ctx.labels`. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** Your jobs with this name run one at a time. */
   readonly unique?: string | undefined;
@@ -53,7 +53,7 @@ export interface SqlOptions extends NamedJobOptions {
 export interface SqlStatement {
   /** The statement with `$1`, `$2` and so on. */
   readonly text: string;
-  /** The values to bind, which are all text. */
+  /** The values to bind, which are all strings. */
   readonly values: string[];
   /** The parts between the values, as a template tag gets them. */
   readonly strings: TemplateStringsArray;
@@ -67,11 +67,11 @@ export interface JobToEnqueue<Name = string, Input = unknown> extends NamedJobOp
   readonly input?: Input;
 }
 
-/** The answer to an enqueue. */
+/** The result of an enqueue. */
 export interface Enqueued {
-  /** The id that you gave, or the random one. */
+  /** The id that you passed, or the random one. */
   readonly id: string;
-  /** The id that Skein has made, as `skein job get` takes it. */
+  /** The id that Skein assigned, which `skein job get` accepts. */
   readonly jobId: string;
   /** It is false if a job had this id already. That can also be an earlier try of this very call. */
   readonly created: boolean;
@@ -94,11 +94,11 @@ export interface NamedRetryOptions extends NamedCallOptions {
   readonly again?: boolean | undefined;
   /** Runs this step or wait again. Its records and all later ones are discarded, except events. */
   readonly from?: string | undefined;
-  /** What becomes of the steps that succeeded after `from`. It is required if there are any. */
+  /** What happens to the steps that succeeded after `from`. It is required if there are any. */
   readonly later?: "keep" | "repeat" | undefined;
 }
 
-/** The job of a task that has a caller's id. Making this handle sends nothing. */
+/** The job of a task that has a caller's id. Creating this handle sends nothing. */
 export interface NamedJob<Output = unknown> {
   /** The name of the task. */
   readonly task: string;
@@ -131,7 +131,7 @@ export interface NamedJob<Output = unknown> {
   delete(options?: NamedCallOptions): Promise<boolean>;
 }
 
-/** A result as plain JSON. A Map or a Set becomes an array, and a bigint or bytes become text. */
+/** A result as plain JSON. A Map or a Set becomes an array, and a bigint or bytes become a string. */
 export type PlainResult<T> = unknown extends T
   ? T
   : T extends bigint | ArrayBuffer | ArrayBufferView

@@ -97,7 +97,9 @@ export const submitRoutes = {
     summary: "Get a line for each of these jobs when it has ended, for up to ?wait=MS",
     query: z.object({ wait: waitQuery.optional() }),
     body: z.strictObject({
-      jobs: z.array(z.union([jobId, z.strictObject({ job: jobId, pass }), namedWaitSchema])).max(limits.waitJobsMax),
+      jobs: z
+        .array(z.union([jobId, z.strictObject({ job: jobId, pass }), namedWaitSchema]))
+        .max(limits.waitJobsMax),
       takeOver: z.string().max(64).optional().meta({
         description:
           "The `stream` of an earlier response. That one ends, and this one also waits for its jobs, for the rest of its time.",

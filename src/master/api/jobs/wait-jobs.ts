@@ -61,7 +61,8 @@ async function admitted(
   { bearer, body }: Call<"waitJobs">,
 ): Promise<readonly (string | DroppedLine)[]> {
   const jobs = body.jobs.filter((job) => !isNamed(job));
-  if (jobs.length > 0) requireAccess(bearer, { may: may.view, act: "wait for a job by its job id" });
+  if (jobs.length > 0)
+    requireAccess(bearer, { may: may.view, act: "wait for a job by its job id" });
   if (!bearer.pass && jobs.every((job) => typeof job === "string")) return jobs;
   const { master } = context;
   const bearerFor = memberBearers(context, bearer);

@@ -76,7 +76,9 @@ export async function findNamedWaits(
 async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | undefined> {
   try {
     // Parsing keeps a result with line breaks or invalid JSON from corrupting the other lines.
-    return (JSON.parse(await resultJson(master, job, { plain: "true" })) as NamedResult) ?? undefined;
+    return (
+      (JSON.parse(await resultJson(master, job, { plain: "true" })) as NamedResult) ?? undefined
+    );
   } catch {
     // The route for one job reports the error.
     return undefined;
