@@ -52,6 +52,8 @@ function proxyWaits(respond: (forward: () => Promise<Response>) => Promise<Respo
 
 test("10,000 waits need a few connections, and an enqueue beside them succeeds", async () => {
   const count = 10_000;
+  // The fake archive would scan all jobs for each new id.
+  vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   await using skein = await connect(place);
   await enqueue(skein, count, "1h");
   for (const jobs of [createProducer({ skein }), createProducer(place)]) {

@@ -1,5 +1,6 @@
 // One request to POST /v1/jobs:wait, as the client and the producer each send it.
 
+import type { Added } from "../protocol/added.ts";
 import type { JobLine, NamedWait } from "../protocol/job-lines.ts";
 
 export interface WaitBody {
@@ -25,7 +26,7 @@ export interface WaitingClient {
   ): AsyncIterable<readonly JobLine[]>;
 }
 
-export function openWaitWith(client: WaitingClient, retryMs: number | undefined): OpenWait {
+export function openWaitWith(client: Added<WaitingClient>, retryMs: number | undefined): OpenWait {
   return async (body, { waitMs, signal }, onLines) => {
     for await (const lines of client.waitJobs(body, { waitMs, signal, retryMs })) onLines(lines);
   };

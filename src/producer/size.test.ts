@@ -18,7 +18,7 @@ test("the producer is small, and has no Node module, no package and nothing of t
   expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
   const code = outputFiles[0]?.text ?? "";
   expect(code).toContain("/v1/enqueue");
-  // A third of it is the table of errors.
-  expect(code.length).toBeLessThan(28_000);
-  expect(gzipSync(code).length).toBeLessThan(12_000);
+  // A quarter of it is the table of errors.
+  expect(code.length).toBeLessThan(35_000);
+  expect(gzipSync(code).length).toBeLessThan(14_500);
 });

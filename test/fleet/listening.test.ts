@@ -97,7 +97,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
       return [leader, ...items].every((one) => one?.address.startsWith("https://10.77.0.9:"));
     });
     expect(await invite(a)).toContain("10.77.0.9");
-    expect(up.stderr).not.toMatch(/lost a master|does not answer/);
+    expect(up.stderr).not.toMatch(/lost a master|does not answer|did not respond/);
   });
 
   test("invites on a terminal, by IPv6, and is missed by its workers the next day", async () => {

@@ -14,6 +14,7 @@ import { memberBearers } from "./member-passes.ts";
 import { isOfCluster } from "./submit-group.ts";
 
 type Entry = Call<"waitJobs">["body"]["jobs"][number];
+type NamedEntry = Extract<Entry, { task: string }>;
 type FindNamed = (
   context: ApiContext,
   waits: readonly NamedWait[],
@@ -51,7 +52,7 @@ export function handleWaitJobs(findNamed: FindNamed): Handler<"waitJobs"> {
   };
 }
 
-function isNamed(job: Entry): job is Extract<Entry, NamedWait> {
+function isNamed(job: Entry): job is NamedEntry {
   return typeof job !== "string" && "task" in job;
 }
 
@@ -60,7 +61,7 @@ async function admitted(
   context: ApiContext,
   { bearer, body }: Call<"waitJobs">,
 ): Promise<readonly (string | DroppedLine)[]> {
-  const jobs = body.jobs.filter((job) => !isNamed(job));
+  const jobs = body.jobs.filter((job): job is Exclude<Entry, NamedEntry> => !isNamed(job));
   if (jobs.length > 0)
     requireAccess(bearer, { may: may.view, act: "wait for a job by its job id" });
   if (!bearer.pass && jobs.every((job) => typeof job === "string")) return jobs;
