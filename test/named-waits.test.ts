@@ -30,6 +30,7 @@ beforeEach(async () => {
 });
 afterEach(async () => {
   vi.unstubAllGlobals();
+  world.api.server.closeAllConnections();
   await world[Symbol.asyncDispose]();
 });
 
@@ -65,7 +66,6 @@ test("10,000 waits need a few connections, and an enqueue beside them succeeds",
     );
     await expect.poll(waitedFor, { timeout: 20_000 }).toBe(count);
     expect(await jobs.enqueue("echo", 0, { delay: "1h" })).toMatchObject({ created: true });
-    console.log("CONNECTIONS", connections);
     expect(connections).toBeLessThan(8);
     stop.abort(new Error("enough"));
     expect(new Set(await Promise.all(results))).toEqual(new Set(["Error: enough"]));
