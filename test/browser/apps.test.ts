@@ -4,7 +4,14 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { openShop } from "./apps.fixture.ts";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let jobs: Awaited<ReturnType<typeof openShop>>;
@@ -27,13 +34,13 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each([{ dark: false }, { dark: true, width: 390 }])(
+  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
     "the screens show versions, steps, waits and an error's fields, and axe finds no fault: %o",
     async (look) => {
       const page = await dashboard.page(look);
       for (const [path, ...shown] of [
         ["/apps", "v7", "shop-1", "5 attempts"],
-        [`/jobs/${jobs.order}`, "suspended", "Waits for the event", "Tenant", '"shelf":"B4"'],
+        [`/jobs/${jobs.order}`, "suspended", "Waiting for event", "Tenant", '"shelf":"B4"'],
         [`/jobs/${jobs.charge}`, "The card was declined", "402"],
       ]) {
         await page.goto(dashboard.cluster.url + path);
@@ -63,7 +70,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const page = await dashboard.page();
     const remove = async () => {
       await page.getByRole("button", { name: "Delete", exact: true }).click();
-      await page.getByRole("button", { name: "Delete for good" }).click();
+      await page.getByRole("button", { name: "Delete permanently" }).click();
       await page.waitForURL(/\/jobs$/);
     };
     await page.goto(`${dashboard.cluster.url}/jobs/${jobs.charge}`);

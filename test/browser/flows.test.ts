@@ -2,8 +2,15 @@
 
 import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { chromiumFound, Dashboard, scrollsSideways, violations } from "./dashboard.fixture.ts";
+import {
+  chromiumFound,
+  Dashboard,
+  scrollsSideways,
+  violations,
+  type Look,
+} from "./dashboard.fixture.ts";
 import { openStuckFlow, type StuckFlow } from "./flows.fixture.ts";
+import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let flow: StuckFlow;
@@ -24,11 +31,8 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     expect(await dashboard.complained()).toEqual([]);
   });
 
-  test.each([
-    ["light", {}],
-    ["dark", { dark: true }],
-    ["narrow", { width: 390 }],
-  ])("their screens pass axe: %s", async (_name, look) => {
+  const looks = variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] });
+  test.each(looks)("their screens pass axe: %o", async (look) => {
     const page = await dashboard.page(look);
     for (const [path, shown] of [
       ["/jobs", "and 2 children"],
@@ -39,7 +43,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     ] as const) {
       await go(page, path);
       await page.getByText(shown, { exact: true }).first().waitFor();
-      if (path.endsWith("tasks")) await page.getByLabel("Choose task 3").check();
+      if (path.endsWith("tasks")) await page.getByLabel("Select task 3").check();
       expect([path, await violations(page), await scrollsSideways(page)]).toEqual([
         path,
         [],
@@ -82,11 +86,11 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     const order = async () => (await rowsOf(page).getByRole("link").allInnerTexts()).slice(0, 4);
     await expect.poll(order, patiently).toEqual(["3", "7", "11", "0"]);
     flow.mend();
-    await page.getByLabel("Choose task 7").check();
+    await page.getByLabel("Select task 7").check();
     await click(page, "Retry");
-    await page.getByRole("region", { name: "Chosen tasks" }).waitFor({ state: "detached" });
-    await page.getByLabel("Choose task 3").check();
-    await page.getByRole("region", { name: "Chosen tasks" }).getByText("Cancel").click();
+    await page.getByRole("region", { name: "Selected tasks" }).waitFor({ state: "detached" });
+    await page.getByLabel("Select task 3").check();
+    await page.getByRole("region", { name: "Selected tasks" }).getByText("Cancel").click();
     await page.getByRole("dialog").getByRole("button", { name: "Cancel 1 task" }).click();
     await click(page, "Retry 1 task");
     await dashboard.ended(flow.parent);

@@ -97,7 +97,7 @@ describe.skipIf(!mayRun)(
       expect([...asked]).toEqual([proxy]);
     });
 
-    test("goes on through `skein ui` and by --cert when a leader is killed and the next falls silent, until its token ends", async () => {
+    test("goes on through `skein ui` and by --cert when a leader is killed and the next falls silent, until its token ends (release only)", async () => {
       await laptop.skein(await invite(atlas, ["ana", "--role", "operator"]));
       const ui = laptop.start(["ui"]);
       await ui.says(/keep it running/);
@@ -128,7 +128,7 @@ describe.skipIf(!mayRun)(
       network.drop(`tcp sport ${new URL(second).port}`);
       kill(second);
       await Promise.all(pages.map((page, n) => readsAndWrites(page, `silent-${n}`)));
-      await ui.says(new RegExp(`now leads to ${new URL(await leaderNow()).host}`));
+      await ui.says(new RegExp(`is now connected to ${new URL(await leaderNow()).host}`));
       expect([...asked]).toEqual([link.origin]);
 
       for (const name of ["ana", "bo"]) await client.endTokens(name);
