@@ -68,10 +68,10 @@ test("a long value is stored, and its name keeps the files inside it", async () 
 });
 
 test.each([
-  ["cafe", "1", "beginning of a job's id"],
+  ["cafe", "1", "job id prefix"],
   ["..%2Fx", "1", "mistaken for a path"],
   ["a%0Ab", "1", "control characters"],
-  ["x?for=soon", "1", "not a duration"],
+  ["x?for=soon", "1", "not a valid duration"],
   ["x?for=0", "1", "no time"],
   ["x?until=1d", "1", "unknown field: until"],
   ["x", "{", "not JSON"],

@@ -11,7 +11,7 @@ import { type FileRef, usualFileMode } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { checkFileName } from "./file-name.ts";
 
-/** A file or folder, text, bytes, a `Blob`, or a stream. A string is the content, never a path. */
+/** A file or directory, a string, bytes, a `Blob`, or a stream. A string is the content, never a path. */
 export type PutSource =
   | { readonly path: string }
   | string
@@ -23,7 +23,7 @@ export type PutSource =
 export interface SourceOptions extends Pick<PackOptions, "onListed"> {
   /** The file's name. Defaults to the last part of the path, or to "file". */
   readonly name?: string | undefined;
-  /** The names of entries to leave out of a folder, at any depth. */
+  /** The names of entries to exclude from a directory, at any depth. */
   readonly without?: readonly string[] | undefined;
   /** Leaves out the folders inside a folder for which it returns true. It gets absolute paths. */
   readonly skipFolder?: ((folder: string) => boolean) | undefined;
@@ -88,7 +88,7 @@ function find(given: unknown, options: SourceOptions): Found | Promise<Found> {
   }
   const what = given instanceof Promise ? "a promise. Await it" : "this value";
   throw new SkeinError("invalid", `put cannot store ${what}.`, {
-    hint: 'Give { path: "…" }, text, bytes, a Blob, or an async iterable of bytes.',
+    hint: 'Pass { path: "…" }, a string, bytes, a Blob, or an async iterable of bytes.',
   });
 }
 
@@ -113,7 +113,7 @@ async function findAt(given: string, options: SourceOptions): Promise<Found> {
   const path = resolve(given);
   const name = basename(path) || "root";
   const stats = await stat(path, { bigint: true }).catch((cause: NodeJS.ErrnoException) => {
-    const why = cause.code === "ENOENT" ? "there is no such file or folder" : cause.message;
+    const why = cause.code === "ENOENT" ? "no such file or directory" : cause.message;
     throw new SkeinError("invalid", `${given} cannot be read: ${why}.`, {
       cause,
       hint: "Check the path and its permissions.",
@@ -165,7 +165,7 @@ async function* readUnchanged(path: string, before: BigIntStats, shown: string) 
 
 export function sourceChanged(name: string): SkeinError {
   return new SkeinError("conflict", `${name} changed while it was being read.`, {
-    hint: "Put it again when nothing writes to it, or put a copy.",
+    hint: "Retry when nothing is writing to it, or put a copy.",
   });
 }
 
@@ -175,7 +175,8 @@ async function* checked(read: () => Chunks, name: string) {
   try {
     for await (const chunk of read()) {
       const bytes = bytesOf(chunk);
-      if (!bytes) throw new TypeError(`it gave a value of type ${typeof chunk} instead of bytes`);
+      if (!bytes)
+        throw new TypeError(`it yielded a value of type ${typeof chunk} instead of bytes`);
       size += bytes.length;
       for (let at = 0; at < bytes.length; at += chunkBytes)
         yield bytes.subarray(at, at + chunkBytes);
@@ -187,7 +188,7 @@ async function* checked(read: () => Chunks, name: string) {
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new SkeinError("invalid", `Reading ${name} failed after ${size} bytes: ${why}`, {
       cause,
-      hint: "Nothing was stored. Correct the source, and put it again.",
+      hint: "Nothing was stored. Fix the source and retry.",
     });
   }
 }
@@ -196,8 +197,8 @@ function hintFor(error: TarError): string {
   const environment = pythonEnvironmentOf(error);
   if (environment === undefined) return error.hint;
   return (
-    `${quoted(environment)} is a Python virtual environment, which works only where it was made. ` +
-    "Leave it out, and let the worker install the packages, as `uv run job.py` does (docs/commands.md#python)."
+    `${quoted(environment)} is a Python virtual environment, which works only where it was created. ` +
+    "Exclude it, and let the worker install the packages, as `uv run job.py` does (docs/commands.md#python)."
   );
 }
 

@@ -144,7 +144,7 @@ describe("an input", () => {
     [new AbortController(), "instance of AbortController"],
     [{ f: () => 1 }, ".f is a function"],
     [{ $skein: "Map", of: [] }, '"$skein"'],
-    [circle, "contains itself"],
+    [circle, "circular reference"],
   ])("that JSON would change is refused with its place: %#", async (input, place) => {
     const message = expect.stringContaining(place);
     expect(await ended(producer([accept]).enqueue("t", input))).toMatchObject({
@@ -429,7 +429,13 @@ describe("waits for results", () => {
   test("stay on one stream through a failover, and resend only the unfinished jobs", async () => {
     const answers = [cut, refusing("not_leading"), broken, silent, all];
     expect(await results(answers, ["1", "2"], { url: `${a},${b}` })).toEqual(["1", "2"]);
-    expect(sent.map(({ jobs }) => jobs.map(({ id }) => id).join())).toEqual(["1,2", ..."2222"]);
+    expect(sent.map(({ jobs }) => jobs.map(({ id }) => id).join())).toEqual([
+      "1,2",
+      "2",
+      "2",
+      "2",
+      "2",
+    ]);
     expect(sent[1]?.origin).toBe(b);
   });
 

@@ -218,7 +218,7 @@ export const limits = {
   enqueueJobsMax: 1_000,
   /**
    * The jobs of one request for their results.
-   * @reached `invalid`. The producer sends another request.
+   * @reached `invalid`. Split the jobs across several requests.
    * @user
    */
   namedResultsMax: 100,

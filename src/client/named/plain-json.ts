@@ -44,7 +44,8 @@ interface Flaw {
 }
 
 function flawOf(value: unknown, depth: number): Flaw | undefined {
-  const why = depth > depthMax ? "contains itself, or is nested too deeply" : whyNotPlain(value);
+  const why =
+    depth > depthMax ? "has a circular reference, or is nested too deeply" : whyNotPlain(value);
   if (why !== undefined) return { place: "", why };
   if (typeof value !== "object" || value === null) return undefined;
   const isList = Array.isArray(value);

@@ -12,13 +12,13 @@ import { type Bundle, bundleFile, keepBundle, withoutNatives } from "./bundle.ts
 import { isTask, withModule, type Task } from "../task.ts";
 
 /**
- * The tasks that a file exports, by export name. Runs the module's top level in this process.
+ * Returns the tasks that a file exports, by export name. Runs the module's top-level code in this process.
  *
  * @example
  * const tasks = await loadTasks("./square.ts");
  * const square = tasks.get("square");
- * @throws SkeinError `bundle_failed`, also when the module throws; `inside_task` when it connects;
- * `unknown_task` when it exports no task; `invalid` when two have one name.
+ * @throws SkeinError `bundle_failed`, also if the module throws; `inside_task` if it connects;
+ * `unknown_task` if it exports no task; `invalid` if two tasks have the same name.
  */
 export async function loadTasks(
   path: string,
@@ -40,7 +40,7 @@ export async function loadTasks(
   if (tasks.size > 0) return tasks;
   const names = Object.keys(flat(exported)).join(", ") || "nothing";
   throw new SkeinError("unknown_task", `${file} exports no task; it exports ${names}.`, {
-    hint: "Export what defineTask returns.",
+    hint: "Export the value returned by defineTask.",
   });
 }
 
@@ -94,11 +94,11 @@ async function importBundle(
     const hint = bundleHint(cause, copy);
     // The rest is the package's own advice, which does not fit a bundle.
     const shown = hint === undefined ? why : why.split("\n", 1)[0];
-    throw new SkeinError("bundle_failed", `${file} threw while it was loaded: ${shown}`, {
+    throw new SkeinError("bundle_failed", `${file} threw while loading: ${shown}`, {
       cause,
       hint:
         hint ??
-        "Its top level runs wherever its tasks are loaded: correct it, or move it into a function.",
+        "Its top-level code runs wherever its tasks are loaded. Fix it, or move it into a function.",
     });
   } finally {
     process.setSourceMapsEnabled(hadMaps);

@@ -30,13 +30,14 @@ export async function* readStored(
   for (let at = from; at < to;) {
     const chunk = Buffer.allocUnsafeSlow(Math.min(chunkBytes, to - at));
     const { bytesRead } = await handle.read(chunk, 0, chunk.length, at - offset);
-    if (bytesRead === 0) throw new Error(`${file.name} ends after ${at} of ${file.size} bytes`);
+    if (bytesRead === 0)
+      throw new Error(`${file.name} is truncated at ${at} of ${file.size} bytes`);
     at += bytesRead;
     yield chunk.subarray(0, bytesRead);
   }
 }
 
-/** The worker gets a copy, because the task may go on writing to its file. */
+/** The worker gets a copy, because the task may keep writing to its file. */
 export async function putSource(
   asker: Asker,
   given: PutSource,
@@ -67,7 +68,7 @@ async function writeCopy(asker: Asker, source: Source, path: string): Promise<vo
   if (after.size !== size || after.mtimeMs !== before.mtimeMs) throw sourceChanged(source.name);
 }
 
-/** A stream can be read only once, so a write that found no room goes on where it stopped. */
+/** A stream can be read only once, so a write that found no space resumes where it stopped. */
 async function writeChunks(asker: Asker, source: Source, path: string): Promise<void> {
   await using handle = await whenRoom(asker, 0, () => open(path, "w"));
   let size = 0;
