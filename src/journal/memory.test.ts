@@ -30,7 +30,7 @@ describe("the memory engine", () => {
     else it(name, () => run(memoryBench(0)));
   }
   it("keeps the contract with latency", async () => {
-    const cases = journalCases.filter(({ name }) => /appenders|identical|beside/.test(name));
+    const cases = journalCases.filter(({ name }) => /appenders|identical|concurrent/.test(name));
     expect(cases).toHaveLength(3);
     for (const { run } of cases) await run(memoryBench(1));
   });
@@ -105,8 +105,10 @@ describe("openJournal", () => {
   });
 
   it("names the engines it knows when asked for another", async () => {
-    await expect(openJournal("redis://host")).rejects.toThrow(/the engines are memory, sqlite/);
-    await expect(openJournal("sqlite:")).rejects.toThrow(/names no path/);
+    await expect(openJournal("redis://host")).rejects.toThrow(
+      /the supported engines are memory, sqlite/,
+    );
+    await expect(openJournal("sqlite:")).rejects.toThrow(/has no path/);
     await expect(openJournal("journal.db")).rejects.toThrow(/sqlite:\/var\/lib/);
   });
 });

@@ -164,8 +164,8 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await moveUntil("closed");
     await take();
     const before = await stored();
-    await expect(move()).rejects.toThrow("Something else has written");
-    await expect(move(`${url}-other`)).rejects.toThrow("has begun to move to");
+    await expect(move()).rejects.toThrow("Another program has written");
+    await expect(move(`${url}-other`)).rejects.toThrow("is already being moved to");
     expect(await stored()).toEqual(before);
     await clear();
     await move();
@@ -178,7 +178,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     };
     await expect(copy.move(original.url, interrupt)).rejects.toThrow("interrupted");
     await original.move();
-    await expect(copy.move(original.url)).rejects.toThrow("Something else has written");
+    await expect(copy.move(original.url)).rejects.toThrow("Another program has written");
   });
 
   test("a repeated move changes nothing, even after a trim, and never begins a lost journal again", async () => {
@@ -251,7 +251,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     const env = { SKEIN_MOVE_TO: etcd.url(dir).replace("//", "//ana:open-sesame@") };
     const words = ["journal", "move", "--data", dir];
     const early = await run(words, env);
-    expect(early).toMatchObject({ code: 5, text: expect.stringContaining("Master m1 runs") });
+    expect(early).toMatchObject({ code: 5, text: expect.stringContaining("Master m1 is running") });
     await cluster.killMaster();
     const moved = await run(words, env);
     expect(moved).toMatchObject({ code: 0, text: expect.stringContaining("is now in etcd") });
@@ -274,7 +274,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
   test.each([
     ["etc://ana:sesame@HOST/skein", "must begin with postgres://, etcd://"],
     ["etcd://ana:sesame/sesame@HOST/skein", "percent-encoded"],
-    ["etcd://ana:sesame@HOST", "no prefix"],
+    ["etcd://ana:sesame@HOST", "no key prefix"],
     ["etcds://ana:sesame@HOST/skein?ca=absent.pem", "absent.pem"],
   ])("the URL %s is refused in words, and nothing moves", async (url, words) => {
     const { dataDir, sqlite } = oldCluster();

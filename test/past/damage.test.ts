@@ -251,7 +251,7 @@ test("a rebuild that is too long for one question goes on with the next", async 
   const machine = { now: () => (now += pastLimits.pastAnswerMs / 2), freeBytes: () => Infinity };
   const moments = await folder.moments(machine);
   for (const left of [19, 9]) {
-    const message = `Master m1 is still rebuilding that moment: ${left} batches are left.`;
+    const message = `Master m1 is still rebuilding that state: ${left} batches remain.`;
     await expect(moments.at({ index: 29 })).rejects.toMatchObject({ code: "overloaded", message });
     await folder.refresh(moments);
   }

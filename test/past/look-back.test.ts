@@ -44,7 +44,7 @@ test.each([
   ["job get JOB", /1 ready, 1 assigned/],
   ["task list JOB", /\/0 +assigned[^]*\/1 +ready/],
   ["task get JOB/0", /state +assigned/],
-  ["why JOB", /\/1, ready: No worker can take it now/],
+  ["why JOB", /\/1, ready: No worker can run it right now/],
   ["worker list", /active +1\/1/],
   ["worker get WORKER", /tasks +\w{8}\/0\n/],
   ["queue list", /default +open +1 +1 +1/],
@@ -79,7 +79,7 @@ test.each([
   ["what-if --until 1", 3, /between [\d-]+ [\d:]+ and [\d-]+ [\d:]+, so/],
   ["status --at 99999", 2, /Batch 99999 is in the future/],
   ["status --at noon", 2, /"noon" is not a valid time/],
-  ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after that moment/],
+  ["job get JOB --at 1", 3, /was submitted at [\d-]+ [\d:]+, after the requested time/],
   ["job get JOB --at 1 --wait", 2, /--wait cannot be combined with --at/],
   ["why web --waited", 2, /--waited requires a task/],
 ])("skein %s is refused", async (line, code, said) => {

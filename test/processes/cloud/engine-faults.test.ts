@@ -220,8 +220,10 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
         yield bytes;
         await store.delete(["a", "b"]);
       }
-      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow("vanished");
-      await expect(buffer(read)).rejects.toThrow("vanished");
+      await expect(store.put("b", { ...body, chunks: chunks() })).rejects.toThrow(
+        "is missing from",
+      );
+      await expect(buffer(read)).rejects.toThrow("is missing from");
     });
 
     test("lists and deletes more than one call can hold", async () => {
@@ -314,7 +316,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
   test.for<[string, RegExp]>([
     [
       "drop schema S cascade; create schema S; create table S.cluster (n int)",
-      /Halt.*something else.*skein_schema/,
+      /Halt.*other objects.*skein_schema/,
     ],
     ["update S.cluster set layout = 99", /Halt.*layout 99.*Upgrade Skein/],
     ["alter table S.parts set unlogged", /Halt.*parts SET LOGGED/],
@@ -374,7 +376,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     onTestFinished(() => standby[Symbol.asyncDispose]());
     onTestFinished(() => postgres.set("synchronous_standby_names", ""));
     expect(await refusalOf(standby.journalUrl({ schema }))).toMatch(
-      /^EngineUnavailable.*name the primary/,
+      /^EngineUnavailable.*point to the primary/,
     );
     await standby.stop();
     const cancelled = async (call: Promise<unknown>) => {

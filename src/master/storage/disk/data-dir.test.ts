@@ -56,7 +56,7 @@ test("a process id that means nothing here, as in another container, makes no lo
   await starter();
   for (const pid of [999_999, process.pid]) {
     writeFileSync(join(root, "masters", "m1", "lock"), `${pid} \n`);
-    await expect(open("m1")).rejects.toThrow(/A master works in/);
+    await expect(open("m1")).rejects.toThrow(/A master is already running in/);
   }
 });
 
@@ -67,7 +67,7 @@ test("a master that has let go takes nothing from the next one", async () => {
   second.publish("http://127.0.0.1:1");
   first.release();
   expect(readFileSync(join(root, "masters", "m1", "address"), "utf8")).toBe("http://127.0.0.1:1\n");
-  await expect(open("m1")).rejects.toThrow(/works in/);
+  await expect(open("m1")).rejects.toThrow(/is already running in/);
   second.release();
 });
 
@@ -109,7 +109,7 @@ test("an empty token file is not replaced while another master lives with the ol
   const first = await open("m1");
   first.publish("http://127.0.0.1:1");
   writeFileSync(join(root, "token"), "");
-  await expect(open("m2")).rejects.toThrow(/is empty, and master m1 runs/);
+  await expect(open("m2")).rejects.toThrow(/is empty, and master m1 is running/);
   first.release();
 });
 
