@@ -98,7 +98,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     });
     expect(await invite(a)).toContain("10.77.0.9");
     expect(up.stderr).not.toMatch(
-      /lost connection to a master|master unreachable|does not answer|is not responding/,
+      /lost connection to a master|master unreachable|does not answer|is not responding|did not respond/,
     );
   });
 

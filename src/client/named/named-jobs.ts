@@ -4,10 +4,9 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { abortReason } from "../wait.ts";
-import { Enqueues, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
+import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
 import { checkedJob } from "./plain-json.ts";
-import { SharedResults } from "./shared-results.ts";
 import { isRetried, limitOf as usualLimitOf, randomId } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
@@ -16,20 +15,16 @@ const utf8 = new TextEncoder();
 
 export class NamedJobs {
   readonly #line: Line;
-  readonly #enqueues: Enqueues;
+  readonly #enqueues: EnqueueSender;
 
-  constructor(
-    send: Line["send"],
-    track: Line["track"] = (change) => change,
-    limitOf = usualLimitOf,
-  ) {
+  constructor(send: Line["send"], given: Partial<Omit<Line, "send">> = {}) {
     this.#line = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
-      results: new SharedResults(send),
-      track,
-      limitOf,
+      wait: given.wait ?? (async () => undefined),
+      track: given.track ?? ((change) => change),
+      limitOf: given.limitOf ?? usualLimitOf,
     };
-    this.#enqueues = new Enqueues(this.#line.send);
+    this.#enqueues = new EnqueueSender(this.#line.send);
   }
 
   enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {
@@ -78,7 +73,7 @@ export class NamedJobs {
 
 function explainOlder(error: unknown): never {
   if (!lacksRoute(error)) throw error;
-  const message = "A master is older than 0.7.0, so it knows no jobs by name.";
+  const message = "A master is older than 0.7.0, so it does not support named jobs.";
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }
 
@@ -104,10 +99,10 @@ function partly(
   });
   const { index = 0, error } = failed[0] ?? {};
   const known = error instanceof SkeinError ? error : undefined;
-  const message = `${failed.length} of ${all.length} jobs may not be enqueued. The first is job ${index}: ${error?.message}`;
+  const message = `${failed.length} of ${all.length} jobs may not have been enqueued. The first is job ${index}: ${error?.message}`;
   return new SkeinError(known?.code ?? "outcome_unknown", message, {
     failed,
     cause: error,
-    hint: `${known?.hint ?? ""} The others are enqueued. details.failed has the index, id and error of each that may not be.`.trim(),
+    hint: `${known?.hint ?? ""} The other jobs were enqueued. details.failed lists the index, id and error of each affected job.`.trim(),
   });
 }
