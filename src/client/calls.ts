@@ -1,15 +1,15 @@
-// Makes one call: chooses the master, retries, and gives up in time. Streams are opened through it too.
+// Makes one call: chooses the master, retries as retry.ts decides, and gives up in time. It also opens streams.
 //
 // - Every request is safe to retry. It is either idempotent or carries the same idempotency key on every try.
 // - A `not_leading` that names the leader redirects there. Any other `not_leading`, a failed connection, or
 //   `stalled` moves on to the next master immediately. After a full round, and on any other retryable error,
 //   the call waits for Retry-After or a jittered backoff.
-// - An address that must not get the token is skipped. The call fails at once only if all addresses are such.
+// - An address that must not get the token is skipped. The call fails immediately only if that is true of all.
 // - No try starts after `retryMs`. The last error is then thrown, with the time spent.
 // - An abort throws the signal's reason immediately.
 // - A client with a `lifetime` waits for a leader until that signal is aborted. Then all its calls fail.
 //   With `patience`, it also waits for the journal and the store (T6).
-// - A refusal with `waits` is asked again without a limit, unless the call has its own `retryMs` (D12).
+// - An error with `waits` is retried without a limit, unless the call has its own `retryMs` (D12).
 // - Monotonic reads: with several masters, each read sends `atLeast` with the highest index seen. A lagging
 //   master therefore never shows an older state or misses this client's own writes.
 // - Silent masters: with several masters, one that goes silent is treated as disconnected, even by long polls
@@ -24,7 +24,6 @@ import { addresses } from "./paths.ts";
 import { parseToken } from "../protocol/access/token.ts";
 import {
   asWaiting,
-  errorKinds,
   fromProblem,
   isFull,
   isOutage,
@@ -41,7 +40,8 @@ import {
   type TransportResponse,
 } from "./transport.ts";
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
-import { retryDelayMs, onAbort, pause, abortReason, type Patience } from "./wait.ts";
+import { backoffMs, clientRetries, failsOver, isRetryable } from "./retry.ts";
+import { onAbort, pause, abortReason, type Patience } from "./wait.ts";
 
 /** The options that every call of a client takes. */
 export interface CallOptions {
@@ -88,14 +88,12 @@ export interface CallerOptions {
   readonly patience?: Patience | undefined;
   /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
   readonly waitsForRoom?: boolean | undefined;
-  /** Called with each error that a master answers with, whether or not the call is then retried. */
+  /** Called with each error that a master responds with, whether or not the call is then retried. */
   readonly onRefused?: ((error: SkeinError) => void) | undefined;
 }
 
 const silenceMsDefault = 15_000;
 const retryMsDefault = 30_000;
-/** Retrying rarely fixes an internal error. */
-const internalTriesMax = 2;
 
 /** Redirects to follow before backing off, in case masters name each other as leader. */
 const hopsMax = 3;
@@ -187,11 +185,12 @@ export class Caller {
         [begin, tries] = [performance.now(), 0];
         continue;
       }
-      const isEndless = isPatient && (this.#patience ? isOutage(error) : elsewhere.has(error.code));
-      if (!isEndless && !worthAnotherTry(error.code, tries)) throw error;
+      const isEndless = isPatient && (this.#patience ? isOutage(error) : failsOver(error.code));
+      if (!isEndless && !isRetryable(error, clientRetries, tries)) throw error;
       hops = tried.followed ? hops + 1 : 0;
       const atOnce = hops > 0 && hops % hopsMax !== 0;
-      const waitMs = atOnce ? 0 : (tried.waitMs ?? this.#waitMs(error, tries));
+      const { size } = this.#masters;
+      const waitMs = atOnce ? 0 : (tried.waitMs ?? backoffMs(error, clientRetries, tries, size));
       if (isEndless) begin = performance.now();
       const spentMs = performance.now() - begin;
       // A long poll notices a dropped connection only after its wait, which must not use up the retries.
@@ -256,7 +255,7 @@ export class Caller {
         return { ok: false, error: skipped, refusal: { master, error: refusal } };
       }
       const why = error instanceof Error ? messageOf(error) : String(error);
-      const message = `${master} does not answer: ${why}`;
+      const message = `${master} did not respond: ${why}`;
       const details = { cause: error, ...(isSilence(error) && { hint: slowMasterHint }) };
       return { ok: false, error: new SkeinError("unreachable", message, details) };
     } finally {
@@ -350,7 +349,7 @@ export class Caller {
       return { ok: false, error, isTold: true };
     }
     if (error.code === "not_found" && this.#isOlderCopy) {
-      const message = `${error.message} An older copy of the cluster's data was put back.`;
+      const message = `${error.message} An older copy of the cluster's data was restored.`;
       return { ok: false, error: new SkeinError("older_copy", message) };
     }
     const { leader } = error.details;
@@ -360,18 +359,8 @@ export class Caller {
     if (leader !== undefined && this.#masters.follow(master, leader)) {
       return { ok: false, error, followed: true };
     }
-    if (elsewhere.has(error.code)) this.#masters.leave(master);
+    if (failsOver(error.code)) this.#masters.leave(master);
     return { ok: false, error };
-  }
-
-  #waitMs(error: SkeinError, tries: number): number {
-    const { size } = this.#masters;
-    if (elsewhere.has(error.code) && (tries + 1) % size !== 0) return 0;
-    const { retryAfter } = error.details;
-    const rounds = Math.floor(tries / size);
-    // A standby cannot know when there will be a leader, so its Retry-After is ignored.
-    if (retryAfter === undefined || error.code === "not_leading") return retryDelayMs(rounds);
-    return Math.max(retryAfter * 1_000, retryDelayMs(tries));
   }
 }
 
@@ -390,7 +379,7 @@ function resumes({ path }: CallRequest): boolean {
 /** For a task, the address in the message of `unreachable` is only that of its worker's tunnel. */
 function outageText({ code, message, cause }: SkeinError): string {
   if (code !== "unreachable") return message;
-  return isSilence(cause) ? "The leader has not answered in time." : "No leader can be reached.";
+  return isSilence(cause) ? "The leader did not respond in time." : "No leader can be reached.";
 }
 
 function isLongPoll({ path }: CallRequest): boolean {
@@ -415,9 +404,6 @@ const unguarded: Guard = {
   unlink: () => {},
 };
 
-/** Errors after which another master may succeed. */
-const elsewhere: ReadonlySet<ErrorCode> = new Set(["not_leading", "unreachable", "stalled"]);
-
 type Tried<T> =
   | { readonly ok: true; readonly value: T }
   | {
@@ -432,11 +418,6 @@ type Tried<T> =
       /** The transport did not send the token to this address. */
       readonly refusal?: { readonly master: string; readonly error: SkeinError };
     };
-
-function worthAnotherTry(code: ErrorCode, tries: number): boolean {
-  if (code === "internal") return tries + 1 < internalTriesMax;
-  return errorKinds[code].retryable && code !== "wait_expired";
-}
 
 function gaveUp(error: SkeinError, tries: number, spentMs: number): SkeinError {
   const seconds = (spentMs / 1_000).toFixed(1);

@@ -10,7 +10,8 @@ import type * as OutcomeStream from "../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { TransportResponse } from "./transport.ts";
-import { retryDelayMs, pause, abortReason } from "./wait.ts";
+import { retryDelayMs } from "./retry.ts";
+import { pause, abortReason } from "./wait.ts";
 
 /** Any outcome record except the heartbeat. */
 export type OutcomeEvent = Exclude<OutcomeStream.OutcomeRecord, { kind: "pulse" }>;
@@ -54,7 +55,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
     }
     barren = heard || performance.now() - opened > 1_000 ? 0 : barren + 1;
     if (barren > barrenMax) {
-      const text = `A stream was cut ${barren} times before its first byte.`;
+      const text = `The stream was disconnected ${barren} times before any data arrived.`;
       throw new SkeinError("unreachable", text, { cause });
     }
     await pause(retryDelayMs(barren), source.signal);

@@ -1,9 +1,9 @@
-// Makes a producer, which decides at each call which way leads to the cluster.
+// Creates a producer, which decides on each call how to reach the cluster.
 //
-// A module that makes a producer is also loaded by builds, which have no variables, and by slots, whose
-// attempts each have a pass of their own. So nothing is read or remembered before a call.
+// A module that creates a producer is also loaded by builds, which have no environment variables, and by slots,
+// whose attempts each have their own pass. So nothing is read or cached before a call.
 
-import { skeinSlot } from "../protocol/data/slot-mark.ts";
+import { waitBy } from "../client/named/named-job.ts";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
@@ -14,9 +14,10 @@ import type {
   SqlStatement,
 } from "../client/named/types.ts";
 import type { Duration } from "../protocol/data/duration.ts";
+import { skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
-import { sendByFetch } from "./fetch-send.ts";
+import { openWaitBy, sendByFetch, type FetchSend } from "./fetch-send.ts";
 import { findPlace, variable } from "./place.ts";
 
 /** The options of `createProducer`. */
@@ -25,9 +26,9 @@ export interface ProducerOptions {
   readonly url?: string | undefined;
   /** A token from `skein token create NAME --role producer`. Defaults to `$SKEIN_TOKEN`. */
   readonly token?: string | undefined;
-  /** How long each call keeps trying to get an answer. Defaults to "5s". It never ends a job. */
+  /** How long each call keeps retrying. Defaults to "5s". It never ends a job. */
   readonly callTimeout?: Duration | undefined;
-  /** Sends through what `connect()` has returned, which takes any token. `url` and `token` are then unused. */
+  /** Sends through what `connect()` has returned, which accepts any token. `url` and `token` are then unused. */
   readonly skein?: Connection | undefined;
   /** For `sql`: the `skein_schema` of the journal's URL. Defaults to "skein". */
   readonly schema?: string | undefined;
@@ -43,9 +44,9 @@ interface Connection {
 export interface Producer<App = unknown> {
   /**
    * Enqueues one job, and resolves when the cluster has stored it durably. The input is plain JSON. Calls that
-   * are made at the same time share a request.
+   * are made at the same time are batched.
    *
-   * @throws SkeinError `outcome_unknown` if no answer came in time, with the id to send again in
+   * @throws SkeinError `outcome_unknown` if no response arrived in time, with the id to resend in
    * `details.id`; `unknown_task`, `bad_input`, `invalid`, `queue_full` …
    */
   enqueue<Name extends TaskName<App>>(
@@ -53,9 +54,9 @@ export interface Producer<App = unknown> {
     ...rest: InputAnd<InputOf<App, Name>, EnqueueOptions>
   ): Promise<Enqueued>;
   /**
-   * Enqueues any number of jobs, of any tasks. `callTimeout` holds for each request of up to 1,000 jobs.
+   * Enqueues any number of jobs, of any tasks. `callTimeout` applies to each request of up to 1,000 jobs.
    *
-   * @throws SkeinError if any job may not be enqueued. `details.failed` lists those, and the others are enqueued.
+   * @throws SkeinError if any job may not have been enqueued. `details.failed` lists those, and the others were enqueued.
    */
   enqueueMany(jobs: Iterable<JobOf<App>>, options?: NamedCallOptions): Promise<Enqueued[]>;
   /**
@@ -76,7 +77,7 @@ export interface Producer<App = unknown> {
 }
 
 /**
- * Makes a producer, which does nothing until its first call, and needs no closing. Inside a task it uses the
+ * Creates a producer, which does nothing until its first call, and needs no closing. Inside a task it uses the
  * pass of the attempt, and its jobs are not that task's children.
  *
  * @example
@@ -85,11 +86,10 @@ export interface Producer<App = unknown> {
  * const { width } = await jobs.job("resize", id).result();
  */
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
-  let own: NamedJobs | undefined;
+  const own = ownConnection(options);
   const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
-    const found = options.skein ?? ofAttempt(options) ?? own;
-    if (found instanceof Promise) return act(await found);
-    return act(found ?? (own = new NamedJobs(sendByFetch(findPlace(options)))));
+    const found = options.skein ?? ofAttempt(options) ?? own();
+    return act(found instanceof Promise ? await found : found);
   };
   const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
     Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
@@ -117,16 +117,38 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
   return producer as unknown as Producer<App>;
 }
 
+/**
+ * Returns a function that provides the connection for a call.
+ *
+ * In Cloudflare's workerd, I/O and timers belong to the incoming request that started them, and are dropped when it
+ * ends. A batch or a stream that served several requests would hang once its first request has ended. So there, a
+ * connection serves only the calls of one run of the microtask queue, which never spans two requests. Only the
+ * choice of the master is kept, which is plain data.
+ */
+function ownConnection(options: ProducerOptions): () => NamedJobs {
+  let send: FetchSend | undefined;
+  let jobs: NamedJobs | undefined;
+  return () => {
+    if (jobs) return jobs;
+    send ??= sendByFetch(findPlace(options));
+    // Unlike `navigator.userAgent`, this global exists at every compatibility date.
+    if ("WebSocketPair" in globalThis) queueMicrotask(() => (jobs = undefined));
+    return (jobs = new NamedJobs(send, { wait: waitBy({ openWait: openWaitBy(send) }) }));
+  };
+}
+
 /** Inside a task or a service, returns its `ctx.skein`, unless the options name another cluster. */
 function ofAttempt({ url }: ProducerOptions): Promise<Connection> | undefined {
   const slot = skeinSlot<Connection>();
   if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
   if (slot.loading) {
-    const message = "A producer was called while a task's module was loaded on a worker.";
-    throw new SkeinError("inside_task", message, { hint: "Call it in a task's run instead." });
+    const message = "A producer was called while a worker was loading the task's module.";
+    throw new SkeinError("inside_task", message, {
+      hint: "Call it from a task's run function instead.",
+    });
   }
   if (slot.aliases && slot.connect) return slot.connect({});
-  throw new SkeinError("not_yet", "This worker is too old for a producer inside a task.", {
+  throw new SkeinError("not_yet", "This worker is too old to support a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",
   });
 }

@@ -9,13 +9,12 @@ import { withoutWait, type NamedRequest } from "./tries.ts";
 
 test("an attempt learns that its enqueues were cut off, so it cannot succeed without them", async () => {
   const tracked: Promise<unknown>[] = [];
-  const jobs = new NamedJobs(
-    () => Promise.reject(new SkeinError("attempt_over", "It is over.")),
-    (change) => {
+  const jobs = new NamedJobs(() => Promise.reject(new SkeinError("attempt_over", "It is over.")), {
+    track: (change) => {
       tracked.push(change);
       return change;
     },
-  );
+  });
   await Promise.allSettled([jobs.enqueue("t"), jobs.enqueueMany([{ task: "t" }])]);
   const cutOff = { status: "rejected", reason: { code: "attempt_over" } };
   expect(await Promise.allSettled(tracked)).toMatchObject([cutOff, cutOff]);
@@ -30,17 +29,6 @@ test("a wait for a result can be turned into a request that is answered at once"
   await jobs.job("t", "7").result();
   const path = "/v1/tasks/t/jobs/7/result?strong=true&plain=true";
   expect(paths).toEqual([`${path}&wait=20000`, `${path}&wait=0`]);
-});
-
-test("so can a shared wait, which keeps its jobs", async () => {
-  const sent: unknown[] = [];
-  const jobs = new NamedJobs(async (request) => {
-    sent.push(withoutWait(request));
-    return { items: [{ state: "succeeded" }, { state: "succeeded" }] };
-  });
-  await Promise.all([jobs.job("t", "7").result(), jobs.job("t", "8").result()]);
-  const body = '{"jobs":[{"task":"t","id":"7"},{"task":"t","id":"8"}]}';
-  expect(sent).toEqual([{ method: "POST", path: "/v1/results?plain=true&wait=0", body }]);
 });
 
 test("a delete does not call a job missing that may be in a gap of the archive", async () => {
@@ -58,7 +46,8 @@ function inTask(errors: readonly SkeinError[], answer: (body: string | undefined
     return answer(request.body);
   };
   const patience: Patience = { during: (wait) => wait, failed: () => {} };
-  return { sent, jobs: namedJobsOf({ request: send }, { track: (change) => change, patience }) };
+  const task = { patience, token: "pass", over: new AbortController().signal };
+  return { sent, jobs: namedJobsOf({ request: send }, { ...task, track: (change) => change }) };
 }
 
 const outage = (["unreachable", "outcome_unknown", "journal_full"] as const).map(

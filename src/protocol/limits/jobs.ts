@@ -219,7 +219,7 @@ export const jobLimits = {
   enqueueJobsMax: 1_000,
   /**
    * Maximum number of named jobs per request for results.
-   * @reached `invalid`. The producer sends another request.
+   * @reached `invalid`. Split the jobs across several requests.
    * @user
    */
   namedResultsMax: 100,
