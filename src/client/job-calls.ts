@@ -344,7 +344,7 @@ export interface GroupClient {
     body: RouteBody<"submitJobs"> | (() => RouteBody<"submitJobs">),
     options?: GroupOptions,
   ): AsyncGenerator<readonly JobLine[], void, undefined>;
-  /** Reports each of these jobs when it ends. */
+  /** Reports each of these jobs when it ends. To wait for a named job by its caller's id, use `result`. */
   waitJobs(
     body: RouteBody<"waitJobs">,
     options?: GroupOptions,
@@ -373,7 +373,7 @@ export function groupCalls(caller: Caller): GroupClient {
       streams: true,
     };
     const { body } = await caller.call(request, options, async (response) => response);
-    const parse = jobLineParser();
+    const parse = jobLineParser<JobLine>();
     for await (const chunk of body) {
       const parsed = parse(chunk);
       if (parsed.length > 0) yield parsed;

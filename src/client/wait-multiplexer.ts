@@ -10,7 +10,7 @@
 // same, which is why the fallback is not one long poll per job: that would flood it with connections.
 
 import { SkeinError } from "../protocol/errors.ts";
-import type { EndedLine, JobLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
+import type { EndedLine, WaitLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
 import { hasGivenUp, OlderMasters, onGone, type Participant } from "./participant.ts";
 import { backoffMs, namedRetries, retryDelayMs } from "./retry.ts";
 import type { OpenWait, WaitBody } from "./wait-stream.ts";
@@ -236,7 +236,7 @@ export class WaitMultiplexer {
     return jobs;
   }
 
-  #onLine(line: JobLine, stream: Stream, before: Stream | undefined): void {
+  #onLine(line: WaitLine, stream: Stream, before: Stream | undefined): void {
     if (line.kind === "ended") this.#settle(line.id, stream, line);
     else if (line.kind === "result") this.#settle(keyOf(line.job), stream, line);
     else if (line.kind === "dropped") this.#settle(line.id, stream, undefined);

@@ -1,7 +1,7 @@
 // One request to POST /v1/jobs:wait, as the client and the producer each send it.
 
 import type { Added } from "../protocol/added.ts";
-import type { JobLine, NamedWait } from "../protocol/job-lines.ts";
+import type { WaitLine, NamedWait } from "../protocol/job-lines.ts";
 
 export interface WaitBody {
   readonly jobs: (string | NamedWait | { job: string; pass: string | undefined })[];
@@ -14,7 +14,7 @@ interface WaitOptions {
 }
 
 /** Receives the lines that have arrived together. */
-export type OnLines = (lines: readonly JobLine[]) => void;
+export type OnLines = (lines: readonly WaitLine[]) => void;
 
 /** Resolves when the response ends, and rejects if it does not begin or is cut off. */
 export type OpenWait = (body: WaitBody, options: WaitOptions, onLines: OnLines) => Promise<void>;
@@ -23,7 +23,7 @@ export interface WaitingClient {
   waitJobs(
     body: WaitBody,
     options: WaitOptions & { readonly retryMs: number | undefined },
-  ): AsyncIterable<readonly JobLine[]>;
+  ): AsyncIterable<readonly WaitLine[]>;
 }
 
 export function openWaitWith(client: Added<WaitingClient>, retryMs: number | undefined): OpenWait {
@@ -33,7 +33,7 @@ export function openWaitWith(client: Added<WaitingClient>, retryMs: number | und
 }
 
 /** Returns a function that takes the chunks of one response, and returns the lines that each completes. */
-export function jobLineParser(): (chunk: Uint8Array) => JobLine[] {
+export function jobLineParser<Line extends WaitLine>(): (chunk: Uint8Array) => Line[] {
   const decoder = new TextDecoder();
   let rest = "";
   return (chunk) => {
@@ -43,6 +43,6 @@ export function jobLineParser(): (chunk: Uint8Array) => JobLine[] {
     // Responses are trusted and not validated.
     return end < 0
       ? []
-      : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as JobLine[]);
+      : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as Line[]);
   };
 }

@@ -6,13 +6,10 @@ import type { Problem } from "./errors.ts";
 import type { EndState, JobState, TaskError } from "./model.ts";
 
 /** One line of a response to a batch of submits or waits. Later versions may add kinds. */
-export type JobLine =
-  | AcceptedLine
-  | RefusedLine
-  | OpenedLine
-  | EndedLine
-  | ResultLine
-  | DroppedLine;
+export type JobLine = AcceptedLine | RefusedLine | OpenedLine | EndedLine | DroppedLine;
+
+/** A wait that lists named jobs also gets their results. `JobLine` is public, so it keeps its released kinds. */
+export type WaitLine = JobLine | ResultLine;
 
 /** The job of a member is stored. `member` counts from 0. */
 export interface AcceptedLine {

@@ -10,7 +10,7 @@ import type { FastifyReply } from "fastify";
 import type { Job } from "../../../core/state.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { JobLine } from "../../../protocol/job-lines.ts";
+import type { WaitLine } from "../../../protocol/job-lines.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import type { BodyStream } from "../http/body-stream.ts";
@@ -55,7 +55,7 @@ export class EndStream {
     return !this.#isOver && this.#listening.size < jobsMax;
   }
 
-  say(line: JobLine): void {
+  say(line: WaitLine): void {
     if (this.#text === "") queueMicrotask(this.#flush);
     this.#text += `${JSON.stringify(line)}\n`;
   }
@@ -73,7 +73,7 @@ export class EndStream {
   /** Writes the line from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
   followResult(
     number: number | undefined,
-    read: (ended: EndState | undefined) => Promise<JobLine>,
+    read: (ended: EndState | undefined) => Promise<WaitLine>,
   ): void {
     const tell = (ended: EndState | undefined) => {
       const telling = read(ended).then((line) => {
@@ -89,7 +89,7 @@ export class EndStream {
   }
 
   /** Writes to this response from now on, and ends the one before. The first call sets how long jobs may take. */
-  answer(reply: FastifyReply, ms: number, first?: JobLine): Promise<typeof answered> {
+  answer(reply: FastifyReply, ms: number, first?: WaitLine): Promise<typeof answered> {
     const options = { reply, type: "application/x-ndjson", headers, whenStopped: "end" } as const;
     const answering = streamResponse(this.#context, options, (body) => {
       if (first) this.#text = `${JSON.stringify(first)}\n${this.#text}`;
