@@ -1,7 +1,7 @@
 /** Reads what processes use from /proc. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { statFields } from "../src/lib/proc.ts";
-import { readProc } from "../src/worker/slots/shared/process-tree.ts";
+import { readProc } from "../src/worker/slots/common/process-tree.ts";
 import { descendantsOf } from "../test/processes/tools.ts";
 import { total } from "./application.ts";
 

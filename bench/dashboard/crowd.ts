@@ -93,7 +93,7 @@ const inlineOnly: ResultKeeper = {
   bytes: 0,
   begin: () => {},
   end: () => {},
-  areHad: (hashes) => hashes.length === 0,
+  areDelivered: (hashes) => hashes.length === 0,
   bring: () => {},
   forget: () => {},
 };

@@ -68,7 +68,7 @@ interface UntypedRequest extends AnyRequest {
 export type AskRoute = <Name extends RouteName>(
   name: Name,
   request: AskRequest<Name>,
-  options?: CallOptions & Pick<Looking, "at">,
+  options?: CallOptions & Pick<AsOfOptions, "at">,
 ) => Promise<Answer<Name>>;
 
 const jsonType = { "content-type": "application/json" };
@@ -76,7 +76,7 @@ const linesType = { "content-type": "application/x-ndjson" };
 const silenceMs = 15_000;
 
 /** A client's own moment. */
-export interface Looking {
+export interface AsOfOptions {
   /**
    * The moment that the status, and all reads of jobs, tasks, workers, queues, services and schedules are
    * about, unless a call gives its own. All other calls are about now.
@@ -86,12 +86,12 @@ export interface Looking {
   readonly onAsOf?: ((asOf: AsOf) => void) | undefined;
 }
 
-export function makeAsk(caller: Caller, { at: own, onAsOf }: Looking = {}): AskRoute {
+export function makeAsk(caller: Caller, { at: own, onAsOf }: AsOfOptions = {}): AskRoute {
   const askNow = makeAskNow(caller);
   return <T>(
     name: RouteName,
     request: UntypedRequest,
-    options: CallOptions & Pick<Looking, "at"> = {},
+    options: CallOptions & Pick<AsOfOptions, "at"> = {},
   ): Promise<T> => {
     const { params, query } = request;
     const now = () => askNow<T>(name, request, options);

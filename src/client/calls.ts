@@ -41,7 +41,7 @@ import {
 } from "./transport.ts";
 import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
 import { backoffMs, clientRetries, failsOver, isRetryable } from "./retry.ts";
-import { onAbort, pause, abortReason, type Patience } from "./wait.ts";
+import { onAbort, pause, abortReason, type OutageTolerance } from "./wait.ts";
 
 /** The options that every call of a client takes. */
 export interface CallOptions {
@@ -85,7 +85,7 @@ export interface CallerOptions {
   /** While it lasts, calls wait for a leader without a limit. Once it is aborted, they fail with its reason. */
   readonly lifetime?: AbortSignal | undefined;
   /** Extends the wait of `lifetime` to every outage. Only the slot of a task passes it. */
-  readonly patience?: Patience | undefined;
+  readonly patience?: OutageTolerance | undefined;
   /** Calls wait without a limit while a disk is full, as those with the pass of a task always do. */
   readonly waitsForRoom?: boolean | undefined;
   /** Called with each error that a master responds with, whether or not the call is then retried. */
@@ -106,7 +106,7 @@ const foreign: ReadonlySet<ErrorCode> = new Set(["unauthorized", "wrong_host"]);
 export class Caller {
   readonly hasPass: boolean;
   readonly #lifetime: AbortSignal | undefined;
-  readonly #patience: Patience | undefined;
+  readonly #patience: OutageTolerance | undefined;
   readonly #waitsForRoom: boolean;
   readonly #onRefused: CallerOptions["onRefused"];
   readonly #masters: MasterList;

@@ -4,7 +4,7 @@
 
 import type { Added, AddedList } from "../protocol/added.ts";
 import type { MomentRoute } from "../protocol/past/as-of.ts";
-import { askByPath, makeAsk, type Looking } from "./ask.ts";
+import { askByPath, makeAsk, type AsOfOptions } from "./ask.ts";
 import type { At } from "./call-options.ts";
 import { Caller, type CallerOptions, type CallOptions } from "./calls.ts";
 import { clusterCalls, type ClusterClient } from "./cluster-calls.ts";
@@ -37,7 +37,7 @@ import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import { fetchTransport, type Transport } from "./transport.ts";
 
 /** The options of `createClient`. */
-export interface ClientOptions extends Looking, Omit<CallerOptions, "transport"> {
+export interface ClientOptions extends AsOfOptions, Omit<CallerOptions, "transport"> {
   /** Defaults to the platform's fetch. */
   readonly transport?: Transport | undefined;
   /**

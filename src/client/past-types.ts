@@ -7,25 +7,25 @@ import type { Query } from "./ask.ts";
 import type { At, WhyOptions } from "./call-options.ts";
 import type { CallOptions } from "./calls.ts";
 
-type Listed<Name extends MomentRoute> = Partial<Query<Name>> | undefined;
+type ListQuery<Name extends MomentRoute> = Partial<Query<Name>> | undefined;
 
 /** The arguments of each read, without its options. */
 interface Arguments {
   status: [];
-  jobs: [query: Listed<"jobs">];
+  jobs: [query: ListQuery<"jobs">];
   job: [job: string];
-  tasks: [job: string, query: Listed<"tasks">];
+  tasks: [job: string, query: ListQuery<"tasks">];
   findTasks: [query: Query<"findTasks">];
   task: [job: string, task: number];
   why: [job: string, task: number];
-  workers: [query: Listed<"workers">];
+  workers: [query: ListQuery<"workers">];
   worker: [worker: string];
-  queues: [query: Listed<"queues">];
+  queues: [query: ListQuery<"queues">];
   queue: [queue: string];
   services: [];
   service: [name: string];
   serviceWhy: [name: string];
-  schedules: [query: Listed<"schedules">];
+  schedules: [query: ListQuery<"schedules">];
   schedule: [name: string];
 }
 

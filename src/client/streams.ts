@@ -31,7 +31,7 @@ export interface BodyReader<Item> {
   done(properly: boolean): boolean;
 }
 
-const barrenMax = 10;
+const emptyStreamsMax = 10;
 
 export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, void, undefined> {
   for (let barren = 0; ;) {
@@ -54,7 +54,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
       cause = error;
     }
     barren = heard || performance.now() - opened > 1_000 ? 0 : barren + 1;
-    if (barren > barrenMax) {
+    if (barren > emptyStreamsMax) {
       const text = `The stream was disconnected ${barren} times before any data arrived.`;
       throw new SkeinError("unreachable", text, { cause });
     }

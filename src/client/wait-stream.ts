@@ -41,8 +41,6 @@ export function jobLineParser<Line extends WaitLine>(): (chunk: Uint8Array) => L
     const end = text.lastIndexOf("\n");
     rest = text.slice(end + 1);
     // Responses are trusted and not validated.
-    return end < 0
-      ? []
-      : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as Line[]);
+    return end < 0 ? [] : (JSON.parse(`[${text.slice(0, end).replaceAll("\n", ",")}]`) as Line[]);
   };
 }

@@ -3,7 +3,7 @@
 import type { SkeinError } from "../protocol/errors.ts";
 
 /** Lets the calls of a task wait out an outage, and keeps that time from counting against the task. */
-export interface Patience {
+export interface OutageTolerance {
   /** Settles like the promise, which waits for the cluster. */
   during<T>(wait: Promise<T>): Promise<T>;
   /** Called with a sentence each time that a request fails due to an outage. */

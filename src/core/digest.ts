@@ -4,7 +4,7 @@
 import { endStates } from "../protocol/model.ts";
 import { byText } from "./classes.ts";
 import { isLean } from "./columns.ts";
-import { safetyLevel } from "./masters/feature-level.ts";
+import { appsLevel } from "./masters/feature-level.ts";
 import { storedPaces } from "./rates/rates.ts";
 import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
 import { describeGang } from "./gangs/gang.ts";
@@ -311,7 +311,7 @@ function describeRest(state: State): string {
     state.finished.size,
     state.finishedTasks,
     queues.toSorted(([x], [y]) => byText(String(x), String(y))),
-    state.featureLevel >= safetyLevel
+    state.featureLevel >= appsLevel
       ? [state.sums.keysA, state.sums.keysB, state.kinds.next, state.kinds.unused.size]
       : [...state.concurrency].toSorted(([x], [y]) => byText(x, y)),
     state.clients.size,

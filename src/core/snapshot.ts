@@ -12,7 +12,7 @@ import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels, safetyLevel } from "./masters/feature-level.ts";
+import { featureLevels, appsLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { isShared } from "./sharing.ts";
@@ -26,7 +26,7 @@ import { deriveGang } from "./gangs/life.ts";
 import { deriveTasksOn } from "./on-worker.ts";
 import { restoreSchedules } from "./schedules/records.ts";
 import { decodeTickets } from "./tenants.ts";
-import { sumAnew, sumKey } from "./sums.ts";
+import { recomputeSums, sumKey } from "./sums.ts";
 import { createState, idleWorker } from "./state.ts";
 import type { Election, Job, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
@@ -224,7 +224,7 @@ function versionFor(state: State): number {
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
   for (const one of state.workers.values())
     if (one.failedBuilds) needs(levelOf("environmentFailed"));
-  for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(safetyLevel);
+  for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(appsLevel);
   for (const { settings } of state.schedules.values()) needs(scheduleLevel(settings));
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));
@@ -321,7 +321,7 @@ function restoreJob(state: State, job: Job): void {
   noteUnderway(state, job);
   holdKind(state, job.kind);
   noteKindRuns(job.kind, job.runMicros, job.runCount);
-  sumAnew(job);
+  recomputeSums(job);
   derive(state, job);
   deriveTasksOn(state, job);
   if (job.gang) deriveGang(state, job);

@@ -317,7 +317,7 @@ export interface JobData {
   /** The blob that a task returned last, or "". Placement assumes that the other results are as large. */
   lastBlob: PayloadHash;
   /** Task → its latest attempt that lacked a payload. Almost always empty. */
-  readonly lacks: Map<number, Lack>;
+  readonly lacks: Map<number, MissingInput>;
 }
 
 /** What has happened to the shared attempts of one task (see jobs/suspects.ts). */
@@ -339,7 +339,7 @@ export interface KeyPause {
   readonly by: string;
 }
 
-export interface Lack {
+export interface MissingInput {
   readonly hash: PayloadHash;
   readonly attempt: number;
   readonly worker: WorkerNumber;

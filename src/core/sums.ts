@@ -2,7 +2,7 @@
 // computing a digest never walks through 100,000 items.
 
 import type { PayloadHash } from "../protocol/ids.ts";
-import type { Job, KeyUse, State, Lack, LaterRetries, Part, Suspect } from "./state.ts";
+import type { Job, KeyUse, State, MissingInput, LaterRetries, Part, Suspect } from "./state.ts";
 import type { Save } from "./saves/entry.ts";
 import { allSteps, type TaskSteps } from "./steps/steps.ts";
 
@@ -28,7 +28,7 @@ export function sumDependent(job: Job, dependent: number, sign: Sign): void {
   add(job, Math.imul(dependent, 0x1b56c4e9) ^ 0x5bd1e995, sign);
 }
 
-export function sumLack(job: Job, task: number, lack: Lack, sign: Sign): void {
+export function sumLack(job: Job, task: number, lack: MissingInput, sign: Sign): void {
   sumPayload(job, `${task} ${lack.attempt} ${lack.worker} ${lack.hash}`, lack.times, sign);
 }
 
@@ -76,7 +76,7 @@ export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): v
 }
 
 /** Recomputes the sums from scratch. */
-export function sumAnew(job: Job): void {
+export function recomputeSums(job: Job): void {
   job.otherA = 0;
   job.otherB = 0;
   for (const part of job.parts) sumPart(job, part, 1);

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { endReasons } from "../protocol/model.ts";
-import { pastLevel, safetyLevel } from "./masters/feature-level.ts";
+import { pastLevel, appsLevel } from "./masters/feature-level.ts";
 import { GangCluster } from "./gangs/gangs.fixture.ts";
 import { openTurn } from "./machine.ts";
 import { decodeState, encodeState } from "./snapshot.ts";
@@ -31,13 +31,13 @@ test("a delay that 0.6.0 has stored ends by the wall clock once no older master 
   expect(stored).toMatchObject({ version: 1 });
   cluster.state = decodeState(stored);
   expect(gain(cluster, 2 * hour)).toEqual([]);
-  cluster.state.featureLevel = safetyLevel;
+  cluster.state.featureLevel = appsLevel;
   gain(cluster, 2 * hour);
   expect(cluster.letters(cluster.job(number))).toBe("r");
 });
 
 test("a delay that is over does not end the wait for another job", () => {
-  const cluster = clusterAt(safetyLevel);
+  const cluster = clusterAt(appsLevel);
   const after = [{ job: cluster.submit().id, mode: "all" } as const];
   const job = cluster.submit({ spec: { delayMs: hour, after } });
   expect(gain(cluster, hour)).toEqual(["delayEnded"]);
@@ -45,14 +45,14 @@ test("a delay that is over does not end the wait for another job", () => {
 });
 
 test("of a debounced burst, only the last job comes due", () => {
-  const cluster = clusterAt(safetyLevel);
+  const cluster = clusterAt(appsLevel);
   const jobs = [1, 2, 3].map(() => cluster.submit({ spec: { delayMs: hour, unique: "u" } }));
   expect(gain(cluster, hour)).toEqual(["delayEnded", "woken"]);
   expect(jobs.map((job) => cluster.letters(job))).toEqual(["C", "C", "r"]);
 });
 
 test("a gang leaves a long backoff whole, and keeps nothing of it", () => {
-  const cluster = clusterAt(safetyLevel);
+  const cluster = clusterAt(appsLevel);
   cluster.host("w1", 2);
   const gang = cluster.gang(2, hourly);
   cluster.endAll(gang, endReasons.error.code);
@@ -62,7 +62,7 @@ test("a gang leaves a long backoff whole, and keeps nothing of it", () => {
 });
 
 test("no queue timeout runs out because the cluster was off", () => {
-  const cluster = clusterAt(safetyLevel);
+  const cluster = clusterAt(appsLevel);
   const timeouts = { queuedMs: 60_000, runMs: 0, silenceMs: 0 };
   const jobs = [0, hour].map((delayMs) => cluster.submit({ spec: { timeouts, delayMs } }));
   gain(cluster, 10 * hour);

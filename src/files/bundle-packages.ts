@@ -22,13 +22,13 @@ export interface PackageImport {
 }
 
 /** A string is a path that the bundle needs from its layers. */
-type Listed = PackageImport | string;
+type BundleDependency = PackageImport | string;
 
 const start = "/* skein packages ";
 const end = " */";
 
 /** The list shares the first line, so that the source map stays right. */
-export function withPackages(code: string, imports: readonly Listed[]): string {
+export function withPackages(code: string, imports: readonly BundleDependency[]): string {
   if (imports.length === 0) return code;
   const sorted = [...new Set(imports.map((one) => JSON.stringify(one)))].sort();
   // A "#!" is valid only at the very start, so its line gives way to the next one.
@@ -44,7 +44,9 @@ export function packageOf(specifier: string): string {
 export function withFoundPackages(bundle: string, folder: string, links?: Labels): string {
   if (!hasList(bundle)) return bundle;
   let code = readFileSync(bundle, "utf8");
-  const listed: Listed[] = JSON.parse(code.slice(start.length, code.indexOf(end + "import")));
+  const listed: BundleDependency[] = JSON.parse(
+    code.slice(start.length, code.indexOf(end + "import")),
+  );
   const imports = listed.filter((one) => typeof one !== "string");
   const layered = listed.filter((one) => typeof one === "string");
   const missing = imports.filter(({ path }) => path === undefined || !existsSync(path));

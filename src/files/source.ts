@@ -45,7 +45,7 @@ export interface Source {
 }
 
 type Chunks = AsyncIterable<unknown> | Iterable<unknown>;
-type Found = Omit<Source, "read"> & { readonly read: () => Chunks };
+type OpenedSource = Omit<Source, "read"> & { readonly read: () => Chunks };
 
 const chunkBytes = 256 * 1024;
 
@@ -64,7 +64,7 @@ export function refOf(
   return { hash, size, encoding, name, ...(mode !== undefined && { mode }) };
 }
 
-function find(given: unknown, options: SourceOptions): Found | Promise<Found> {
+function find(given: unknown, options: SourceOptions): OpenedSource | Promise<OpenedSource> {
   const plain = { name: "file", encoding: "bytes", isRepeatable: true } as const;
   const bytes = bytesOf(given);
   if (bytes) return { ...plain, size: bytes.length, read: () => [bytes] };
@@ -108,7 +108,7 @@ function holdErrors(stream: object): void {
   if ("on" in stream && typeof stream.on === "function") stream.on("error", () => {});
 }
 
-async function findAt(given: string, options: SourceOptions): Promise<Found> {
+async function findAt(given: string, options: SourceOptions): Promise<OpenedSource> {
   const { without = [], skipFolder, onListed } = options;
   const path = resolve(given);
   const name = basename(path) || "root";

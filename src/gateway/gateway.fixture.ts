@@ -11,7 +11,7 @@ import { expect, onTestFinished, vi } from "vitest";
 import { delay, linkAbortController } from "../lib/abort.ts";
 import { beatSchema, type Beat, type Table } from "../protocol/services/gateway-views.ts";
 import { tableOf, type ServiceShape } from "./balancing/tables.fixture.ts";
-import type { BeatClient } from "./beats.ts";
+import type { BeatClient } from "./heartbeats.ts";
 import { startGateway, type GatewayOptions } from "./gateway.ts";
 
 /** Waits until the assertions hold. */

@@ -14,11 +14,11 @@ import { namePattern } from "../protocol/ids.ts";
 import { limits } from "../protocol/limits.ts";
 import type { Beat, Table } from "../protocol/services/gateway-views.ts";
 import { Balancer } from "./balancing/balancer.ts";
-import { Beats, type BeatClient } from "./beats.ts";
+import { Heartbeats, type BeatClient } from "./heartbeats.ts";
 import { Connections } from "./connections.ts";
 import { ReplicaDialer } from "./dial.ts";
 import { AuthCheck } from "./auth.ts";
-import { Front } from "./front.ts";
+import { IngressServer } from "./ingress-server.ts";
 import { listen, type Listening, type ListenOptions } from "./listen.ts";
 import { Peers } from "./peers.ts";
 
@@ -72,11 +72,11 @@ class RunningGateway implements Gateway {
   readonly #balancer: Balancer;
   readonly #connections: Connections;
   readonly #auth = new AuthCheck();
-  readonly #front: Front;
+  readonly #front: IngressServer;
   /** Aborts when the gateway no longer waits for its calls. */
   readonly #patience = new AbortController();
   #listening: Listening | undefined;
-  #beats: Beats | undefined;
+  #beats: Heartbeats | undefined;
   #state: Beat["state"] = "serving";
   #onReady = () => {};
   #end: (reason: SkeinError | undefined) => void = () => {};
@@ -92,7 +92,7 @@ class RunningGateway implements Gateway {
       onNews: () => this.#beats?.hurry(),
     });
     this.#connections = new Connections(new ReplicaDialer(this.#network), clock, log);
-    this.#front = new Front({
+    this.#front = new IngressServer({
       balancer: this.#balancer,
       connections: this.#connections,
       clock,
@@ -118,7 +118,7 @@ class RunningGateway implements Gateway {
     this.#listening = listening;
     this.#auth.addOwnNames(listening.names);
     const own = { incarnation: randomUUID(), network: this.#network, ...listening.address };
-    this.#beats = new Beats({
+    this.#beats = new Heartbeats({
       id: this.#options.id,
       client: this.#options.client,
       log: this.#log,

@@ -13,7 +13,7 @@ import { headWentBack, trimmedAway, verifyByReading } from "./chain.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
 import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
 import { batchesBytes, deleteSlice, insertBatch, passBarrier } from "./postgres/batches.ts";
-import { selectEnds, selectPage, type Ends } from "./postgres/batches.ts";
+import { selectEnds, selectPage, type JournalBounds } from "./postgres/batches.ts";
 import { connect } from "./postgres/connections.ts";
 import type { Database } from "./postgres/database.ts";
 import { DatabaseFailure, unusable } from "./postgres/errors.ts";
@@ -194,7 +194,7 @@ class PostgresJournal implements Journal {
     await this.database[Symbol.asyncDispose]();
   }
 
-  async #ends(): Promise<Ends> {
+  async #ends(): Promise<JournalBounds> {
     const before = this.#seen;
     const ends = await this.#noting(selectEnds(this.database));
     if (!ends) throw gap(before, undefined);

@@ -15,7 +15,7 @@ export interface Capacity {
 }
 
 /** A controller's mount point, and this process's group within it. */
-interface Place {
+interface CgroupMount {
   readonly folder: string;
   readonly group: string;
 }
@@ -48,7 +48,7 @@ export function usable(of: Capacity = capacity()): { cpus: number; memoryBytes: 
   };
 }
 
-function placesIn(root: string): Place[] {
+function placesIn(root: string): CgroupMount[] {
   const own = new Map<string, string>();
   // "4:cpu,cpuacct:/some/group"; version 2 names no controller.
   for (const line of linesOf(join(root, "proc/self/cgroup"))) {
@@ -56,7 +56,7 @@ function placesIn(root: string): Place[] {
     for (const controller of controllers?.split(",") ?? []) own.set(controller, group);
   }
   // "37 36 0:33 /some/group /sys/fs/cgroup/cpu rw,relatime - cgroup cgroup rw,cpu": a container may see a part only.
-  const mounted = linesOf(join(root, "proc/self/mountinfo")).flatMap((line): Place[] => {
+  const mounted = linesOf(join(root, "proc/self/mountinfo")).flatMap((line): CgroupMount[] => {
     const [, top = "", folder = "", type, options = ""] =
       /^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)/.exec(line) ?? [];
     if (type === undefined) return [];

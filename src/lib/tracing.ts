@@ -54,7 +54,7 @@ export function parentOf(api: Api, span: Span): RemoteParent | undefined {
 
 // ── exporting, if the environment enables it ──
 
-export interface Exporting extends AsyncDisposable {
+export interface TraceExporter extends AsyncDisposable {
   /** Sends the buffered spans. Waits at most about a second. */
   flush(): Promise<void>;
 }
@@ -62,7 +62,7 @@ export interface Exporting extends AsyncDisposable {
 const sdk = "@opentelemetry/sdk-trace-node";
 const exporter = "@opentelemetry/exporter-trace-otlp-http";
 const flushMs = 1_000;
-const nothing: Exporting = { flush: async () => {}, async [Symbol.asyncDispose]() {} };
+const nothing: TraceExporter = { flush: async () => {}, async [Symbol.asyncDispose]() {} };
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -79,7 +79,11 @@ export function wantsExport(env: Environment): boolean {
 }
 
 /** Registers an exporter if the environment enables one and no provider is registered yet. */
-export function startExport(service: string, log: Log, env: Environment = process.env): Exporting {
+export function startExport(
+  service: string,
+  log: Log,
+  env: Environment = process.env,
+): TraceExporter {
   if (!wantsExport(env) || registered in globalThis) return nothing;
   if (!canExport(log, env)) return nothing;
   try {
@@ -125,7 +129,7 @@ function isThere(name: string, resolve: (name: string) => string): boolean {
   }
 }
 
-function load(service: string, env: Environment): Exporting {
+function load(service: string, env: Environment): TraceExporter {
   const { NodeTracerProvider, BatchSpanProcessor } = require(sdk) as Sdk;
   const { OTLPTraceExporter } = require(
     exporter,

@@ -6,7 +6,7 @@ import { SkeinError, toProblem } from "../protocol/errors.ts";
 import { readMoment } from "./api/past/read-moment.ts";
 import { countSpan } from "./health/incidents/tally.ts";
 import { Moments } from "./past/moments.ts";
-import type { Asked, QuestionName, Questions, Replied } from "./past/questions.ts";
+import type { PastQuery, QuestionName, Questions, Replied } from "./past/questions.ts";
 import { waited } from "./past/waited.ts";
 
 type Answers = {
@@ -31,7 +31,7 @@ const answers: Answers = {
 
 let moments: Moments | undefined;
 
-async function reply<Name extends QuestionName>(asked: Asked<Name>): Promise<Replied> {
+async function reply<Name extends QuestionName>(asked: PastQuery<Name>): Promise<Replied> {
   try {
     moments ??= new Moments(asked.owner);
     await moments.refresh(asked.present);
@@ -46,7 +46,7 @@ async function reply<Name extends QuestionName>(asked: Asked<Name>): Promise<Rep
 process.title = "skein past";
 process.on(
   "message",
-  (asked: Asked) => void reply(asked).then((replied) => process.send?.(replied)),
+  (asked: PastQuery) => void reply(asked).then((replied) => process.send?.(replied)),
 );
 // The master has died.
 process.on("disconnect", () => process.exit());

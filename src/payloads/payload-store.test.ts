@@ -163,9 +163,9 @@ describe("puts at the same time", () => {
     const store = await openPayloadStore({ dir });
     const bytes = randomBytes(100_000);
     const hash = sha(bytes);
-    let goOn = () => {};
+    let proceed = () => {};
     const gate = new Promise<void>((resolve) => {
-      goOn = resolve;
+      proceed = resolve;
     });
     async function* stalling(): AsyncIterable<Uint8Array> {
       yield bytes.subarray(0, 40_000);
@@ -174,7 +174,7 @@ describe("puts at the same time", () => {
     }
     const slow = store.put(hash, stalling(), limit);
     expect(await store.put(hash, bytes, limit)).toBe(bytes.length);
-    goOn();
+    proceed();
     expect(await slow).toBe(bytes.length);
     expect(leftovers()).toEqual([]);
   });

@@ -12,7 +12,7 @@ import { producerPaths } from "../client/paths.ts";
 import { failsOver } from "../client/retry.ts";
 import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
 import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
-import { isPlainLoopback, type Place } from "./place.ts";
+import { isPlainLoopback, type ClusterAddress } from "./place.ts";
 
 const silenceMs = 1_500;
 /** Frameworks such as Next.js would otherwise cache the response to a read. */
@@ -32,7 +32,7 @@ export function openWaitBy(send: FetchSend): OpenWait {
   };
 }
 
-export function sendByFetch({ origins, token }: Place): FetchSend {
+export function sendByFetch({ origins, token }: ClusterAddress): FetchSend {
   let turn = 0;
   /** A leader on this machine that a standby has named. */
   let learned: string | undefined;

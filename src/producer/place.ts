@@ -3,7 +3,7 @@
 import { parseToken, passUrlName } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
-export interface Place {
+export interface ClusterAddress {
   readonly origins: readonly string[];
   readonly token: string;
 }
@@ -11,7 +11,10 @@ export interface Place {
 const create = "`skein token create NAME --role producer`";
 
 /** @throws SkeinError `invalid`. Its message repeats no setting, because a token may be in the wrong one. */
-export function findPlace(given: { url?: string | undefined; token?: string | undefined }): Place {
+export function findPlace(given: {
+  url?: string | undefined;
+  token?: string | undefined;
+}): ClusterAddress {
   const urls = given.url || variable("SKEIN_URL") || "";
   const token = (given.token || variable("SKEIN_TOKEN") || "").trim();
   const origins = [...new Set(urls.match(/[^\s,]+/g)?.map(originOf))];

@@ -6,7 +6,7 @@
 //
 // index.n is the position to resume from. Each task appears in exactly one block of its job's stream.
 
-import { ByteReader, ByteWriter, EndsEarly } from "./varint.ts";
+import { ByteReader, ByteWriter, TruncatedInput } from "./varint.ts";
 
 export interface Position {
   readonly index: number;
@@ -68,7 +68,7 @@ function readRecord(reader: ByteReader): OutcomeRecord | undefined {
     const length = reader.varint();
     return { kind: "block", at, block: reader.bytes(length) };
   } catch (error) {
-    if (error instanceof EndsEarly) return undefined;
+    if (error instanceof TruncatedInput) return undefined;
     throw error;
   }
 }

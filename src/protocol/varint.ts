@@ -72,7 +72,7 @@ export class ByteReader {
     const bytes = this.#bytes;
     let at = this.offset;
     for (let left = varints; left > 0; at++) {
-      if (at >= bytes.length) throw new EndsEarly();
+      if (at >= bytes.length) throw new TruncatedInput();
       if ((bytes[at] ?? 0) < 0x80) left--;
     }
     this.offset = at;
@@ -85,14 +85,14 @@ export class ByteReader {
 
   byte(): number {
     const byte = this.#bytes[this.offset];
-    if (byte === undefined) throw new EndsEarly();
+    if (byte === undefined) throw new TruncatedInput();
     this.offset++;
     return byte;
   }
 
   bytes(count: number): Uint8Array {
     const end = this.offset + count;
-    if (end > this.#bytes.length) throw new EndsEarly();
+    if (end > this.#bytes.length) throw new TruncatedInput();
     const view = this.#bytes.subarray(this.offset, end);
     this.offset = end;
     return view;
@@ -104,7 +104,7 @@ export class ByteReader {
 }
 
 /** A reader of a stream waits for more bytes after this error. */
-export class EndsEarly extends RangeError {
+export class TruncatedInput extends RangeError {
   constructor() {
     super("a block ends too early");
   }

@@ -21,7 +21,7 @@ import {
   type Located,
 } from "./locate.ts";
 
-export interface Wanted {
+export interface ClusterChoice {
   /** A cluster's name, or addresses. */
   readonly named: string | undefined;
   /** The token from an option. */
@@ -31,7 +31,10 @@ export interface Wanted {
   readonly onlyDataDir?: boolean;
 }
 
-export async function chooseJoined(wanted: Wanted, env: Environment): Promise<Located | undefined> {
+export async function chooseJoined(
+  wanted: ClusterChoice,
+  env: Environment,
+): Promise<Located | undefined> {
   const { named, dataDir } = wanted;
   const inEnvironment = secretVariable(env, "SKEIN_TOKEN");
   const given = { ...wanted, token: wanted.token ?? inEnvironment };
@@ -55,7 +58,7 @@ export async function chooseJoined(wanted: Wanted, env: Environment): Promise<Lo
 
 async function byName(
   named: string,
-  { dataDir, token }: Wanted,
+  { dataDir, token }: ClusterChoice,
   env: Environment,
 ): Promise<Joined | undefined> {
   const file = personFiles(env).find((one) => clusterName(one) === named);
@@ -84,7 +87,7 @@ async function byName(
 }
 
 async function byDefault(
-  { dataDir, token, onlyDataDir }: Wanted,
+  { dataDir, token, onlyDataDir }: ClusterChoice,
   env: Environment,
 ): Promise<Joined | undefined> {
   const all = readIntact(joinedFiles(dataDir, env));

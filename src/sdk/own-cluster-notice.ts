@@ -5,7 +5,7 @@
 
 import type { Environment } from "./locate.ts";
 
-interface Asked {
+interface ClusterChoice {
   readonly url?: string | undefined;
   readonly token?: string | undefined;
   readonly dataDir?: string | undefined;
@@ -14,7 +14,7 @@ interface Asked {
 
 /** Says at once what looks wrong in the settings. Returns a function for later reasons. It speaks only once. */
 export function noticeOwnCluster(
-  asked: Asked,
+  asked: ClusterChoice,
   env: Environment,
   write: (line: string) => void,
 ): (reason: string) => void {
@@ -35,7 +35,7 @@ export function noticeOwnCluster(
   return asked.dataDir === undefined ? say : () => {};
 }
 
-function reasonToDoubt({ url, token }: Asked, env: Environment): string | undefined {
+function reasonToDoubt({ url, token }: ClusterChoice, env: Environment): string | undefined {
   if (url !== undefined) return "The url option is empty";
   if (env["SKEIN_URL"] !== undefined) return "SKEIN_URL is empty";
   if (token) return "A token was passed";

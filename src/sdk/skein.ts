@@ -29,7 +29,7 @@ import { isOutputs, type OutputsRef, type WithRefs } from "./refs.ts";
 import { fileMaker, firstOutcome, taskFailed } from "./results/outcomes.ts";
 import type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
-import type { Calling } from "./services/calling.ts";
+import type { ServiceCaller } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
 import type { Servable, Served, ServeOptions } from "./services/serve.ts";
 import type { Receipt } from "./multiplexing/registry.ts";
@@ -37,7 +37,7 @@ import { checkNames } from "../protocol/policy/policy-spec.ts";
 import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { eachOutput } from "./submit/each-output.ts";
-import { feed, watchPromises, type Feeding } from "./submit/feed.ts";
+import { feed, watchPromises, type InputFeed } from "./submit/feed.ts";
 import { PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { traced } from "./submit/trace-submit.ts";
@@ -88,7 +88,7 @@ export class Skein implements AsyncDisposable {
   readonly #isOwnCluster: boolean;
   readonly #onLater: Setting["onLater"];
   readonly #parent: Parent | undefined;
-  #calling: Promise<Calling> | undefined;
+  #calling: Promise<ServiceCaller> | undefined;
   #named: NamedJobs | undefined;
   #closed = false;
 
@@ -177,7 +177,7 @@ export class Skein implements AsyncDisposable {
     task: Task<Input, Output>,
     inputs: MapInputs<Input>,
     options: MapOptions<Output, Cores>,
-    { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<Feeding, "rejected">,
+    { traceparent, rejected }: Pick<JobPlan, "traceparent"> & Pick<InputFeed, "rejected">,
   ): Promise<JobHandle<Output>> {
     const { signal, onJob } = options;
     const paired = isOutputs(inputs) && (await wholeIds(this.client, signal)(inputs.job));
@@ -404,7 +404,7 @@ export class Skein implements AsyncDisposable {
     return (this.#named ??= namedJobsOf(this.client, this.#parent));
   }
 
-  #calls(): Promise<Calling> {
+  #calls(): Promise<ServiceCaller> {
     if (this.#closed)
       throw new SkeinError("unreachable", "The connection to the cluster was closed.");
     this.#calling ??= import("./services/calling.ts").then(({ openCalling }) =>

@@ -4,7 +4,7 @@ import type { JobToEnqueue } from "../client/named/types.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
-import { toTaskError } from "../worker/slots/shared/task-errors.ts";
+import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import type { SlotStepCalls } from "../worker/slots/steps/step-calls.ts";
 
 export class MemoryFlow {

@@ -3,18 +3,18 @@
 import { SkeinError } from "../protocol/errors.ts";
 import { isWaitType, type StepAsk, type StepRecord } from "../protocol/model/steps.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
-import { toTaskError } from "../worker/slots/shared/task-errors.ts";
+import { toTaskError } from "../worker/slots/common/task-errors.ts";
 import { never, type Invocation, type StepAnswer } from "../worker/slots/steps/step-port.ts";
 import type { StepPort, StepRequest } from "../worker/slots/steps/step-port.ts";
 
-export interface Surroundings {
+export interface FlowEnvironment {
   /** JSON, by the names of the events. */
   readonly events: ReadonlyMap<string, string>;
   readonly runChild: (invocation: Invocation) => Promise<readonly unknown[]>;
 }
 
 export class MemorySteps implements StepPort {
-  readonly #around: Surroundings;
+  readonly #around: FlowEnvironment;
   readonly #stored: string[] = [];
   readonly #children = new Map<string, Promise<readonly unknown[]>>();
   #waits: StepRecord[] = [];
@@ -25,7 +25,7 @@ export class MemorySteps implements StepPort {
   failures = 0;
   readonly #startWall = Date.now();
 
-  constructor(around: Surroundings) {
+  constructor(around: FlowEnvironment) {
     this.#around = around;
   }
 

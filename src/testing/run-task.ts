@@ -14,8 +14,8 @@ import type { StepRecord } from "../protocol/model/steps.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import type { Skein, Task, TaskContext } from "../sdk/index.ts";
 import type { InputSchema } from "../worker/slots/child/slot-module.ts";
-import { issuesText } from "../worker/slots/shared/input-issues.ts";
-import { isFinalError, toTaskError } from "../worker/slots/shared/task-errors.ts";
+import { issuesText } from "../worker/slots/common/input-issues.ts";
+import { isFinalError, toTaskError } from "../worker/slots/common/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
 import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
 import { defaultsIn, restoreDefaults } from "../worker/slots/steps/input-defaults.ts";
@@ -104,7 +104,7 @@ export async function runTask<Input, Output>(
 type AnyTask = Task<never, unknown>;
 
 /** Where a task stands in its flow. `stop` cancels it. */
-interface Place {
+interface FlowPosition {
   readonly flow: MemoryFlow;
   readonly stop: AbortSignal;
   /** The runs of its siblings, which it joins. */
@@ -115,7 +115,7 @@ async function runWith(
   task: AnyTask,
   input: unknown,
   options: RunTaskOptions,
-  { flow, stop }: Place,
+  { flow, stop }: FlowPosition,
 ): Promise<RanTask<unknown>> {
   if (!task.run) {
     throw new SkeinError("usage", `${task.name} is a command, which runTask cannot run.`, {
@@ -227,7 +227,7 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
   }
 }
 
-interface Trial extends Place {
+interface Trial extends FlowPosition {
   readonly task: AnyTask;
   readonly port: MemorySteps;
   readonly attemptsMax: number;
@@ -321,7 +321,7 @@ async function childResults(
   invocation: Invocation,
   seed: string,
   { children = {}, context }: RunTaskOptions,
-  place: Required<Place>,
+  place: Required<FlowPosition>,
 ): Promise<unknown[]> {
   const { name, input, isMany } = invocation;
   const task = invokedTask(invocation);

@@ -14,7 +14,7 @@ import type { Clock } from "../lib/clock.ts";
 import { takeFileLock, waitForFileLock } from "../lib/files/file-lock.ts";
 import type { Log } from "../lib/log.ts";
 import { namePattern } from "../protocol/ids.ts";
-import type { RunningWorker } from "./lives.ts";
+import type { RunningWorker } from "./incarnations.ts";
 import { defaultRetention } from "./logs/log-retention.ts";
 import { loadSpool } from "./reports/spool.ts";
 

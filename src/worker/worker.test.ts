@@ -12,7 +12,7 @@ import type { JobDescriptor, MasterMessage, WorkerReport } from "../protocol/mes
 import { endReasons } from "../protocol/model.ts";
 import { FakeMaster } from "./sessions/master.fixture.ts";
 import { endsIn, jobOf, namesIn, rangeOf } from "./agent/agent.fixture.ts";
-import type { RunningWorker } from "./lives.ts";
+import type { RunningWorker } from "./incarnations.ts";
 import type { WorkerOptions } from "./options.ts";
 import { startWorker } from "./worker.ts";
 

@@ -21,7 +21,12 @@ import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Environments } from "./environments/environments.ts";
 import { Health } from "./health.ts";
 import { infoOf, slotsMaxOf } from "./info.ts";
-import { type Life, Lives, type RunningWorker, type WorkerExit } from "./lives.ts";
+import {
+  type RunningIncarnation,
+  Incarnations,
+  type RunningWorker,
+  type WorkerExit,
+} from "./incarnations.ts";
 import { LogPush } from "./logs/log-push.ts";
 import { LogRequests } from "./logs/log-requests.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
@@ -36,12 +41,12 @@ import { UnstoredResults } from "./payloads/store-failures.ts";
 import { ReplicaExecutor } from "./replicas/replica-executor.ts";
 import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
-import { Seen } from "./sessions/seen.ts";
+import { SeenPosition } from "./sessions/seen.ts";
 import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
 import { vacateLeftovers } from "./slots/parent/device-records.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
-import { buildOnlyNames } from "./slots/shared/kept-environment.ts";
+import { buildOnlyNames } from "./slots/common/kept-environment.ts";
 import { lockDataDir } from "./worker-lock.ts";
 import { withCache } from "./cache/cache.ts";
 
@@ -72,14 +77,14 @@ export async function startWorker(options: WorkerOptions): Promise<RunningWorker
   try {
     const outcomes = [spoolFile(options), resultsFolder(options)];
     const asideDir = join(dataDir, "set-aside");
-    return new Lives(await begin(), { log, outcomes, asideDir, begin, lock });
+    return new Incarnations(await begin(), { log, outcomes, asideDir, begin, lock });
   } catch (error) {
     await lock[Symbol.asyncDispose]();
     throw error;
   }
 }
 
-async function beginLife(options: WorkerOptions, app: Parts["app"]): Promise<Life> {
+async function beginLife(options: WorkerOptions, app: Parts["app"]): Promise<RunningIncarnation> {
   const incarnation = randomBytes(8).toString("hex");
   const opened: AsyncDisposable[] = [];
   try {
@@ -89,7 +94,7 @@ async function beginLife(options: WorkerOptions, app: Parts["app"]): Promise<Lif
     opened.push(data.thread);
     const file = spoolFile(options);
     const found = await loadSpool(file, options.log);
-    const seen = new Seen(found.position);
+    const seen = new SeenPosition(found.position);
     const position = (): JournalPosition | null => seen.position;
     const { id, version, log } = options;
     const known = { journalId: found.journalId, seen: () => ({ position: position(), term: 0 }) };
@@ -119,7 +124,7 @@ interface Parts {
   readonly identity: WorkerIdentity;
   readonly info: WorkerInfo;
   readonly found: FoundSpool;
-  readonly seen: Seen;
+  readonly seen: SeenPosition;
   readonly spool: FileSpool;
   readonly results: readonly FoundResult[];
   readonly dialer: Dialer;
@@ -129,7 +134,7 @@ interface Parts {
   readonly opened: readonly AsyncDisposable[];
 }
 
-class WorkerProcess implements Life {
+class WorkerProcess implements RunningIncarnation {
   restarts = false;
   readonly agent: Agent;
   readonly closed: Promise<WorkerExit>;

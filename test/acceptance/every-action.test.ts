@@ -104,7 +104,7 @@ const withoutPage: Readonly<Record<string, string>> = {
 const gpu = { amounts: { gpu: 1_000 } };
 
 /** Commands that run until stopped, or that need a file of the user's. They are only parsed. */
-const goesOn = /^skein (worker|master|watch)( -|$)| -f|^skein serve /;
+const isOngoing = /^skein (worker|master|watch)( -|$)| -f|^skein serve /;
 /** These would wait for a replica, and the service of this test has no worker that fits it. */
 const waitsForReplica = /^skein service (set|restart|rollback) /;
 
@@ -208,7 +208,7 @@ describe.skipIf(chromiumFound === undefined)(
       // The other commands still need the jobs.
       const deletes = (line: string) => Number(line.startsWith("skein job delete"));
       for (const line of [...shown].sort((a, b) => deletes(a) - deletes(b))) {
-        if (goesOn.test(line)) expect([line, await isUnderstood(line)]).toEqual([line, true]);
+        if (isOngoing.test(line)) expect([line, await isUnderstood(line)]).toEqual([line, true]);
         else {
           const ends = waitsForReplica.test(line) ? `${line} --detach` : line;
           for (const operation of await operationsOf(ends)) byShown.add(operation);

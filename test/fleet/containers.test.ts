@@ -168,11 +168,11 @@ describe.skipIf(!mayRun || !helm.path)(
         [],
         env,
       );
-      const goesOn = () =>
+      const isOngoing = () =>
         producer.says(new RegExp(`done ${producer.stdout.split("\n").length}\n`));
       const old = [...masters];
       const fresh = await pod("master");
-      await Promise.all([ready(fresh), goesOn()]);
+      await Promise.all([ready(fresh), isOngoing()]);
       masters.push(fresh);
       for (const { process, host } of old) {
         masters.shift();
@@ -180,7 +180,7 @@ describe.skipIf(!mayRun || !helm.path)(
         process.signal("SIGTERM");
         expect(await process.ended(), process.stderr).toBe(0);
         await host.loseDisk();
-        await goesOn();
+        await isOngoing();
       }
       producer.child.stdin?.end();
       expect(await producer.ended(), producer.stderr).toBe(0);

@@ -24,9 +24,9 @@ const program = `import { deepEqual } from "node:assert";
 import { connect } from "skein";
 import { work } from "./tasks.js";
 const skein = await connect();
-let goesOn = true;
-process.stdin.resume().on("end", () => (goesOn = false));
-for (let first = 0; goesOn; first += 4) {
+let isOngoing = true;
+process.stdin.resume().on("end", () => (isOngoing = false));
+for (let first = 0; isOngoing; first += 4) {
   const numbers = [0, 1, 2, 3].map((n) => first + n);
   const job = await skein.map(work, numbers.map((n) => ({ n, ledger: process.argv[2] })));
   const results = await job.results();

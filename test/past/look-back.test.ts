@@ -5,7 +5,7 @@ import { until } from "../processes/tools.ts";
 import { startTestCluster, type TestCluster } from "../../src/testing/cluster.ts";
 import { fakeCluster, fakeIo, page, wordsOf } from "../../src/cli/fakes.fixture.ts";
 import { runCli } from "../../src/cli/program.ts";
-import { LookBack } from "../../src/cli/past/look-back.ts";
+import { PointInTime } from "../../src/cli/past/look-back.ts";
 
 let cluster: TestCluster;
 let job = "";
@@ -105,7 +105,7 @@ test("the answer of a master that ignores the moment is not shown", async () => 
 test("a contradiction comes first, and a silence is named", () => {
   const said: string[] = [];
   const at = (day: number, hour: number) => new Date(2026, 10, day, hour).toISOString();
-  new LookBack("7", 0, (line) => said.push(line)).onAsOf({
+  new PointInTime("7", 0, (line) => said.push(line)).onAsOf({
     time: at(17, 3),
     batch: 7,
     recorded: at(16, 23),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, test } from "vitest";
 import { connect } from "../../src/sdk/index.ts";
-import { readProc, treeOf } from "../../src/worker/slots/shared/process-tree.ts";
+import { readProc, treeOf } from "../../src/worker/slots/common/process-tree.ts";
 import { Terminal } from "../tools/terminal.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -44,23 +44,23 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
     let rings = 0;
     onTestFinished(journals[0].follow(() => rings++));
     const race = new Race(journals);
-    const goesOn = async () => {
+    const isOngoing = async () => {
       const goal = race.won.size + 20;
       await until(() => race.won.size >= goal, 30_000);
     };
 
-    await goesOn();
+    await isOngoing();
     await etcd.moveLeader(((await etcd.leader()) + 1) % etcd.size);
-    await goesOn();
+    await isOngoing();
     const killed = await etcd.leader();
     await etcd.kill(killed);
-    await goesOn();
+    await isOngoing();
     await etcd.restart(killed);
     const paused = await etcd.leader();
     etcd.pause(paused);
-    await goesOn();
+    await isOngoing();
     etcd.resume(paused);
-    await goesOn();
+    await isOngoing();
     await race.end();
 
     const stored = await readAll(journals[1]);

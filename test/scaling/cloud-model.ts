@@ -1,8 +1,8 @@
 /**
- * A pool with the real core, `Pools` and `Keeper`, in a cloud that fails. Commands are killed and cut off, answers
+ * A pool with the real core, `Pools` and `MachineReconciler`, in a cloud that fails. Commands are killed and cut off, answers
  * are lost, leaders change and machines die, between any two steps. The model throws when a promise is broken.
  */
-import { Keeper, type Script } from "../../src/autoscaler/keeper.ts";
+import { MachineReconciler, type Script } from "../../src/autoscaler/machine-reconciler.ts";
 import { scalingTimes } from "../../src/autoscaler/times.ts";
 import { Cluster } from "../../src/core/cluster.fixture.ts";
 import { isAway } from "../../src/core/workers/worker.ts";
@@ -32,7 +32,7 @@ interface Running {
 
 interface Command {
   readonly id: string;
-  keeper?: Keeper | undefined;
+  keeper?: MachineReconciler | undefined;
   until: number;
   cutUntil: number;
   running: Running[];
@@ -175,7 +175,7 @@ export class CloudModel {
     if (this.#happens("a lost answer", 0.05)) return;
     if (answer.kind === "waiting") return this.#endLease(command);
     command.until = this.#now + answer.leaseMs;
-    command.keeper ??= new Keeper(this.max, times);
+    command.keeper ??= new MachineReconciler(this.max, times);
     for (const script of command.keeper.follow(this.#now, answer))
       command.running.push(this.#start(script));
   }

@@ -28,7 +28,7 @@ import {
 } from "../../src/core/columns.ts";
 import { isAsking } from "../../src/core/flows/asks.ts";
 import { bytesOfEnd } from "../../src/core/gangs/ends.ts";
-import { sumAnew } from "../../src/core/sums.ts";
+import { recomputeSums } from "../../src/core/sums.ts";
 import type { Job, State } from "../../src/core/state.ts";
 import { taskState } from "../../src/protocol/model.ts";
 import { isSuspended } from "../../src/core/steps/steps.ts";
@@ -88,7 +88,7 @@ function checkJob(state: State, job: Job, counted: Counted): void {
   same(tasks.held, held, `${name} held`);
   same(job.sumA, copy.sumA, `${name} sumA`);
   same(job.sumB, copy.sumB, `${name} sumB`);
-  sumAnew(copy);
+  recomputeSums(copy);
   same(job.otherA, copy.otherA, `${name} otherA`);
   same(job.otherB, copy.otherB, `${name} otherB`);
   checkParts(job, counted);

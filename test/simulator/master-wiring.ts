@@ -5,9 +5,9 @@ import { noBlobs } from "../../src/core/data/blob-facts.ts";
 import { silentLog, type Log } from "../../src/lib/log.ts";
 import { ClientWatch } from "../../src/master/api/jobs/client-watch.ts";
 import { handOverIfCutOff } from "../../src/master/masters/leading/hand-over.ts";
-import { Hub } from "../../src/master/deciding/hub.ts";
-import { Absences } from "../../src/master/masters/leading/absences.ts";
-import { Disputes } from "../../src/master/masters/leading/disputes.ts";
+import { OutcomeHub } from "../../src/master/deciding/hub.ts";
+import { AbsentMasters } from "../../src/master/masters/leading/absences.ts";
+import { DigestDisputes } from "../../src/master/masters/leading/disputes.ts";
 import { Leadership } from "../../src/master/masters/leading/leadership.ts";
 import { admit } from "../../src/master/deciding/loop/admission.ts";
 import type { Durable } from "../../src/master/deciding/loop/loop-ports.ts";
@@ -76,7 +76,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     ...withBlobs,
   });
   const peers = createPeers(world, life, () => parts, copies);
-  void new Absences({ clock, loop, own: identity.id, live: () => peers.live() });
+  void new AbsentMasters({ clock, loop, own: identity.id, live: () => peers.live() });
   if (world.troubles) watchIn(clock, loop, identity.id);
   const watch = new ClientWatch({ master: { loop, log: silentLog }, clock });
   const begin = () => {
@@ -139,7 +139,7 @@ function simulatedStores(world: World, { journal, master }: MasterLife, copies?:
     history: { add: () => {} },
     snapshots: { appended: () => {} },
     copies: { elected: () => copies?.spread.reset(), freed },
-    hub: new Hub(),
+    hub: new OutcomeHub(),
   };
 }
 
@@ -211,7 +211,7 @@ function createPeers(
 ): Peers {
   const { process, identity, master } = life;
   const caller = { node: master.id, process };
-  const disputes = new Disputes({
+  const disputes = new DigestDisputes({
     log: world.log(process.name),
     loop: () => parts().loop,
     live: () => parts().peers.live(),

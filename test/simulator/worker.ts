@@ -10,7 +10,7 @@ import { Agent } from "../../src/worker/agent/agent.ts";
 import type { AppSlots } from "../../src/worker/apps/app-slots.ts";
 import type { Spool } from "../../src/worker/reports/reports.ts";
 import type { ResultKeeper } from "../../src/worker/payloads/results.ts";
-import { Seen } from "../../src/worker/sessions/seen.ts";
+import { SeenPosition } from "../../src/worker/sessions/seen.ts";
 import { appSlotsOf } from "./apps/worker-app.ts";
 import { BlobDisk } from "./data/disk.ts";
 import { WorkerBlobs } from "./data/worker-blobs.ts";
@@ -95,7 +95,7 @@ export class WorkerLife {
   /** The worker was told to leave, which cannot be undone. */
   leaves = false;
   readonly spool: Spool & { problem: string | undefined };
-  readonly #seen: Seen;
+  readonly #seen: SeenPosition;
 
   constructor(world: World, worker: SimWorker, life: number) {
     this.#world = world;
@@ -110,7 +110,7 @@ export class WorkerLife {
     this.executor = new SimExecutor(world, this.process, worker.plan, this.data);
     const predecessor = worker.spool.map((report, i) => ({ ...report, n: i + 1 }));
     worker.spool = [...predecessor];
-    this.#seen = new Seen(predecessor.length > 0 ? worker.reached : null);
+    this.#seen = new SeenPosition(predecessor.length > 0 ? worker.reached : null);
     const pool = world.data?.places?.poolOf(worker) ?? "default";
     const info = { ...infoOf(worker, life, this.incarnation), pool };
     world.timeline.trace(`${name} starts, ${predecessor.length} reports in its spool`);
@@ -242,7 +242,7 @@ const inlineOnly: ResultKeeper = {
   bytes: 0,
   begin: () => {},
   end: () => {},
-  areHad: (hashes) => hashes.length === 0,
+  areDelivered: (hashes) => hashes.length === 0,
   bring: () => {},
   forget: () => {},
 };

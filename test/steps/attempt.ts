@@ -7,7 +7,7 @@ import { SkeinError } from "../../src/protocol/errors.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { endReasons } from "../../src/protocol/model.ts";
 import { firstStepTypes, type FollowUp, type StepRecord } from "../../src/protocol/model/steps.ts";
-import { isFinalError } from "../../src/worker/slots/shared/task-errors.ts";
+import { isFinalError } from "../../src/worker/slots/common/task-errors.ts";
 import type { Halt } from "../../src/worker/slots/steps/step-halts.ts";
 import {
   never,

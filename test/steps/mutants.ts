@@ -7,7 +7,7 @@ const record = "src/core/steps/record.ts";
 const run = "src/worker/slots/steps/step-run.ts";
 const work = "src/worker/slots/steps/step-work.ts";
 const order = "src/worker/slots/steps/call-order.ts";
-const patience = "src/worker/slots/steps/patience.ts";
+const patience = "src/worker/slots/steps/suspension-delay.ts";
 
 export const stepMutants: readonly Mutant[] = [
   one(

@@ -75,14 +75,16 @@ function bodyAfterType(
     if (token.text === "=>" && !expectsType && code[at + 1]?.text === "{") return at + 1;
     if (token.text === "{" && !expectsType) return at;
     if ("([{".includes(token.text) && token.kind === "sign") at = pairs.get(at) ?? at;
-    expectsType = goesOn.has(token.text);
+    expectsType = isOngoing.has(token.text);
   }
   return undefined;
 }
 
 const notInTypes = new Set(") ] } ; = const let return if for while case break default".split(" "));
 /** A type follows each of these tokens, so a brace after one opens an object type. */
-const goesOn = new Set("| & < , => ? : is asserts extends keyof typeof readonly infer".split(" "));
+const isOngoing = new Set(
+  "| & < , => ? : is asserts extends keyof typeof readonly infer".split(" "),
+);
 
 function nameBefore(code: readonly Token[], start: number, token: Token): string {
   if (token.text !== ")") return `${token.text} => …`;

@@ -40,7 +40,7 @@ export function refetchMsOfPages(data: unknown): number {
 const refetchMsPerPage = 1_500;
 
 /** Whether new jobs push the others out of sight faster than anybody can read them. */
-export function isRush(newestFirst: readonly JobView[]): boolean {
+export function isHighChurn(newestFirst: readonly JobView[]): boolean {
   const job = newestFirst[rushJobs];
   return job !== undefined && masterNow() - Date.parse(job.created) < rushMs;
 }

@@ -13,7 +13,7 @@ import type { ClusterEvent, JobView, Page } from "../../../src/client/index.ts";
 import { eventTopics } from "../../../src/protocol/event.ts";
 import { client, isUnauthorized } from "./client.ts";
 import { freshness } from "./freshness.ts";
-import { isRefused, isRush, refetchMsOfPages } from "./lists.ts";
+import { isRefused, isHighChurn, refetchMsOfPages } from "./lists.ts";
 import { noteLoggedOut } from "./logged-out.ts";
 import { isPaused, subscribePaused } from "./pause.ts";
 
@@ -153,7 +153,7 @@ function mayBeAsked({ queryKey, state }: Query): boolean {
   const rest = Math.max(
     refetchMsByQuery[String(queryKey[0])] ?? refetchMs,
     refetchMsOfPages(state.data),
-    queryKey[0] === "jobs" && isRush(firstJobs(state.data)) ? refetchMsInRush : 0,
+    queryKey[0] === "jobs" && isHighChurn(firstJobs(state.data)) ? refetchMsInRush : 0,
   );
   return Date.now() - Math.max(state.dataUpdatedAt, state.errorUpdatedAt) >= rest;
 }

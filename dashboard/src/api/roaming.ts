@@ -24,8 +24,8 @@ export async function sessionHeader(url: string): Promise<Record<string, string>
   const key = pageKey();
   if (key === undefined) return {};
   if (isSecure) await (asked ??= askForKey(key));
-  const isHome = new URL(url).origin === location.origin;
-  return { "skein-page": isHome ? key : (roamingKey ?? key) };
+  const isSameOrigin = new URL(url).origin === location.origin;
+  return { "skein-page": isSameOrigin ? key : (roamingKey ?? key) };
 }
 
 async function askForKey(key: string): Promise<void> {

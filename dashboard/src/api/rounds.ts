@@ -13,11 +13,11 @@ export interface GangRound {
   readonly started: string | null;
   /** The member that has broken the round. */
   readonly cause: Member | undefined;
-  readonly places: readonly Place[];
+  readonly places: readonly RankRange[];
 }
 
 /** Consecutive ranks that are on one worker and in one state. */
-export interface Place {
+export interface RankRange {
   readonly worker: string;
   readonly state: string;
   readonly first: number;
@@ -48,8 +48,8 @@ function roundOf(number: number, members: readonly Member[]): GangRound {
   return { number, state: shown?.state ?? "succeeded", started, cause, places: placesOf(members) };
 }
 
-function placesOf(members: readonly Member[]): Place[] {
-  const places: Place[] = [];
+function placesOf(members: readonly Member[]): RankRange[] {
+  const places: RankRange[] = [];
   for (const { task, worker, state } of members.toSorted((a, b) => a.task - b.task)) {
     const before = places.at(-1);
     if (before?.worker === worker && before.state === state) before.last = task;

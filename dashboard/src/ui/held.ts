@@ -1,6 +1,6 @@
 // Holds back new rows at the top of a list, so that the rows being read do not move.
 
-export interface Held<Row> {
+export interface FrozenRows<Row> {
   readonly rows: readonly Row[];
   /** The number of incoming rows that are not shown. */
   readonly held: number;
@@ -12,7 +12,7 @@ export function holdBack<Row>(
   incoming: readonly Row[],
   isCut: boolean,
   keyOf: (row: Row) => string,
-): Held<Row> {
+): FrozenRows<Row> {
   const known = new Map(shown.map((row, at) => [keyOf(row), at]));
   const held = incoming.findIndex((row) => known.has(keyOf(row)));
   if (held < 0) {

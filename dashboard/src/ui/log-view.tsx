@@ -197,7 +197,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
   const [state, setState] = useState(none);
   useEffect(() => {
     const stop = new AbortController();
-    const gathered = new Gathered();
+    const gathered = new LineAssembler();
     setState(none);
     const timer = setInterval(() => {
       if (gathered.isNew && !isPaused()) setState(gathered.take());
@@ -229,7 +229,7 @@ export const shortened = (line: string): string =>
   line.length > lineMax ? `${line.slice(0, lineMax)} … (${count(line.length)} characters)` : line;
 
 /** Assembles chunks of output into lines. The last line of each stream may be unfinished. */
-class Gathered {
+class LineAssembler {
   isNew = false;
   #lines: Line[] = [];
   #isCut = false;

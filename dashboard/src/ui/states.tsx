@@ -5,12 +5,12 @@ import { count } from "../../../src/protocol/text.ts";
 
 type Tone = "ok" | "bad" | "lost" | "run" | "retry" | "idle" | "block" | "warn" | "off";
 
-interface Look {
+interface StateStyle {
   readonly tone: Tone;
   readonly sign: string;
 }
 
-const looks: Readonly<Record<string, Look>> = {
+const looks: Readonly<Record<string, StateStyle>> = {
   succeeded: { tone: "ok", sign: "✓" },
   failed: { tone: "bad", sign: "✕" },
   cancelled: { tone: "off", sign: "⊘" },
@@ -44,7 +44,7 @@ const looks: Readonly<Record<string, Look>> = {
   version: { tone: "off", sign: "⇄" },
 };
 /** For services, versions and replicas. A task that is `ready` still waits, whereas a ready replica works. */
-const serviceLooks: Readonly<Record<string, Look>> = {
+const serviceLooks: Readonly<Record<string, StateStyle>> = {
   ready: { tone: "ok", sign: "●" },
   starting: { tone: "run", sign: "▷" },
   deploying: { tone: "run", sign: "↑" },
@@ -58,9 +58,9 @@ const serviceLooks: Readonly<Record<string, Look>> = {
   leaving: { tone: "off", sign: "↓" },
   stopping: { tone: "off", sign: "▫" },
 };
-const other: Look = { tone: "off", sign: "·" };
+const other: StateStyle = { tone: "off", sign: "·" };
 
-export const lookOf = (state: string): Look => looks[state] ?? other;
+export const lookOf = (state: string): StateStyle => looks[state] ?? other;
 
 const words: Readonly<Record<string, string>> = {
   asking: "held",
@@ -91,7 +91,7 @@ export function shownState(view: {
   return view.asks ? "asking" : view.asleep === true ? "asleep" : view.state;
 }
 
-export function State(props: { readonly state: string; readonly look?: Look | undefined }) {
+export function State(props: { readonly state: string; readonly look?: StateStyle | undefined }) {
   const { state, look: { tone, sign } = lookOf(state) } = props;
   return (
     <span className={`state tone-${tone}`}>

@@ -47,7 +47,7 @@ export interface TableProps<Row> {
   /** A row grows with its cells of the class `prose`. */
   readonly wraps?: boolean;
   /** Rows come so fast that none could be clicked. So they also wait while the pointer is over the table. */
-  readonly isRush?: boolean;
+  readonly isHighChurn?: boolean;
 }
 
 const rowPx = 28;
@@ -250,7 +250,7 @@ function step(event: KeyboardEvent, scroller: HTMLElement | null): void {
 
 /** Holds back new rows while the user reads. The result is memoized, because scrolling renders often. */
 function useHeld<Row>(
-  { rows: incoming, total, keyOf, isRush }: TableProps<Row>,
+  { rows: incoming, total, keyOf, isHighChurn }: TableProps<Row>,
   scroller: { readonly current: HTMLElement | null },
 ) {
   const shown = useRef<readonly Row[]>([]);
@@ -258,7 +258,7 @@ function useHeld<Row>(
   const [asked, ask] = useReducer((times: number) => times + 1, 0);
   const element = scroller.current;
   const isReading =
-    (isRush === true && isPointed.current) ||
+    (isHighChurn === true && isPointed.current) ||
     (element !== null && (element.scrollTop > 0 || element.contains(document.activeElement)));
   const { rows, held } = useMemo(
     () =>

@@ -80,8 +80,8 @@ api.delete("/customers/:name", async (c) => {
 
 api.onError((error, c) => {
   console.error(error);
-  const isPassing = error instanceof SkeinError && error.code === "outcome_unknown";
-  return c.json({ error: error.message }, isPassing ? 503 : 500);
+  const isTransient = error instanceof SkeinError && error.code === "outcome_unknown";
+  return c.json({ error: error.message }, isTransient ? 503 : 500);
 });
 
 serve({ fetch: api.fetch, hostname: "127.0.0.1", port: Number(process.env.PORT) }, ({ port }) =>

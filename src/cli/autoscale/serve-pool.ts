@@ -2,7 +2,7 @@
 // Scripts run only under a lease (autoscaler/lease.ts). When that ends, they are killed and all is forgotten.
 
 import { randomBytes } from "node:crypto";
-import { Keeper, type Script } from "../../autoscaler/keeper.ts";
+import { MachineReconciler, type Script } from "../../autoscaler/machine-reconciler.ts";
 import type { ScalingTimes } from "../../autoscaler/times.ts";
 import type { Client } from "../../client/index.ts";
 import { delay, unlessAborted } from "../../lib/abort.ts";
@@ -31,7 +31,7 @@ export interface PoolOptions {
 }
 
 interface Tenure {
-  readonly keeper: Keeper;
+  readonly keeper: MachineReconciler;
   readonly ending: AbortController;
   readonly running: Set<Promise<void>>;
   until: number;
@@ -99,7 +99,7 @@ export class PoolServer {
     }
   }
 
-  #beat(state: PoolBeat["state"], keeper: Keeper | undefined, signal: AbortSignal) {
+  #beat(state: PoolBeat["state"], keeper: MachineReconciler | undefined, signal: AbortSignal) {
     const { client, pool, terms, times } = this.#options;
     const beat = { command: this.#command, on: idOfHost(), state, ...terms, ...keeper?.report() };
     // A beat says that its command still has the lease, so it must not be repeated for long.
@@ -115,7 +115,7 @@ export class PoolServer {
     if (!this.#tenure)
       log.info(`Managing pool ${pool}, with ${terms.min} to ${terms.max} machines.`);
     const tenure = (this.#tenure ??= {
-      keeper: new Keeper(terms.max, times),
+      keeper: new MachineReconciler(terms.max, times),
       ending: new AbortController(),
       running: new Set(),
       until: 0,

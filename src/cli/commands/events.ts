@@ -70,7 +70,7 @@ async function filterOf(
   return terms.filter(Boolean).join(" ") || undefined;
 }
 
-interface Following {
+interface FollowOptions {
   readonly options: EventsOptions;
   readonly terms: readonly Term[];
   /** The id of the event after which to start. */
@@ -79,7 +79,7 @@ interface Following {
 
 async function follow(
   client: Client,
-  { options, terms, after }: Following,
+  { options, terms, after }: FollowOptions,
   cli: Cli,
 ): Promise<void> {
   const { io } = cli;

@@ -20,7 +20,7 @@ import type { StepView, WaitView } from "../../protocol/apps/step-views.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { table } from "../text/render.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
@@ -160,7 +160,7 @@ export function waitsText(waits: readonly WaitView[], now: number): string {
   return texts.join(", ");
 }
 
-export function sendSteps({ id, tasks, suspended }: JobView): readonly Step[] {
+export function sendSteps({ id, tasks, suspended }: JobView): readonly Suggestion[] {
   const event = suspended?.waits.find(({ kind }) => kind === "event");
   const target = tasks > 1 ? `${shortId(id)}/${suspended?.task}` : shortId(id);
   return event ? [["send", `skein job send ${target} ${shellWord(event.name)}`]] : [];

@@ -19,7 +19,7 @@ import {
 import { SkeinError } from "../../protocol/errors.ts";
 import { fieldList, state, type PageField } from "../text/render.ts";
 import { askingSteps, heldText, failedSteps, hasEnded, jobCountsText } from "../text/job-text.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
@@ -158,19 +158,19 @@ function jobPage(
   );
 }
 
-function steps(job: JobView, from: string | undefined): readonly Step[] {
+function steps(job: JobView, from: string | undefined): readonly Suggestion[] {
   const id = shortId(job.id);
   if (job.retriedBy) return [["its retry", `skein job get ${shortId(job.retriedBy)}`]];
   if (job.state === "succeeded") {
-    const whole: Step = ["all results", `skein results ${id} --whole`];
+    const whole: Suggestion = ["all results", `skein results ${id} --whole`];
     return [["results", `skein results ${id}`], ...(job.retryOf === null ? [] : [whole])];
   }
-  const why: Step = ["why", `skein why ${id}`];
+  const why: Suggestion = ["why", `skein why ${id}`];
   if (hasEnded(job)) return [why, ...failedSteps(job, from)];
   return [why, ...(job.asks ? askingSteps(job) : []), ["cancel", `skein job cancel ${id}`]];
 }
 
-function childSteps({ id, children }: JobView): readonly Step[] {
+function childSteps({ id, children }: JobView): readonly Suggestion[] {
   return children ? [["children", `skein job list --filter parent:${shortId(id)}`]] : [];
 }
 
@@ -184,7 +184,7 @@ function undosText({ undos, tasks }: JobView, cli: Cli): string | undefined {
   return [...lines, ...(more > 0 ? [`and ${count(more)} more`] : [])].join("\n");
 }
 
-function undoSteps({ id, undos, undoOf }: JobView): readonly Step[] {
+function undoSteps({ id, undos, undoOf }: JobView): readonly Suggestion[] {
   if (undoOf) return [["original", `skein job get ${shortId(undoOf.job)}`]];
   if (!undos) return [];
   if (undos.total > 1) return [["undos", `skein job list --filter undoOf:${shortId(id)}`]];

@@ -21,7 +21,7 @@ import {
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { homePath } from "../text/render.ts";
 import { doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
@@ -268,10 +268,10 @@ function sayStillBlocked(old: JobView, { id, reason }: JobView, cli: Cli): void 
 }
 
 /** If an earlier job has results too, suggests the command that combines them with the retry's. */
-function retriedSteps(old: JobView, { id }: JobView): readonly Step[] {
-  const watch: Step = ["watch", `skein watch ${shortId(id)}`];
+function retriedSteps(old: JobView, { id }: JobView): readonly Suggestion[] {
+  const watch: Suggestion = ["watch", `skein watch ${shortId(id)}`];
   if (id === old.id || old.callerId !== undefined) return [watch];
-  const whole: Step = ["all results", `skein results ${shortId(id)} -f --whole`];
+  const whole: Suggestion = ["all results", `skein results ${shortId(id)} -f --whole`];
   return old.counts.succeeded > 0 || old.retryOf !== null ? [watch, whole] : [watch];
 }
 

@@ -83,7 +83,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
   });
 }
 
-type Wanted = Omit<LogsOptions, "since"> & { readonly since: number | undefined };
+type LogSelection = Omit<LogsOptions, "since"> & { readonly since: number | undefined };
 
 type Stream = "stdout" | "stderr" | "both";
 
@@ -95,7 +95,7 @@ function streamOf({ stdout, stderr }: Pick<LogsOptions, "stdout" | "stderr">): S
 async function show(
   client: Client,
   { job, task }: TaskAddress,
-  options: Wanted,
+  options: LogSelection,
   cli: Cli,
 ): Promise<boolean> {
   const { signal } = cli.io;
@@ -126,7 +126,7 @@ async function show(
 async function showOne(
   client: Client,
   address: TaskAddress,
-  options: Wanted,
+  options: LogSelection,
   cli: Cli,
 ): Promise<void> {
   if (await show(client, address, options, cli)) return;

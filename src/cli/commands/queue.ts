@@ -23,7 +23,7 @@ import {
 } from "../invocation/options.ts";
 import { queuePage } from "../text/queue-page.ts";
 import { table } from "../text/render.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
 
@@ -117,8 +117,8 @@ function defineGet(get: Command, cli: Cli): void {
     // The activity comes from the archive, which has no past.
     const activity = options.at === undefined ? (await ask())?.items[0] : undefined;
     if (options.json) return cli.json({ ...queue, activity });
-    const jobs: Step = ["jobs", `skein job list --queue ${name}`];
-    const errors: Step = ["errors", `skein job errors --queue ${name}`];
+    const jobs: Suggestion = ["jobs", `skein job list --queue ${name}`];
+    const errors: Suggestion = ["errors", `skein job errors --queue ${name}`];
     const steps = cli.steps(activity?.totals.failed ? [jobs, errors] : [jobs]);
     cli.print(`${queuePage(queue, activity, cli.out, cli.now())}\n${steps}`);
   });
@@ -250,7 +250,7 @@ async function change(
   what: string,
   options: SetOptions | PauseOptions,
   cli: Cli,
-  steps: readonly Step[] = [["see", "skein queue list"]],
+  steps: readonly Suggestion[] = [["see", "skein queue list"]],
 ): Promise<void> {
   const client = await cli.client(options);
   const { signal } = cli.io;

@@ -30,7 +30,7 @@ import { sendStdin } from "../submit/send-stdin.ts";
 import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { warnIfStuck, warnIfStuckLater } from "../submit/warn-stuck.ts";
-import { stepsText, type Step } from "../text/wrap.ts";
+import { stepsText, type Suggestion } from "../text/wrap.ts";
 import { withLocalTimes } from "../../protocol/past/local-times.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
@@ -194,7 +194,7 @@ function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
 function printDetached(id: string, skipped: boolean, options: RunOptions, cli: Cli): void {
   if (options.json) return cli.json({ job: id, ...(skipped && { skipped }) });
   cli.print(`${id}\n`);
-  const steps: readonly Step[] = [
+  const steps: readonly Suggestion[] = [
     ["output", `skein logs ${shortId(id)} -f`],
     ["state", `skein job get ${shortId(id)}`],
   ];

@@ -8,7 +8,7 @@ import { ago, count, plural, sizeText } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { jobCountsText } from "../text/job-text.ts";
-import { wrapped, type Step } from "../text/wrap.ts";
+import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
 
 type Status = AnyView<"status">;
@@ -68,7 +68,7 @@ function statusPage(view: Status, cli: Cli): string {
     ],
     style,
   );
-  const steps: readonly Step[] = [
+  const steps: readonly Suggestion[] = [
     ["workers", "skein worker list"],
     ["jobs", "skein job list"],
     ...(view.asks ? [["held", "skein job list --filter asks:true"] as const] : []),

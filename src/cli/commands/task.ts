@@ -28,7 +28,7 @@ import { failureAdvice } from "../submit/unsent-files.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
 import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
 import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
 
@@ -256,7 +256,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
   );
   const tried = attempts.length === 0 ? "" : `\n${attemptTable(attempts, cli)}`;
   const follow = hasEnded(task) || task.asks ? "" : " -f";
-  const steps: readonly Step[] = [
+  const steps: readonly Suggestion[] = [
     ["why", `skein why ${name}`],
     ["logs", `skein logs ${name}${follow}`],
     ...(task.asks ? answerSteps(task) : []),

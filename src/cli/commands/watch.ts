@@ -57,10 +57,10 @@ const secondsKept = 120;
 
 /** The cluster or job to poll. */
 interface Source {
-  ask(signal: AbortSignal): Promise<Seen>;
+  ask(signal: AbortSignal): Promise<WatchSnapshot>;
 }
 
-interface Seen {
+interface WatchSnapshot {
   /** A one-line summary, also used to detect changes. */
   readonly line: string;
   readonly document: object;
@@ -85,7 +85,7 @@ async function follow(
   if (live && io.onKey) stops.push(io.onKey((key) => key === "q" && quit()));
   using screen = new Screen(io.stdout, cli.out);
   const notice = askingNotice(cli);
-  const show = (seen: Seen, trouble: string | undefined) => {
+  const show = (seen: WatchSnapshot, trouble: string | undefined) => {
     if (live) {
       const lines = seen.frame(sizeOf(io.stdout));
       return screen.draw(trouble === undefined ? lines : [cli.out.red(trouble), ...lines]);
@@ -115,9 +115,9 @@ async function poll(
   source: Source,
   signal: AbortSignal,
   hint: string,
-  take: (seen: Seen, trouble: string | undefined, changed: boolean) => void,
+  take: (seen: WatchSnapshot, trouble: string | undefined, changed: boolean) => void,
 ): Promise<void> {
-  let last: Seen | undefined;
+  let last: WatchSnapshot | undefined;
   let since = 0;
   for (;;) {
     try {

@@ -14,7 +14,7 @@ import { taskArgument } from "../invocation/id-arguments.ts";
 import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
 import { jobCountsText, retryStep } from "../text/job-text.ts";
-import { adviceText, linesOf, type Step } from "../text/wrap.ts";
+import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
 
 const workersShown = 6;
 const tasksShown = 10;
@@ -140,7 +140,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const command = why.command === undefined ? "" : `${truncate(why.command, style.width, style)}\n`;
   // Omit the reasons if they only repeat the verdict.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));
-  const steps: readonly Step[] = [
+  const steps: readonly Suggestion[] = [
     ["logs", `skein logs ${shortId(job)}/${task}`],
     retryStep(job, "retryFrom" in why ? why.retryFrom : undefined),
   ];

@@ -10,7 +10,7 @@ import type { Cli, Reader, ReadOptions } from "../invocation/cli.ts";
 import { ago, amount, count, duration, labelText, plural, shortId } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList, state, table } from "../text/render.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 
 interface GetOptions extends ReadOptions {
   readonly limit: number;
@@ -118,7 +118,7 @@ function attemptTable(attempts: readonly ListedAttemptView[], cli: Cli): string 
 }
 
 /** Suggests the commands that apply to the worker's state. */
-function stepsOf({ id, state: word, lastCopies }: AnyView<"worker">): readonly Step[] {
+function stepsOf({ id, state: word, lastCopies }: AnyView<"worker">): readonly Suggestion[] {
   if (lastCopies && word !== "draining") return [["see what needs it", "skein status"]];
   if (word === "lost" || word === "gone") return [["remove", `skein worker remove ${id}`]];
   if (word === "cordoned" || word === "draining" || word === "drained") {

@@ -74,7 +74,7 @@ export function defineWorker(worker: Command, cli: Cli): void {
   defineRemove(worker.command("remove"), cli);
 }
 
-type Listed = AnyItem<"workers">;
+type WorkerItem = AnyItem<"workers">;
 
 interface ListOptions extends ReadOptions, FilterOptions {
   readonly limit: number;
@@ -117,26 +117,26 @@ function defineList(list: Command, cli: Cli): void {
   });
 }
 
-function workerTable(workers: readonly Listed[], cli: Cli): string {
+function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
   const style = cli.out;
-  const use = (name: string) => (worker: Listed) =>
+  const use = (name: string) => (worker: WorkerItem) =>
     `${amount(name, worker.used[name] ?? 0)}/${amount(name, worker.amounts[name] ?? 0)}`;
-  const others = ({ amounts }: Listed) =>
+  const others = ({ amounts }: WorkerItem) =>
     Object.entries(amounts)
       .filter(([name]) => name !== "cpu" && name !== "memory")
       .map(([name, n]) => `${name}=${amount(name, n)}`)
       .join(" ");
   const apps = {
     title: "APP",
-    cell: ({ app }: Listed) => (app ? `${app.name} ${app.version}` : ""),
+    cell: ({ app }: WorkerItem) => (app ? `${app.name} ${app.version}` : ""),
     shrinks: true,
   };
   const measured = {
     title: "USED",
-    cell: (one: Listed) => measuredText(one.measured),
+    cell: (one: WorkerItem) => measuredText(one.measured),
     spare: true,
   };
-  return table<Listed>(
+  return table<WorkerItem>(
     [
       { title: "WORKER", cell: (worker) => worker.id, shrinks: true },
       {
@@ -222,10 +222,10 @@ function defineDrain(drain: Command, cli: Cli): void {
 
 function planned(
   id: string,
-  worker: Listed | undefined,
+  worker: WorkerItem | undefined,
   { json, undo }: DrainOptions,
   cli: Cli,
-): Listed | undefined {
+): WorkerItem | undefined {
   if (json) return worker;
   if (!worker) {
     cli.exitCode = exitCodes.notFound;
@@ -235,7 +235,7 @@ function planned(
   return worker;
 }
 
-function sayDrained(worker: Listed, options: DrainOptions, cli: Cli): void {
+function sayDrained(worker: WorkerItem, options: DrainOptions, cli: Cli): void {
   const { ok } = cli.err.symbols;
   if (options.undo) return cli.say(`${ok} Worker ${worker.id} is accepting tasks again.`);
   const limit = duration(parseDuration(options.deadline));
@@ -245,18 +245,18 @@ function sayDrained(worker: Listed, options: DrainOptions, cli: Cli): void {
   cli.sayNext(text, ["undo", `skein worker drain ${worker.id} --undo`]);
 }
 
-function copyingText({ copying }: Listed): string {
+function copyingText({ copying }: WorkerItem): string {
   if (!copying) return "";
   const what = `${plural(copying.blobs, "blob")} (${sizeText(copying.bytes)})`;
   return ` ${what} ${copying.blobs === 1 ? "is" : "are"} being copied to other workers.`;
 }
 
 async function waitDrained(
-  worker: Listed,
+  worker: WorkerItem,
   overdueAt: number,
-  find: (id: string) => Promise<Listed | undefined>,
+  find: (id: string) => Promise<WorkerItem | undefined>,
   cli: Cli,
-): Promise<Listed> {
+): Promise<WorkerItem> {
   let now = worker;
   let uncopied = 0;
   // A worker that stays up keeps copying after its deadline.

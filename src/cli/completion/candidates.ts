@@ -39,7 +39,7 @@ export interface ClusterFlags {
   readonly data?: string;
 }
 
-interface Spot {
+interface CursorContext {
   readonly command: Command;
   /** The number of the command's arguments before the cursor. */
   readonly args: number;
@@ -63,7 +63,7 @@ export function candidatesFor(program: Command, words: readonly string[]): Candi
   };
 }
 
-function walk(program: Command, words: readonly string[]): Spot {
+function walk(program: Command, words: readonly string[]): CursorContext {
   let command = program;
   let args = 0;
   let option: Option | undefined;
@@ -108,7 +108,10 @@ function wordsOf({ argChoices, parseArg }: Option | Argument): readonly string[]
   return parseArg && "words" in parseArg ? (parseArg.words as readonly string[]) : undefined;
 }
 
-function wordsAt({ command, args, used }: Spot, current: string): Omit<Candidates, "place"> {
+function wordsAt(
+  { command, args, used }: CursorContext,
+  current: string,
+): Omit<Candidates, "place"> {
   if (current.startsWith("-")) {
     const items = command.options
       .filter((one) => !one.hidden && one.long !== undefined && (!used.has(one) || one.variadic))

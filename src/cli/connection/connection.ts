@@ -4,7 +4,7 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import type { Looking } from "../../client/ask.ts";
+import type { AsOfOptions } from "../../client/ask.ts";
 // The client's index would also load the decoder of outcomes, which slows every start.
 import { onceWaiting } from "../../client/wait.ts";
 import { createClient } from "../../client/client.ts";
@@ -61,7 +61,7 @@ export async function connectClient(
   cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
-  looking?: Looking,
+  looking?: AsOfOptions,
 ): Promise<Client> {
   const client = await clientOf(cluster, env, say, looking);
   if (cluster.remember) {
@@ -75,7 +75,7 @@ export async function clientOf(
   cluster: Cluster,
   env: Io["env"],
   say: (text: string) => void,
-  { at, onAsOf }: Looking = {},
+  { at, onAsOf }: AsOfOptions = {},
 ): Promise<Client> {
   const send = transportTo(cluster);
   const transport = reportingFailures(send, cluster, env, say);

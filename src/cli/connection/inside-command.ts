@@ -17,7 +17,7 @@ const submitsOrWaits = /^(?:run|map|logs|results|watch|job get|task get)\b/;
 /** A cluster that does not answer in this time is not that of the task. */
 const askMs = 5_000;
 
-export interface Inside {
+export interface ParentCommand {
   readonly pass: CommandPass;
   /** The command line without its flags. */
   readonly command: string;
@@ -27,7 +27,7 @@ export interface Inside {
 export async function findClusterInside(
   options: ClusterOptions,
   env: Io["env"],
-  { pass, command }: Inside,
+  { pass, command }: ParentCommand,
 ): Promise<Cluster> {
   const { url, tokenFile, data } = options;
   const byPass: Cluster = {

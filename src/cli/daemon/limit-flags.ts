@@ -14,7 +14,7 @@ export interface LimitFlags {
 }
 
 /** Below this rate, peers would take a transfer for stalled. */
-const rateLeast = 100_000;
+const rateMin = 100_000;
 
 export function limitOptions(command: Command): Command {
   return command
@@ -46,7 +46,7 @@ export function dataLimitsOf({
     throw usageError(`--data-rate: ${dataRate} looks like bits.`, hint);
   }
   const rate = bytesOf(dataRate?.replace(/(?:\/s|\/sec|(?<=B)ps)$/, ""), "--data-rate");
-  if (rate !== undefined && rate < rateLeast) {
+  if (rate !== undefined && rate < rateMin) {
     throw usageError(
       `--data-rate: ${dataRate} is too slow for a transfer.`,
       "Specify at least 100KB. For no limit, omit the option.",

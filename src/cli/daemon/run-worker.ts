@@ -12,7 +12,7 @@ import { parseToken } from "../../protocol/access/token.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { amountOf, parseMemoryMiB } from "../../protocol/policy/units.ts";
 import type { WorkerOptions } from "../../worker/options.ts";
-import { passEnvName } from "../../worker/slots/shared/kept-environment.ts";
+import { passEnvName } from "../../worker/slots/common/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";

@@ -27,7 +27,7 @@ export interface GetOptions extends ClusterOptions {
   readonly follow?: boolean;
 }
 
-interface Found {
+interface LocatedValue {
   /** The value, with tags. */
   readonly json: string;
   /** Where it goes without a PATH. This follows from what the user typed, never from the value. */
@@ -114,7 +114,7 @@ async function getJob(
   cli.sayNext(`${cli.err.symbols.fail} ${lost} did not succeed.`, ...failedSteps(job));
 }
 
-async function findKept(client: Client, name: string, signal: AbortSignal): Promise<Found> {
+async function findKept(client: Client, name: string, signal: AbortSignal): Promise<LocatedValue> {
   const json = await keptJson(client, name, signal);
   if (json !== undefined) return { json, place: name };
   throw new SkeinError("not_found", `Nothing is stored under the name "${name}".`, {
@@ -122,7 +122,11 @@ async function findKept(client: Client, name: string, signal: AbortSignal): Prom
   });
 }
 
-async function findResult(client: Client, text: string, signal: AbortSignal): Promise<Found> {
+async function findResult(
+  client: Client,
+  text: string,
+  signal: AbortSignal,
+): Promise<LocatedValue> {
   const { job, task } = await oneTask(client, text, { signal });
   const view = await client.task(job, task, { signal });
   const id = shortId(view.job);

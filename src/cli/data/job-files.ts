@@ -18,7 +18,7 @@ import { lineageOf, wholeOutcomes } from "../../sdk/results/whole.ts";
 import { asArgument } from "../inputs/input-file.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import { NameClaims } from "./name-claims.ts";
 import { addValue, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { oneLine } from "./transfer.ts";
@@ -59,7 +59,7 @@ export class JobFiles {
   }
 
   /** The command that saves what is still missing. */
-  step(job: string, folder = this.#folder): Step {
+  step(job: string, folder = this.#folder): Suggestion {
     return ["files", `skein data get ${shortId(job)} ${shellWord(asArgument(folder))} -f`];
   }
 

@@ -106,13 +106,17 @@ function toSend(paths: readonly string[], bases: readonly string[]): MapInputs {
   return { items: files, size: files.length, files };
 }
 
-interface Found {
+interface InputSource {
   readonly kind: "file" | "folder" | "pipe";
   readonly source: TextSource;
 }
 
 /** Nothing is opened before its turn, because one program may write to several named pipes in order. */
-async function find(word: string, flag: string, options: ReadOptions): Promise<Found | undefined> {
+async function find(
+  word: string,
+  flag: string,
+  options: ReadOptions,
+): Promise<InputSource | undefined> {
   const { stdin, cwd, encoding, say } = options;
   if (word === "-" || word === "/dev/stdin") {
     if (!stdin.isTTY)

@@ -8,8 +8,8 @@
 import type { Added } from "../../protocol/added.ts";
 import type { AnyView, Client, MomentRoute } from "../../client/index.ts";
 import type { Cluster, ClusterOptions } from "../connection/connection.ts";
-import type { Inside } from "../connection/inside-command.ts";
-import type { LookBack } from "../past/look-back.ts";
+import type { ParentCommand } from "../connection/inside-command.ts";
+import type { PointInTime } from "../past/look-back.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import type { Io } from "../process/io.ts";
 import {
@@ -21,7 +21,7 @@ import {
   type StyleFlags,
 } from "../text/style.ts";
 import type { TerminalText } from "../text/terminal-text.ts";
-import { stepLines, stepsText, wrapped, type Step } from "../text/wrap.ts";
+import { stepLines, stepsText, wrapped, type Suggestion } from "../text/wrap.ts";
 
 export interface CliFlags extends StyleFlags {
   readonly debug: boolean;
@@ -51,13 +51,13 @@ export class Cli {
   readonly err: Style;
   exitCode: number = exitCodes.ok;
   /** Set by `reader` if the command has `--at`. */
-  past: LookBack | undefined;
+  past: PointInTime | undefined;
   /** The filters of the terminals that a task's output has been written to. */
   readonly filters: { stdout?: TerminalText; stderr?: TerminalText } = {};
-  readonly #inside: Inside | undefined;
+  readonly #inside: ParentCommand | undefined;
   #line = "";
 
-  constructor(io: Io, flags: CliFlags, inside?: Inside) {
+  constructor(io: Io, flags: CliFlags, inside?: ParentCommand) {
     this.#inside = inside;
     this.io = io;
     this.flags = flags;
@@ -77,7 +77,7 @@ export class Cli {
   }
 
   /** Writes a message and suggested commands, on one line if the terminal is wide enough. */
-  sayNext(text: string, ...all: readonly Step[]): void {
+  sayNext(text: string, ...all: readonly Suggestion[]): void {
     const steps = this.past?.steps(all) ?? all;
     if (steps.length === 0) return this.say(text);
     const { width } = this.err;
@@ -89,7 +89,7 @@ export class Cli {
   }
 
   /** Formats suggested commands as the last lines of a page. */
-  steps(all: readonly Step[], style = this.out): string {
+  steps(all: readonly Suggestion[], style = this.out): string {
     const steps = this.past?.steps(all) ?? all;
     return steps.length === 0 ? "" : stepsText(steps, style);
   }
@@ -149,9 +149,9 @@ export class Cli {
   /** Like `client`, for the commands that take `--at`. */
   async reader(options: ReadOptions): Promise<Reader> {
     if (options.at === undefined) return this.client(options);
-    const { LookBack } = await import("../past/look-back.ts");
+    const { PointInTime } = await import("../past/look-back.ts");
     const say = (text: string) => this.say(text);
-    const past = new LookBack(options.at, this.io.now(), (text) => say(this.err.yellow(text)));
+    const past = new PointInTime(options.at, this.io.now(), (text) => say(this.err.yellow(text)));
     this.past = past;
     const { connectClient } = await import("../connection/connection.ts");
     return connectClient(await this.cluster(options), this.io.env, say, past);

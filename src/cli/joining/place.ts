@@ -16,20 +16,20 @@ import {
 import { workerFile, type Environment } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
 
-export interface Place {
+export interface JoinTarget {
   readonly dataDir: string;
   readonly env: Environment;
   /** The name that the user gave the cluster. */
   readonly as?: string | undefined;
 }
 
-type Newcomer = Pick<Joined, "name" | "role" | "token" | "url" | "journalId">;
+type JoinIdentity = Pick<Joined, "name" | "role" | "token" | "url" | "journalId">;
 
-export async function fileFor(newcomer: Newcomer, place: Place): Promise<string> {
+export async function fileFor(newcomer: JoinIdentity, place: JoinTarget): Promise<string> {
   return newcomer.role === "worker" ? fileOfWorker(newcomer, place) : fileOfPerson(newcomer, place);
 }
 
-async function fileOfWorker(newcomer: Newcomer, { dataDir, as }: Place): Promise<string> {
+async function fileOfWorker(newcomer: JoinIdentity, { dataDir, as }: JoinTarget): Promise<string> {
   if (as !== undefined) {
     throw usageError(
       "--as applies only to user invitations, but this one is for a worker.",
@@ -58,7 +58,7 @@ async function fileOfWorker(newcomer: Newcomer, { dataDir, as }: Place): Promise
 }
 
 /** Masters refuse a worker that still has outcomes for another journal, such as that of an earlier `skein up`. */
-async function checkNoForeignOutcomes(spool: string, newcomer: Newcomer): Promise<void> {
+async function checkNoForeignOutcomes(spool: string, newcomer: JoinIdentity): Promise<void> {
   if (!existsSync(spool)) return;
   const { loadSpool } = await import("../../worker/reports/spool.ts");
   const { journalId } = await loadSpool(spool, silentLog);
@@ -68,7 +68,7 @@ async function checkNoForeignOutcomes(spool: string, newcomer: Newcomer): Promis
   });
 }
 
-function fileOfPerson(newcomer: Newcomer, { env, as }: Omit<Place, "dataDir">): string {
+function fileOfPerson(newcomer: JoinIdentity, { env, as }: Omit<JoinTarget, "dataDir">): string {
   const all = readIntact(personFiles(env));
   const own = all.filter((one) => isOfSameCluster(one, newcomer) && one.name === newcomer.name);
   if (as === undefined && own[0]) return own[0].file;
@@ -97,7 +97,7 @@ export function renamed(joined: Joined, as: string | undefined, env: Environment
 }
 
 /** A cluster keeps its journal when it gets a new key. */
-function isOfSameCluster(before: Joined, newcomer: Newcomer): boolean {
+function isOfSameCluster(before: Joined, newcomer: JoinIdentity): boolean {
   return isSameCluster(before.token, newcomer.token) || before.journalId === newcomer.journalId;
 }
 

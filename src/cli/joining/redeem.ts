@@ -22,9 +22,9 @@ import { idOfHost } from "../daemon/worker-offer.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { checkMasterPlace } from "./master-place.ts";
-import { fileFor, type Place } from "./place.ts";
+import { fileFor, type JoinTarget } from "./place.ts";
 
-export interface Offer extends Place {
+export interface Offer extends JoinTarget {
   readonly url: string;
   /** An invitation, or a token that is stored as it is. */
   readonly token: string;

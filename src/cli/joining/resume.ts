@@ -17,7 +17,7 @@ import { workerFile } from "../../sdk/locate.ts";
 import { hashOfToken, listeningUrls } from "../connection/invitation.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import type { Place } from "./place.ts";
+import type { JoinTarget } from "./place.ts";
 import { clientAt, type Offer } from "./redeem.ts";
 
 /** Returns what the same line gave this machine before. With another --id, the line makes a new worker. */
@@ -32,7 +32,7 @@ export function joinedBy({ token, id, dataDir, env }: Offer): Joined | undefined
 /** Returns the saved membership that `skein join [ADDRESS]` resumes. */
 export async function resume(
   address: string | undefined,
-  { dataDir, env }: Place,
+  { dataDir, env }: JoinTarget,
   cli: Cli,
 ): Promise<Joined[]> {
   const files = joinedFiles(dataDir, env);

@@ -3,7 +3,7 @@
 
 import type { AsOf } from "../../client/index.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 import { parseMoment } from "./moment-flag.ts";
 
 /** These commands take `--at`. */
@@ -12,7 +12,7 @@ const looksBack = /^skein (status|why|(job|task|worker|queue|service|schedule) (
 const isTimeless = /^skein (logs|results|incident)\b/;
 const isoTime = /\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/g;
 
-export class LookBack {
+export class PointInTime {
   /** The moment as the API takes it. */
   readonly at: string;
   /** Set by the first answer. */
@@ -40,8 +40,8 @@ export class LookBack {
   }
 
   /** Drops the commands that change something, since their reason may be gone by now. */
-  steps(steps: readonly Step[]): readonly Step[] {
-    return steps.flatMap(([what, command]): Step[] => {
+  steps(steps: readonly Suggestion[]): readonly Suggestion[] {
+    return steps.flatMap(([what, command]): Suggestion[] => {
       if (looksBack.test(command))
         return [[what, `${command} --at ${this.at.replace(".000Z", "Z")}`]];
       return isTimeless.test(command) ? [[what, command.replace(/ -f$/, "")]] : [];

@@ -16,7 +16,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import { Quit } from "../text/errors.ts";
 import { duration, plural } from "../../protocol/text.ts";
 import { truncate } from "../text/render.ts";
-import type { Step } from "../text/wrap.ts";
+import type { Suggestion } from "../text/wrap.ts";
 
 export interface ChangeOptions extends ClusterOptions {
   readonly detach?: boolean;
@@ -62,7 +62,8 @@ export async function followChange(
   const exposure = exposureText(service);
   if (exposure !== undefined) cli.say(`${warn} ${exposure}`);
   if (doubt === undefined) return;
-  const start: Step[] = gateways.length === 0 ? [["if none is running", "skein gateway"]] : [];
+  const start: Suggestion[] =
+    gateways.length === 0 ? [["if none is running", "skein gateway"]] : [];
   cli.sayNext(`${warn} ${doubt}`, ...start);
 }
 
@@ -85,7 +86,7 @@ async function waitFor(
   try {
     return await untilDone(client, sent, { signal, onProgress: progressOf(cli) });
   } catch (error) {
-    if (stop.signal.aborted) sayGoesOn(sent, cli);
+    if (stop.signal.aborted) reportStillRunning(sent, cli);
     throw error;
   } finally {
     restore();
@@ -108,8 +109,11 @@ function progressOf(cli: Cli): (service: ServiceChangedView) => void {
   };
 }
 
-function sayGoesOn({ name, version, next, rollbackTo }: ServiceChangedView, cli: Cli): void {
-  const back: Step =
+function reportStillRunning(
+  { name, version, next, rollbackTo }: ServiceChangedView,
+  cli: Cli,
+): void {
+  const back: Suggestion =
     rollbackTo === null
       ? ["stop it", `skein service remove ${name}`]
       : ["roll back", `skein service rollback ${name}`];

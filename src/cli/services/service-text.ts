@@ -10,12 +10,12 @@ import { fieldList, state, table } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 import { linesOf } from "../text/wrap.ts";
 
-type Listed = AnyItem<"services">;
+type ServiceItem = AnyItem<"services">;
 type Replica = AnyView<"service">["replicaList"][number];
 
-export function serviceTable(services: readonly Listed[], style: Style): string {
+export function serviceTable(services: readonly ServiceItem[], style: Style): string {
   const right = { align: "right", spare: true } as const;
-  return table<Listed>(
+  return table<ServiceItem>(
     [
       { title: "SERVICE", cell: ({ name }) => name, shrinks: true },
       { title: "STATE", cell: (one) => state(one.state, style) },
@@ -110,7 +110,7 @@ export function replicaTable(replicas: readonly Replica[], cli: Cli): string {
   );
 }
 
-function versionText({ current, next }: Listed, style: Style): string {
+function versionText({ current, next }: ServiceItem, style: Style): string {
   const running = [current, next].filter((number) => number !== null);
   return running.map((number) => `v${number}`).join(` ${style.symbols.arrow} `) || "-";
 }

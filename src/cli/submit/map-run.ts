@@ -25,7 +25,7 @@ import { isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { sayRaised } from "./say-raised.ts";
 import { warnIfStuck, warnIfStuckLater } from "./warn-stuck.ts";
-import { stepsText, type Step } from "../text/wrap.ts";
+import { stepsText, type Suggestion } from "../text/wrap.ts";
 
 export interface MapRunOptions extends JobOptions, CommandFlags {
   readonly detach?: boolean;
@@ -115,8 +115,8 @@ export class MapRun {
       if (started) await watched.promise.catch(() => {});
       if (this.#watching.signal.aborted) await this.#left(watch);
       else if (this.#out && this.#job) {
-        const goesOn = this.#fed ? " That does not stop the job." : "";
-        cli.sayNext(`Not all files were saved.${goesOn}`, this.#out.step(this.#job.id));
+        const isOngoing = this.#fed ? " That does not stop the job." : "";
+        cli.sayNext(`Not all files were saved.${isOngoing}`, this.#out.step(this.#job.id));
       }
       throw error;
     }
@@ -206,7 +206,7 @@ export class MapRun {
     cli.say(
       `\nNo longer watching: job ${id} keeps running (${state}). ${asks ? soon : ""}`.trimEnd(),
     );
-    const steps: readonly Step[] = [
+    const steps: readonly Suggestion[] = [
       this.#out?.step(job.id) ?? ["results", `skein results ${id} -f`],
       ["cancel", `skein job cancel ${id}`],
     ];
@@ -223,7 +223,7 @@ export class MapRun {
     if (this.#options.json) return cli.json({ job: id, ...(this.#isSkipped && { skipped: true }) });
     cli.print(`${id}\n`);
     const short = shortId(id);
-    const steps: readonly Step[] = [
+    const steps: readonly Suggestion[] = [
       this.#out?.step(id) ?? ["results", `skein results ${short} -f`],
       ["state", `skein job get ${short}`],
     ];

@@ -9,7 +9,7 @@ import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { isRow, outFolder } from "../inputs/placeholders.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { failureOf, isOwnExit } from "../text/task-error.ts";
-import { linesOf, type Step } from "../text/wrap.ts";
+import { linesOf, type Suggestion } from "../text/wrap.ts";
 import type { CommandFlags } from "./command-options.ts";
 import { outAdvice } from "./out-advice.ts";
 
@@ -55,7 +55,7 @@ function unsentAdvice(argv: readonly string[], flags: CommandFlags, input: unkno
     flags.dir === undefined ? "an empty directory" : `a copy of ${shellWord(flags.dir)}`;
   const text = `The command ran in ${place} on a worker, without your ${what}.`;
   if (flags.dir !== undefined) return { text, steps: [] };
-  const steps: Step[] = [
+  const steps: Suggestion[] = [
     ["send this directory", "--dir ."],
     ["use a shared disk", "--cwd ."],
   ];

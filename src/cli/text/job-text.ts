@@ -6,7 +6,7 @@ import { isEndState, taskStates } from "../../protocol/model.ts";
 import { count, plural, shortId } from "../../protocol/text.ts";
 import { state } from "./render.ts";
 import type { Style } from "./style.ts";
-import type { Step } from "./wrap.ts";
+import type { Suggestion } from "./wrap.ts";
 
 export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
   return isEndState(word);
@@ -55,10 +55,10 @@ export interface FailedJob {
 }
 
 /** Suggests commands for a job that did not succeed. */
-export function failedSteps(job: FailedJob, from?: string): readonly Step[] {
+export function failedSteps(job: FailedJob, from?: string): readonly Suggestion[] {
   const id = shortId(job.id);
   const bad = job.counts.failed > 0 ? "failed" : "cancelled";
-  const look: Step =
+  const look: Suggestion =
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --state ${bad}`];
@@ -71,7 +71,7 @@ export function failedSteps(job: FailedJob, from?: string): readonly Step[] {
 }
 
 /** `from` names the step whose failure a plain retry would replay. */
-export function retryStep(job: string, from: string | undefined): Step {
+export function retryStep(job: string, from: string | undefined): Suggestion {
   const where = from === undefined ? "" : ` --from ${shellWord(from)}`;
   return ["retry", `skein job retry ${shortId(job)}${where}`];
 }
@@ -91,9 +91,9 @@ export function heldText(tasks: number): string {
 }
 
 /** Suggests commands for a job whose tasks ask. */
-export function askingSteps(job: Pick<JobView, "id" | "tasks">): readonly Step[] {
+export function askingSteps(job: Pick<JobView, "id" | "tasks">): readonly Suggestion[] {
   const id = shortId(job.id);
-  const look: Step =
+  const look: Suggestion =
     job.tasks === 1
       ? ["logs", `skein logs ${id}`]
       : ["which", `skein task list ${id} --filter asks:true`];
@@ -101,7 +101,7 @@ export function askingSteps(job: Pick<JobView, "id" | "tasks">): readonly Step[]
 }
 
 /** Suggests the two answers to a task that asks. */
-export function answerSteps({ job, task }: Pick<TaskView, "job" | "task">): readonly Step[] {
+export function answerSteps({ job, task }: Pick<TaskView, "job" | "task">): readonly Suggestion[] {
   const name = `${shortId(job)}/${task}`;
   return [
     ["retry", `skein task retry ${name}`],

@@ -22,10 +22,10 @@ export function wrapped(text: string, width: number): string[] {
 }
 
 /** A suggested next command and its purpose. */
-export type Step = readonly [what: string, command: string];
+export type Suggestion = readonly [what: string, command: string];
 
 /** Puts the steps on one line if they fit, and otherwise on one line each. */
-export function stepLines(steps: readonly Step[], width: number): string[] {
+export function stepLines(steps: readonly Suggestion[], width: number): string[] {
   const all = steps.map(([what, command]) => `${what}: ${command}`).join("   ");
   if (widthOf(all) <= width) return [all];
   const room = Math.max(...steps.map(([what]) => what.length)) + 1;
@@ -33,7 +33,7 @@ export function stepLines(steps: readonly Step[], width: number): string[] {
 }
 
 /** Like `stepLines`, joined into newline-terminated text. */
-export function stepsText(steps: readonly Step[], style: Style): string {
+export function stepsText(steps: readonly Suggestion[], style: Style): string {
   return stepLines(steps, style.width)
     .map((line) => `${line}\n`)
     .join("");

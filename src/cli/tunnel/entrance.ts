@@ -14,7 +14,7 @@ import { httpTransportBy } from "../connection/http-transport.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { LeaderWatch, sharedController } from "./leader-watch.ts";
 
-export interface Entrance extends AsyncDisposable {
+export interface DashboardAccess extends AsyncDisposable {
   /** The login link. */
   readonly url: string;
   readonly expires: string;
@@ -26,7 +26,11 @@ const listMs = 3_000;
 /** A browser opens six connections to one origin. */
 const connectionsMax = 256;
 
-export async function openEntrance(cluster: Cluster, port: number, cli: Cli): Promise<Entrance> {
+export async function openEntrance(
+  cluster: Cluster,
+  port: number,
+  cli: Cli,
+): Promise<DashboardAccess> {
   const client = await clientOf(cluster, cli.io.env, (text) => cli.say(text));
   // This also reports a wrong address, token or role, before a port is opened.
   const { url, code, expires } = await client.loginCode();
@@ -47,7 +51,7 @@ async function needsTunnel({ token, listens, masters }: Cluster, client: Client)
   return items.length > 1 && items.some(({ address }) => isSecure(address));
 }
 
-async function tunnelEntrance(cluster: Cluster, port: number, cli: Cli): Promise<Entrance> {
+async function tunnelEntrance(cluster: Cluster, port: number, cli: Cli): Promise<DashboardAccess> {
   const { token, dialer } = cluster;
   const transport = httpTransportBy(dialer);
   const at = (address: string) => createClient({ masters: [address], token, transport });

@@ -1,22 +1,22 @@
 import { expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
-import { RollCall, type Sight } from "./until-whole.ts";
+import { MemberTracker, type MemberSnapshot } from "./until-whole.ts";
 
-type Master = Sight["masters"]["items"][number];
-type Worker = Sight["workers"][number];
+type Master = MemberSnapshot["masters"]["items"][number];
+type Worker = MemberSnapshot["workers"][number];
 
 const m1: Master = { id: "m1", incarnation: "a", state: "leading", applied: 10 };
 const m2: Master = { ...m1, id: "m2", state: "standing by" };
 const w1: Worker = { id: "w1", incarnation: "a", state: "active", connected: true };
-const sight = (items = [m1, m2], workers = [w1], term = 1): Sight => ({
+const sight = (items = [m1, m2], workers = [w1], term = 1): MemberSnapshot => ({
   masters: { term, items },
   workers,
 });
 
 /** Looks once a second for a minute. Returns the second at which the cluster is whole, or what is missing. */
-function watch(sightAt: (second: number) => Sight | undefined): number | string {
-  const roll = new RollCall(1);
+function watch(sightAt: (second: number) => MemberSnapshot | undefined): number | string {
+  const roll = new MemberTracker(1);
   for (let second = 0; second < 60; second++) {
     const seen = sightAt(second);
     if (seen) roll.saw(seen, second * 1_000);
@@ -31,7 +31,7 @@ test("a cluster is whole only after the leader has had time to notice a loss", (
   expect(watch(() => sight())).toBe(4);
 });
 
-test.each<[string, Sight | undefined, Sight]>([
+test.each<[string, MemberSnapshot | undefined, MemberSnapshot]>([
   [
     "a master restarts",
     sight([m1, { ...m2, incarnation: "b" }]),

@@ -24,7 +24,7 @@ export interface WaitOptions extends ReadOptions {
 type Master = Pick<MastersView["items"][number], "id" | "incarnation" | "state" | "applied">;
 
 /** What the leader says at one moment. */
-export interface Sight {
+export interface MemberSnapshot {
   readonly masters: { readonly term: number; readonly items: readonly Master[] };
   readonly workers: readonly Pick<WorkerView, "id" | "incarnation" | "state" | "connected">[];
 }
@@ -44,7 +44,7 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
   }
   const timeoutMs = parseDuration(timeout, "--timeout");
   const end = performance.now() + timeoutMs;
-  const roll = new RollCall(workers);
+  const roll = new MemberTracker(workers);
   let client: Client | undefined;
   let said = "";
   for (;;) {
@@ -57,7 +57,7 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
       ({ client } = found);
       roll.saw(found.sight, performance.now());
     } catch (error) {
-      if (!isPassing(error)) throw error;
+      if (!isTransient(error)) throw error;
       // A master that restarts may come back at another address.
       client = undefined;
       roll.sawNoLeader(error.message);
@@ -82,7 +82,7 @@ export async function untilWhole(options: WaitOptions, cli: Cli): Promise<void> 
   }
 }
 
-function isPassing(error: unknown): error is SkeinError {
+function isTransient(error: unknown): error is SkeinError {
   return error instanceof SkeinError && transient.has(error.code);
 }
 
@@ -107,14 +107,18 @@ async function firstSight(clients: readonly Client[], withWorkers: boolean, cli:
     return await Promise.any(clients.map(look));
   } catch (all) {
     const errors: unknown[] = all instanceof AggregateError ? all.errors : [all];
-    throw errors.find((error) => !isPassing(error)) ?? errors[0];
+    throw errors.find((error) => !isTransient(error)) ?? errors[0];
   } finally {
     clearTimeout(timer);
     over.abort();
   }
 }
 
-async function sightOf(client: Client, withWorkers: boolean, signal: AbortSignal): Promise<Sight> {
+async function sightOf(
+  client: Client,
+  withWorkers: boolean,
+  signal: AbortSignal,
+): Promise<MemberSnapshot> {
   const how = { signal, strong: true, retryMs: 2_000 };
   const masters = await client.masters(how);
   if (!withWorkers) return { masters, workers: [] };
@@ -124,7 +128,7 @@ async function sightOf(client: Client, withWorkers: boolean, signal: AbortSignal
 }
 
 /** Follows who is present, from one sight to the next. */
-export class RollCall {
+export class MemberTracker {
   /** Sentences about what the last sight lacked. */
   missing: readonly string[] = [];
   isWhole = false;
@@ -148,7 +152,7 @@ export class RollCall {
     ];
   }
 
-  saw({ masters: { items, term }, workers }: Sight, now: number): void {
+  saw({ masters: { items, term }, workers }: MemberSnapshot, now: number): void {
     const leader = items.find(({ state }) => state === "leading");
     for (const { id } of items) this.#masters.add(id);
     const due = this.#dueBatch(leader?.applied ?? 0, now);
@@ -184,7 +188,7 @@ export class RollCall {
     return old < 0 ? 0 : Math.min(index, this.#batches[0]?.index ?? 0);
   }
 
-  #workersText(all: Sight["workers"], active: Sight["workers"]): string {
+  #workersText(all: MemberSnapshot["workers"], active: MemberSnapshot["workers"]): string {
     const present = new Set(active);
     const others = all.filter((one) => !present.has(one)).slice(-5);
     const words = others.map(

@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { fromProblem, SkeinError, toProblem } from "../../protocol/errors.ts";
-import type { Patience } from "../wait.ts";
+import type { OutageTolerance } from "../wait.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { namedJobsOf } from "./over-client.ts";
 import { withoutWait, type NamedRequest } from "./tries.ts";
@@ -45,7 +45,7 @@ function inTask(errors: readonly SkeinError[], answer: (body: string | undefined
     if (error) throw error;
     return answer(request.body);
   };
-  const patience: Patience = { during: (wait) => wait, failed: () => {} };
+  const patience: OutageTolerance = { during: (wait) => wait, failed: () => {} };
   const task = { patience, token: "pass", over: new AbortController().signal };
   return { sent, jobs: namedJobsOf({ request: send }, { ...task, track: (change) => change }) };
 }

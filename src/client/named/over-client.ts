@@ -4,7 +4,7 @@ import type { Added } from "../../protocol/added.ts";
 import { isOutage, type SkeinError } from "../../protocol/errors.ts";
 import { WaitMultiplexer } from "../wait-multiplexer.ts";
 import { openWaitWith, type WaitingClient } from "../wait-stream.ts";
-import type { Patience } from "../wait.ts";
+import type { OutageTolerance } from "../wait.ts";
 import { waitBy, type Line } from "./named-job.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { limitOf, type Limit, type NamedRequest, type Send } from "./tries.ts";
@@ -15,7 +15,7 @@ interface Requesting extends WaitingClient {
 
 /** The attempt that makes the calls. */
 interface InTask extends Pick<Line, "track"> {
-  readonly patience: Patience | undefined;
+  readonly patience: OutageTolerance | undefined;
   readonly token: string;
   readonly over: AbortSignal;
 }
@@ -44,7 +44,7 @@ export function namedJobsOf(client: Added<Requesting>, task?: InTask): NamedJobs
 }
 
 /** A task waits out an outage. Its `callTimeout` limits only how long other refusals, such as `queue_full`, are retried. */
-function throughOutages({ ms, signal }: Limit, patience: Patience): Limit {
+function throughOutages({ ms, signal }: Limit, patience: OutageTolerance): Limit {
   let refusedAt: number | undefined;
   const retries = (error: SkeinError) => {
     const now = performance.now();

@@ -38,12 +38,12 @@ export function checkPlain(value: unknown, what: string): void {
   });
 }
 
-interface Flaw {
+interface JsonProblem {
   readonly place: string;
   readonly why: string;
 }
 
-function flawOf(value: unknown, depth: number): Flaw | undefined {
+function flawOf(value: unknown, depth: number): JsonProblem | undefined {
   const why =
     depth > depthMax ? "has a circular reference, or is nested too deeply" : whyNotPlain(value);
   if (why !== undefined) return { place: "", why };

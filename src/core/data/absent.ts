@@ -40,8 +40,8 @@ export function checkData(blobs: BlobFacts, job: Job, item: OutcomeItem, gone: G
   const lacked = goneFileOf(item, gone);
   if (lacked === undefined) return item;
   // A task that only passes on a file cannot make it again, however often it runs.
-  const isHopeless = timesLacked(job, item.task, lacked) >= limits.resultLossesMax;
-  const { code } = isHopeless ? endReasons.payloadGone : endReasons.resultLost;
+  const isUnrecoverable = timesLacked(job, item.task, lacked) >= limits.resultLossesMax;
+  const { code } = isUnrecoverable ? endReasons.payloadGone : endReasons.resultLost;
   return { ...item, code, value: goneFileError(lacked), lacked };
 }
 

@@ -2,7 +2,7 @@
 // cannot tell a new leader. But the leader knows whom to wait for, and whose disk nobody may delete.
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
-import { safetyLevel } from "../masters/feature-level.ts";
+import { appsLevel } from "../masters/feature-level.ts";
 import type { WorkerHolds } from "../entry.ts";
 import { present } from "../invariants.ts";
 import type { State, Worker } from "../state.ts";
@@ -10,7 +10,7 @@ import { emit, type Turn } from "../turn.ts";
 
 /** Below the level that records it, every worker may hold data. */
 export function mayHoldData(state: State, worker: Worker): boolean {
-  return state.featureLevel < safetyLevel ? state.copiesWanted > 0 : worker.holdsData === true;
+  return state.featureLevel < appsLevel ? state.copiesWanted > 0 : worker.holdsData === true;
 }
 
 /** Each turn calls this, so a holder is recorded no later than the batch that first names its blob. */
@@ -26,7 +26,7 @@ export function applyWorkerHolds(state: State, { worker, holds }: WorkerHolds): 
 
 /** Called before the feature level rises, so that a worker which is away during an upgrade stays a holder. */
 export function carryHoldersOver(state: State, level: number): void {
-  if (state.featureLevel >= safetyLevel || level < safetyLevel || state.copiesWanted === 0) return;
+  if (state.featureLevel >= appsLevel || level < appsLevel || state.copiesWanted === 0) return;
   for (const number of state.workers.keys()) setHolds(state, number, true);
 }
 

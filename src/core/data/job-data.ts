@@ -3,7 +3,7 @@
 
 import { taskState } from "../../protocol/model.ts";
 import { attemptOf, bytesPerLack, stateOf } from "../columns.ts";
-import type { Job, JobData, Lack, State } from "../state.ts";
+import type { Job, JobData, MissingInput, State } from "../state.ts";
 import { sumLack } from "../sums.ts";
 
 /** Returns the job's record, which is created on first use. Only `apply` may call this. */
@@ -26,7 +26,7 @@ export function timesLacked(job: Job, task: number, hash: string): number {
   return before?.hash === hash ? before.times + 1 : 1;
 }
 
-export function noteLack(state: State, job: Job, task: number, lack: Lack): void {
+export function noteLack(state: State, job: Job, task: number, lack: MissingInput): void {
   const { lacks } = dataOf(state, job);
   const before = lacks.get(task);
   if (before) sumLack(job, task, before, -1);

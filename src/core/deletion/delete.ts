@@ -53,7 +53,7 @@ export function deleteJobs(turn: Turn, request: DeleteJobsRequest): Answer<{ cha
     all.map(({ number }) => number),
   );
   if (request.step === "cancel") {
-    const running = all.filter(({ number }) => goesOn(state.jobs.get(number)));
+    const running = all.filter(({ number }) => isOngoing(state.jobs.get(number)));
     for (const { number } of running) stopJob(turn, number, "cancelled", "it was deleted");
     return { ok: true, changed: running.length };
   }
@@ -81,7 +81,7 @@ export function checkDeletion(
     if (original && !among.has(original.number)) return refuseUndo(name, original);
     const needer = neederOf(state, name, among);
     if (!needer) continue;
-    if (!goesOn(needer)) {
+    if (!isOngoing(needer)) {
       return refuse("conflict", `The undo of job ${needer.id} still needs job ${name.id}.`, {
         hint: `Wait for the undo to succeed, or delete job ${needer.id} first.`,
       });
@@ -105,7 +105,7 @@ function neederOf(
   { number, id }: JobName,
   among: DeleteJobsRequest["among"],
 ): Job | undefined {
-  const stays = (other: Job | undefined) => goesOn(other) && !among.has(other?.number ?? 0);
+  const stays = (other: Job | undefined) => isOngoing(other) && !among.has(other?.number ?? 0);
   for (const reader of state.readers.get(id) ?? []) {
     if (stays(reader) || (owesUndo(reader) && !among.has(reader.number))) return reader;
   }
@@ -117,7 +117,7 @@ function neederOf(
     : undefined;
 }
 
-function goesOn(job: Job | undefined): boolean {
+function isOngoing(job: Job | undefined): boolean {
   return job?.ended === "" && job.stopping === null;
 }
 

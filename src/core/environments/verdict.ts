@@ -32,13 +32,13 @@ export function heedFailedBuild(
   const item = { ...said, micros: 0 };
   // The environment has worked for this job before. A gang shows that by a save.
   if (job.runMicros > 0 || job.saves) return item;
-  if (isHopeless(turn.state, job, worker))
+  if (isUnrecoverable(turn.state, job, worker))
     return { ...item, code: endReasons.environmentFailed.code };
   if (isNews) makeWayForUntried(turn, job);
   return item;
 }
 
-function isHopeless(state: State, job: Job, reporter: Worker): boolean {
+function isUnrecoverable(state: State, job: Job, reporter: Worker): boolean {
   const all = [...state.workers.values()];
   if (!job.gang && all.some((worker) => mayBeRunning(job, worker))) return false;
   const able = all.filter(

@@ -44,13 +44,13 @@ export type Change =
     };
 
 /** Workers that cannot start anything: worker number → reason. */
-type Ailing = ReadonlyMap<number, string>;
+type UnhealthyWorkers = ReadonlyMap<number, string>;
 
 export function smallestChange(
   state: State,
   job: Job,
   line: InLine,
-  ailing: Ailing,
+  ailing: UnhealthyWorkers,
 ): readonly Change[] {
   // No change helps until other attempts with the same concurrency key have ended.
   if (keyLimitRoom(state, job) === 0) return [];
@@ -78,7 +78,7 @@ interface Refused {
   readonly by: readonly string[];
 }
 
-function refusalsOf(state: State, job: Job, ailing: Ailing): Refused[] {
+function refusalsOf(state: State, job: Job, ailing: UnhealthyWorkers): Refused[] {
   const own = classFor(state, job);
   return [...state.workers.values()]
     .filter((worker) => worker.state !== "gone" && worker.state !== "lost")

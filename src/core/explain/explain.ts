@@ -300,8 +300,9 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
     ({ rule }) => isNext || rule !== "order",
   );
   // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
-  const isHopeless = !queue.paused && !job.gang && refusals.every(({ rule }) => rankOf(rule) === 2);
-  return isHopeless ? [...refusals, ...reasons] : [...reasons, ...refusals];
+  const isUnrecoverable =
+    !queue.paused && !job.gang && refusals.every(({ rule }) => rankOf(rule) === 2);
+  return isUnrecoverable ? [...refusals, ...reasons] : [...reasons, ...refusals];
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */

@@ -5,7 +5,7 @@ import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
-import { couldEverRun, isPassedBy } from "../placement/filters.ts";
+import { couldEverRun, isOvertakenBy } from "../placement/filters.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { byTicket, frontOf, jobsIn } from "../job-line.ts";
 
@@ -37,7 +37,7 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
       if (!wantsOneOf(state, own, takers)) continue;
     }
     for (const other of jobsIn(own)) {
-      if (other === job || isPassedBy(state, other, job)) continue;
+      if (other === job || isOvertakenBy(state, other, job)) continue;
       const ready = other.tasks.counts[taskState.ready] ?? 0;
       const tasks = lead > 0 ? ready : Math.min(ready, ticketsBefore(other, job, older));
       if (tasks > 0) before.push({ job: other, tasks });
@@ -59,7 +59,7 @@ function ticketsBefore(other: Job, job: Job, place: number): number {
 export function orderText(state: State, own: TaskClass, job: Job): string {
   let before = 0;
   for (const other of jobsIn(own)) {
-    if (byTicket(other, job) && !isPassedBy(state, other, job)) before++;
+    if (byTicket(other, job) && !isOvertakenBy(state, other, job)) before++;
   }
   const queue = `queue "${job.spec.queue}"`;
   if (before === 0) return `It is next in ${queue}.`;

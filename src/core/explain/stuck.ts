@@ -7,10 +7,10 @@ import { couldEverRun } from "../placement/filters.ts";
 import { present } from "../invariants.ts";
 import { isTooLarge, liveWorkers, roomEver } from "./gangs.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
-import { anyIsChoosy, shapeAmong } from "../placement/takes.ts";
+import { anyIsSelective, shapeAmong } from "../placement/takes.ts";
 
 /** Workers that cannot start anything: worker number → reason. */
-type Ailing = ReadonlyMap<number, string>;
+type UnhealthyWorkers = ReadonlyMap<number, string>;
 
 /** Ready tasks with equal needs, across all queues. */
 export interface StuckTasks {
@@ -25,7 +25,7 @@ const classesMax = 50_000;
 const looksMax = 50_000;
 
 /** Whether the job's queue is paused or no worker can take its tasks. */
-export function isStuck(state: State, job: Job, ailing: Ailing): boolean {
+export function isStuck(state: State, job: Job, ailing: UnhealthyWorkers): boolean {
   const { paused } = present(state.queues.get(job.spec.queue), "queue");
   const workers = liveWorkers(state, ailing);
   if (job.gang) return paused || isTooLarge(state, job, roomEver(state, job, workers));
@@ -33,10 +33,10 @@ export function isStuck(state: State, job: Job, ailing: Ailing): boolean {
 }
 
 /** The tasks in unpaused queues that no worker can take, largest group first. */
-export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] {
+export function stuckTasks(state: State, ailing: UnhealthyWorkers): readonly StuckTasks[] {
   const workers = liveWorkers(state, ailing);
   const found = new Map<string, StuckTasks | null>();
-  const isChoosy = anyIsChoosy(workers);
+  const isSelective = anyIsSelective(workers);
   let looks = looksMax;
   let classes = classesMax;
   for (const own of state.classes.values()) {
@@ -51,7 +51,7 @@ export function stuckTasks(state: State, ailing: Ailing): readonly StuckTasks[] 
       found.set(own.key, stuckGangs(state, own, roomEver(state, job, workers)));
       continue;
     }
-    const shape = shapeAmong(isChoosy, own);
+    const shape = shapeAmong(isSelective, own);
     const known = found.get(shape);
     if (known === null) continue;
     if (known === undefined) {

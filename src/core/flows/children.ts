@@ -141,7 +141,7 @@ export function claimable(state: State, job: Job, parent: Parent): Job | undefin
     // Each child with changing parts would cost a new start, and would be stale again after it.
     if (inParts && family.startedOver > 0) continue;
     const child = state.jobs.get(number);
-    if (child && (!isInVain(child) || isOutcomeOfStep(child, body))) return child;
+    if (child && (!isUnsuccessful(child) || isOutcomeOfStep(child, body))) return child;
   }
   return undefined;
 }
@@ -160,6 +160,6 @@ function isOutcomeOfStep({ stopping }: Job, body: string): boolean {
 }
 
 /** Whether the job has ended without success, or is about to. */
-export function isInVain({ ended, stopping }: Job): boolean {
+export function isUnsuccessful({ ended, stopping }: Job): boolean {
   return stopping !== null || (ended !== "" && ended !== "succeeded");
 }

@@ -11,7 +11,7 @@ import { emit, type Turn } from "../turn.ts";
 import { bareEnd, isSuccess } from "./ends.ts";
 import { endFacts } from "../jobs/facts.ts";
 
-interface Named {
+interface ReferencedPayloads {
   /** The stored payloads inside the values of the item's block. */
   readonly payloads: readonly PayloadHash[];
   /** The payloads of the report that workers keep. */
@@ -19,7 +19,12 @@ interface Named {
 }
 
 /** Records the end of a member whose attempt is assigned now. */
-export function memberEnded(turn: Turn, job: Job, item: CheckedItem, named: Named): void {
+export function memberEnded(
+  turn: Turn,
+  job: Job,
+  item: CheckedItem,
+  named: ReferencedPayloads,
+): void {
   const { task, micros, logBytes, value, lacked } = item;
   const payloads = isSuccess(item) ? payloadsOf(item, named.payloads) : [];
   const blobs = payloads.filter((hash) => {

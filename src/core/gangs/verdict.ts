@@ -39,7 +39,7 @@ function judge(turn: Turn, job: Job): RoundVerdict {
     ...(isUnbuilt ? [endReasons.noEnvironment.code] : []),
   ];
   const failures = ends.filter((end) => !isSuccess(end) && !ignored.includes(end.code));
-  if (failures.length === 0 || failures.some(isNobodysFault)) return setback(turn, job);
+  if (failures.length === 0 || failures.some(isBlameless)) return setback(turn, job);
   const cause = present(failures.toSorted((a, b) => doubtOf(a) - doubtOf(b))[0], "first failure");
   const count = (job.tasks.run?.failures[0] ?? 0) + 1;
   const { retry } = policyOf(turn.state, job.spec);
@@ -61,7 +61,7 @@ function reasonOf({ code }: MemberEnd) {
   return endReason(code & ~storedBit);
 }
 
-function isNobodysFault(end: MemberEnd): boolean {
+function isBlameless(end: MemberEnd): boolean {
   const { retry, charged } = reasonOf(end);
   return retry && !charged;
 }

@@ -3,7 +3,7 @@
 
 import type { Effect } from "../effect.ts";
 import type { SubmitRequest } from "../jobs/create.ts";
-import { checkLevel, safetyLevel } from "../masters/feature-level.ts";
+import { checkLevel, appsLevel } from "../masters/feature-level.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
@@ -21,7 +21,7 @@ export function enqueue(
 ): Submitted {
   const { state } = turn;
   const { spec, id } = request;
-  const tooOld = checkLevel(state, safetyLevel, "named jobs");
+  const tooOld = checkLevel(state, appsLevel, "named jobs");
   if (tooOld) return tooOld;
   if (term !== turn.term) {
     return refuse("stalled", "The leader changed during the id lookup.", { retryAfter: 1 });

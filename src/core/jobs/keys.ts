@@ -9,10 +9,10 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { ClientKeys, KeyAnswer, State } from "../state.ts";
 import { addTimer } from "../timers.ts";
 
-type Found = Answer<{ job: number; skipped?: true }>;
+type KeyMatch = Answer<{ job: number; skipped?: true }>;
 
 /** Finds the job that was created with this key. Returns null if the key is new. */
-export function findKey(state: State, key: RequestKey): Found | null {
+export function findKey(state: State, key: RequestKey): KeyMatch | null {
   if (key.kind === "user") {
     const found = state.userKeys.get(key.key) ?? storedWrongly(state, key.key, key.fingerprint);
     if (found && found.expires > state.time) {
@@ -53,7 +53,7 @@ function storedWrongly(state: State, key: string, fingerprint: string) {
   return found?.fingerprint === fingerprint ? found : undefined;
 }
 
-function sameJob(found: KeyAnswer, { fingerprint }: RequestKey): Found {
+function sameJob(found: KeyAnswer, { fingerprint }: RequestKey): KeyMatch {
   const { job, skipped } = found;
   if (found.fingerprint === fingerprint) return { ok: true, job, ...(skipped && { skipped }) };
   return refuse("key_reused", "This idempotency key was used with a different body.", { job });

@@ -3,14 +3,14 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { Cluster, plainSpec, lines } from "../cluster.fixture.ts";
 import { createDigestMemory, digest, digestOf } from "../digest.ts";
-import { safetyLevel } from "../masters/feature-level.ts";
+import { appsLevel } from "../masters/feature-level.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import { ownFieldsOf, rareOf, specFrom, wholeSpec } from "./kinds.ts";
 
 function newest(): Cluster {
   const cluster = new Cluster();
-  cluster.state.featureLevel = safetyLevel;
+  cluster.state.featureLevel = appsLevel;
   return cluster;
 }
 
@@ -81,7 +81,7 @@ describe("kinds", () => {
 
   test("a job that differs from the one before it in one setting gets that setting", () => {
     const cluster = new Cluster();
-    cluster.state.featureLevel = safetyLevel;
+    cluster.state.featureLevel = appsLevel;
     const concurrency = { key: "k", limit: 2 };
     const changes: Partial<JobSpec>[] = [
       { priority: 1 },

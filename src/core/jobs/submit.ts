@@ -18,7 +18,7 @@ import {
   checkChild,
   childSpec,
   claimable,
-  isInVain,
+  isUnsuccessful,
   runningJob,
   stepBody,
 } from "../flows/children.ts";
@@ -113,7 +113,7 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
     const child = present(turn.state.jobs.get(number), `child ${number}`);
     const isInvoked = record.body.startsWith(stepBody(""));
     if (isInvoked || isAwaited(turn.state, child)) continue;
-    if (record.attempt < attempt && isInVain(child)) children.push(number);
+    if (record.attempt < attempt && isUnsuccessful(child)) children.push(number);
   }
   if (children.length > 0)
     emit(turn, { kind: "childrenLeft", v: 1, job: job.number, task, children });

@@ -24,7 +24,7 @@ export const workLevel = 5;
 export const pastLevel = 6;
 
 /** The level of version 0.7.0. */
-export const safetyLevel = 7;
+export const appsLevel = 7;
 
 /** The level of version 0.8.0. */
 export const stepsLevel = 8;
@@ -40,7 +40,7 @@ const releases: Record<number, string> & Record<(typeof featureLevels)[1], strin
   [servicesLevel]: "0.4.0",
   [workLevel]: "0.5.0",
   [pastLevel]: "0.6.0",
-  [safetyLevel]: "0.7.0",
+  [appsLevel]: "0.7.0",
   [stepsLevel]: "0.8.0",
 };
 

@@ -52,7 +52,7 @@ function sleeps({ flow }: Job): boolean {
 }
 
 /** The same for attempts that may wait for long, which must not hold a key or miss an open place. */
-export function mayGoAhead(state: State, job: Job): boolean {
+export function mayAssignAhead(state: State, job: Job): boolean {
   return job.spec.concurrency === null && !isShared(job) && mayWait(state, job);
 }
 
@@ -181,12 +181,12 @@ export function givesWay(
     const first = waitingFor(state, other, worker);
     if (!first) return false;
     if (isMoreUrgent(other, job)) return true;
-    return !hasOwnWay(state, job, first, worker) && wouldFit(job, first, worker);
+    return !hasAlternative(state, job, first, worker) && wouldFit(job, first, worker);
   });
 }
 
 /** Whether `first` gets onto the worker although `job` continues. A stream of small jobs never ends by itself. */
-function hasOwnWay(state: State, job: Job, first: Job, worker: Worker): boolean {
+function hasAlternative(state: State, job: Job, first: Job, worker: Worker): boolean {
   if (isShared(job) && job.shareKey === first.shareKey) return true;
   if (isShared(job) || aheadDepth(state, first) === 0) return false;
   const { queue } = first.spec;

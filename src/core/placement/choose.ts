@@ -22,12 +22,12 @@ import {
 } from "./ahead.ts";
 import { isKept, isOpen, isSuitable, queueRoom } from "./filters.ts";
 import { Heap } from "./heap.ts";
-import type { Nearness } from "./nearness.ts";
+import type { DataLocality } from "./data-locality.ts";
 import { goesByKind, smallWindow } from "./small-jobs.ts";
-import { anyIsChoosy, shapeAmong } from "./takes.ts";
+import { anyIsSelective, shapeAmong } from "./takes.ts";
 
 /** The workers' capacity, as seen by one placement call. */
-export interface Room {
+export interface PlacementCapacity {
   readonly state: State;
   readonly time: number;
   /** The total weight of the queues that wait for workers. They divide each worker's window (W13). */
@@ -35,12 +35,12 @@ export interface Room {
   /** The workers that may be given work. */
   readonly workers: readonly Worker[];
   /** Some of them take only certain queues or priorities. */
-  readonly isChoosy: boolean;
+  readonly isSelective: boolean;
   /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
   readonly mostFree: ReadonlyMap<string, number>;
   readonly shapes: Map<string, Shape>;
   /** Null until a job with blobs is placed. */
-  nearness: Nearness | null;
+  nearness: DataLocality | null;
   /** The remaining budget of this call. */
   looks: number;
 }
@@ -73,7 +73,11 @@ export interface Choice {
   readonly ahead: boolean;
 }
 
-export function openRoom({ state, time }: Turn, looks: number, resting: ReadonlySet<number>): Room {
+export function openRoom(
+  { state, time }: Turn,
+  looks: number,
+  resting: ReadonlySet<number>,
+): PlacementCapacity {
   const workers = [...state.workers.values()].filter(
     (worker) => isOpen(state, worker) && !resting.has(worker.number),
   );
@@ -89,13 +93,13 @@ export function openRoom({ state, time }: Turn, looks: number, resting: Readonly
   for (const queue of state.classesOf.keys()) {
     if (queueRoom(queue) > 0 && queue.name !== servicesQueue) weights += queue.settings.weight;
   }
-  const isChoosy = anyIsChoosy(workers);
+  const isSelective = anyIsSelective(workers);
   return {
     state,
     time,
     weights,
     workers,
-    isChoosy,
+    isSelective,
     mostFree,
     shapes: new Map(),
     nearness: null,
@@ -105,7 +109,7 @@ export function openRoom({ state, time }: Turn, looks: number, resting: Readonly
 
 /** `stuck` lists the earlier classes that found no room. */
 export function chooseWorker(
-  room: Room,
+  room: PlacementCapacity,
   job: Job,
   own: TaskClass,
   task: number,
@@ -147,13 +151,13 @@ function goesInBulk(state: State, job: Job, task: number): boolean {
   return isTiny(job) && state.classes.size === 1 && attemptOf(job.tasks, task) === 0;
 }
 
-function mayFit(room: Room, job: Job): boolean {
+function mayFit(room: PlacementCapacity, job: Job): boolean {
   if (isShared(job)) return true;
   return job.amounts.every(([name, amount]) => amount <= (room.mostFree.get(name) ?? 0));
 }
 
 /** False if no worker can take a task of the class in this call. `job` is the first job that may run. */
-export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
+export function mayTake(room: PlacementCapacity, job: Job, own: TaskClass): boolean {
   if (aheadDepth(room.state, job) > 0) return true;
   // If this job has a key or avoids a worker, the jobs behind it may still be placed.
   const isAlone = own.open.size === 1;
@@ -165,16 +169,16 @@ export function mayTake(room: Room, job: Job, own: TaskClass): boolean {
 }
 
 /** False if it is certain that no worker is left for the class to reserve. */
-export function mayReserve(room: Room, own: TaskClass): boolean {
+export function mayReserve(room: PlacementCapacity, own: TaskClass): boolean {
   return room.shapes.get(shapeKey(room, own))?.allKept !== true;
 }
 
 /** A class that is set apart may have fewer workers than others with its needs (F8). */
-function shapeKey({ state, isChoosy }: Room, own: TaskClass): string {
-  return state.asleep.has(own.key) ? own.key : shapeAmong(isChoosy, own);
+function shapeKey({ state, isSelective }: PlacementCapacity, own: TaskClass): string {
+  return state.asleep.has(own.key) ? own.key : shapeAmong(isSelective, own);
 }
 
-export function shapeOf(room: Room, job: Job, own: TaskClass): Shape {
+export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shape {
   const known = room.shapes.get(shapeKey(room, own));
   if (known) return known;
   const { state } = room;
@@ -209,7 +213,7 @@ const none: readonly number[] = [];
 
 /** Workers that died while running this task are avoided, as long as there is an alternative. */
 function avoidedFor(
-  room: Room,
+  room: PlacementCapacity,
   shape: Shape,
   job: Job,
   own: TaskClass,
@@ -229,7 +233,7 @@ export function hasRoom(worker: Worker, job: Job): boolean {
 
 /** The best worker with room now: preferred labels, an open place, the emptiest, and then the lowest number. */
 function chooseFree(
-  room: Room,
+  room: PlacementCapacity,
   shape: Shape,
   job: Job,
   own: TaskClass,
@@ -252,7 +256,7 @@ function chooseFree(
 
 /** The best seat that is not avoided. Seats that have become full or reserved are removed from the heap. */
 function firstOf(
-  room: Room,
+  room: PlacementCapacity,
   seats: Heap<Seat>,
   avoided: readonly number[],
   scoreOf: (seat: Seat) => number,
@@ -280,7 +284,7 @@ const noWorkers: Worker[] = [];
 
 /** The reserved workers that this class may still use, such as its own and those of lower priorities. */
 function othersKept(
-  room: Room,
+  room: PlacementCapacity,
   kept: readonly Worker[],
   own: TaskClass,
   avoided: readonly number[],
@@ -324,7 +328,7 @@ interface AheadWindow {
 
 /** The worker with the most room for attempts sent ahead. Used only for tasks measured to be short. */
 function chooseAhead(
-  room: Room,
+  room: PlacementCapacity,
   shape: Shape,
   job: Job,
   own: TaskClass,
@@ -360,7 +364,12 @@ function chooseAhead(
 }
 
 /** How many more attempts may be sent ahead to the worker. */
-export function roomAhead(room: Room, worker: Worker, job: Job, window: AheadWindow): number {
+export function roomAhead(
+  room: PlacementCapacity,
+  worker: Worker,
+  job: Job,
+  window: AheadWindow,
+): number {
   if (hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
   if (worker.ahead.length >= limits.aheadRunsMax) return 0;
   const slots = slotCount(worker, job.amounts, 1_000_000);
@@ -382,14 +391,18 @@ function refill(has: number, allowed: number): number {
   return has * 2 > allowed ? 0 : allowed - has;
 }
 
-function weightOf({ state }: Room, { spec }: Job): number {
+function weightOf({ state }: PlacementCapacity, { spec }: Job): number {
   return state.queues.get(spec.queue)?.settings.weight ?? 0;
 }
 
 // ── reserving ────────────────────────────────────────────────────────────────────────────
 
 /** The suitable, unreserved worker with the most free capacity. */
-export function chooseReserved(room: Room, job: Job, own: TaskClass): Worker | undefined {
+export function chooseReserved(
+  room: PlacementCapacity,
+  job: Job,
+  own: TaskClass,
+): Worker | undefined {
   const shape = shapeOf(room, job, own);
   if (shape.allKept) return undefined;
   room.looks -= shape.suitable.length;

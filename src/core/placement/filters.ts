@@ -294,7 +294,7 @@ export function keyLimitRoom(state: State, job: Job): number {
 }
 
 /** Whether `job` overtakes `other`, because `other` waits for a full key that `job` does not share. */
-export function isPassedBy(state: State, other: Job, job: Job): boolean {
+export function isOvertakenBy(state: State, other: Job, job: Job): boolean {
   const key = other.spec.concurrency?.key;
   return key !== job.spec.concurrency?.key && keyRoom(state, other) === 0;
 }

@@ -9,17 +9,17 @@ import { preferredCount } from "./choose.ts";
 import { runningOf } from "./filters.ts";
 
 /** Room for `count` members on one worker. */
-export interface Berth {
+export interface WorkerShare {
   readonly worker: Worker;
   readonly count: number;
 }
 
-export function sumOf(berths: readonly Berth[]): number {
+export function sumOf(berths: readonly WorkerShare[]): number {
   return berths.reduce((sum, { count }) => sum + count, 0);
 }
 
 /** The room that the workers have now. */
-export function freeBerths(job: Job, workers: readonly Worker[]): Berth[] {
+export function freeBerths(job: Job, workers: readonly Worker[]): WorkerShare[] {
   return workers
     .filter(({ aheadCount }) => aheadCount === 0)
     .map((worker) => ({ worker, count: fitCount(worker, job, membersMax(worker)) }))
@@ -27,7 +27,7 @@ export function freeBerths(job: Job, workers: readonly Worker[]): Berth[] {
 }
 
 /** The room that the workers will have when their tasks have ended. Replicas of services never end. */
-export function fullBerths(state: State, job: Job, workers: readonly Worker[]): Berth[] {
+export function fullBerths(state: State, job: Job, workers: readonly Worker[]): WorkerShare[] {
   return workers
     .map((worker) => {
       const used = state.services.size > 0 ? usedByReplicas(state, worker) : nothing;
@@ -57,9 +57,9 @@ function membersMax({ total }: Worker): number {
 }
 
 /** Returns room for exactly the gang's size, in the order of ranks. The berths must have that much in all. */
-export function chooseBerths(job: Job, all: readonly Berth[]): readonly Berth[] {
+export function chooseBerths(job: Job, all: readonly WorkerShare[]): readonly WorkerShare[] {
   const size = job.tasks.count;
-  const narrow = (berths: readonly Berth[], isGood: (worker: Worker) => boolean) => {
+  const narrow = (berths: readonly WorkerShare[], isGood: (worker: Worker) => boolean) => {
     const good = berths.filter(({ worker }) => isGood(worker));
     return sumOf(good) >= size ? good : berths;
   };
@@ -74,8 +74,8 @@ export function chooseBerths(job: Job, all: readonly Berth[]): readonly Berth[] 
   return inZones.toSorted((a, b) => a.length - b.length)[0] ?? fewest(berths, size);
 }
 
-function zonesOf(berths: readonly Berth[]): Berth[][] {
-  const zones = new Map<string | undefined, Berth[]>();
+function zonesOf(berths: readonly WorkerShare[]): WorkerShare[][] {
+  const zones = new Map<string | undefined, WorkerShare[]>();
   for (const berth of berths) {
     const { zone } = berth.worker.info.labels;
     const others = zones.get(zone);
@@ -86,9 +86,9 @@ function zonesOf(berths: readonly Berth[]): Berth[][] {
 }
 
 /** Takes the largest berths first. The last one is the smallest that is enough, which leaves large gaps whole. */
-function fewest(berths: readonly Berth[], size: number): Berth[] {
+function fewest(berths: readonly WorkerShare[], size: number): WorkerShare[] {
   const sorted = berths.toSorted((a, b) => b.count - a.count || a.worker.number - b.worker.number);
-  const chosen: Berth[] = [];
+  const chosen: WorkerShare[] = [];
   let left = size;
   for (const [i, berth] of sorted.entries()) {
     if (berth.count < left) {

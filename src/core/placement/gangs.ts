@@ -5,10 +5,10 @@ import { present } from "../invariants.ts";
 import { gangOf } from "../gangs/ends.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { shapeOf, type Room } from "./choose.ts";
+import { shapeOf, type PlacementCapacity } from "./choose.ts";
 import { isKept, keyRoom, queueRoom } from "./filters.ts";
 import { roomBesideGang } from "./gang-reservation.ts";
-import { chooseBerths, freeBerths, isAllowed, sumOf, type Berth } from "./gang-room.ts";
+import { chooseBerths, freeBerths, isAllowed, sumOf, type WorkerShare } from "./gang-room.ts";
 import { frontOf, jobsIn } from "../job-line.ts";
 
 /** The host at which other machines reach a worker. It is undefined until the worker's registration is done. */
@@ -17,7 +17,12 @@ export type HostOf = (worker: WorkerNumber) => string | undefined;
 const looksPerMember = 4;
 
 /** Starts the oldest gang of the class that fits, and returns its size, or 0. */
-export function placeGang(turn: Turn, room: Room, own: TaskClass, hostOf?: HostOf): number {
+export function placeGang(
+  turn: Turn,
+  room: PlacementCapacity,
+  own: TaskClass,
+  hostOf?: HostOf,
+): number {
   const { state } = turn;
   const first = frontOf(own.open);
   if (!first || queueRoom(present(state.queues.get(own.queue), "queue")) === 0) return 0;
@@ -60,7 +65,7 @@ function mayStart(state: State, job: Job): boolean {
 function startRound(
   turn: Turn,
   job: Job,
-  berths: readonly Berth[],
+  berths: readonly WorkerShare[],
   hostOf: (worker: Worker) => string | undefined,
 ): void {
   const round = gangOf(job).round + 1;
@@ -80,7 +85,7 @@ function startRound(
 }
 
 /** Host names do not tell, because containers may share one without sharing their loopback. */
-function areOnOneMachine(berths: readonly Berth[]): boolean {
+function areOnOneMachine(berths: readonly WorkerShare[]): boolean {
   const networks = new Set(berths.map(({ worker }) => worker.info.network ?? worker.number));
   return networks.size === 1;
 }

@@ -22,11 +22,11 @@ export interface QueueLine {
   since: number;
 }
 
-/** The queues that have room, each with its classes that pass `isWorthALook` (all of them if it is null). */
+/** The queues that have room, each with its classes that pass `isCandidate` (all of them if it is null). */
 export function queueLines(
   state: State,
   totals: TotalAmounts,
-  isWorthALook: ((own: TaskClass) => boolean) | null,
+  isCandidate: ((own: TaskClass) => boolean) | null,
 ): Heap<QueueLine> {
   const lines: QueueLine[] = [];
   for (const [queue, all] of state.classesOf) {
@@ -35,7 +35,7 @@ export function queueLines(
     let first: TaskClass | undefined;
     let some: TaskClass[] | undefined;
     for (const own of all) {
-      if (isWorthALook !== null && !isWorthALook(own)) continue;
+      if (isCandidate !== null && !isCandidate(own)) continue;
       if (first === undefined) first = own;
       else if (some === undefined) some = [first, own];
       else some.push(own);

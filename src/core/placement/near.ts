@@ -17,13 +17,13 @@ import {
   givesWay,
   inputsAheadMax,
   isTiny,
-  mayGoAhead,
+  mayAssignAhead,
   roomForOneAhead,
 } from "./ahead.ts";
 import { chooseWorker, emptiness, hasRoom, preferredCount, roomAhead, shapeOf } from "./choose.ts";
-import type { Choice, Room } from "./choose.ts";
+import type { Choice, PlacementCapacity } from "./choose.ts";
 import { isEligible, isKept } from "./filters.ts";
-import type { LocalBytes, Nearness } from "./nearness.ts";
+import type { LocalBytes, DataLocality } from "./data-locality.ts";
 import { byTicket, jobsIn } from "../job-line.ts";
 
 interface Task {
@@ -33,14 +33,14 @@ interface Task {
 
 /** The first ready task of a class, and what is needed to place it or one behind it. */
 export interface Head extends Task {
-  readonly room: Room;
-  readonly nearness: Nearness;
+  readonly room: PlacementCapacity;
+  readonly nearness: DataLocality;
   readonly own: TaskClass;
   readonly stuck: readonly TaskClass[];
 }
 
 /** The workers that can take tasks, by number and best first, with how many each can take. */
-type Takers = ReadonlyMap<number, Choice>;
+type EligibleWorkers = ReadonlyMap<number, Choice>;
 
 interface Pair extends Task {
   readonly taker: Choice;
@@ -57,7 +57,7 @@ export function chooseNear(head: Head): (Choice & Task) | undefined {
   const { room, job, own, task, stuck } = head;
   const plain = chooseWorker(room, job, own, task, stuck);
   const isFree = plain !== undefined && hasRoom(plain.worker, job);
-  if (!isFree && (!mayGoAhead(room.state, job) || hasHistory(job, task))) return undefined;
+  if (!isFree && (!mayAssignAhead(room.state, job) || hasHistory(job, task))) return undefined;
   if (!plain && aheadDepth(room.state, job) > 0) return undefined;
   const near = nearTaker(head, isFree ? plain.worker : undefined);
   return near
@@ -168,7 +168,7 @@ function* firstJobs(state: State, { job, own }: Head): Generator<Job> {
   for (const other of jobsIn(own.open, limits.headTasksMax)) {
     const behind = job.ticket > 0 ? other.ticket - job.ticket : other.number - job.number;
     if (!byTicket(job, other) || behind >= passedMax) continue;
-    if (other.data !== null && other.stopping === null && mayGoAhead(state, other)) yield other;
+    if (other.data !== null && other.stopping === null && mayAssignAhead(state, other)) yield other;
   }
 }
 
@@ -179,7 +179,7 @@ const looksPerPair = 50_000;
 function bestPair(
   { room, nearness }: Head,
   tasks: Iterable<Task>,
-  takers: Takers,
+  takers: EligibleWorkers,
   eligible: ReadonlySet<number>,
 ): { pair: Pair; nearer: Set<number> } {
   const nearer = new Set<number>();

@@ -23,16 +23,16 @@ import { assign } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
-import type { Choice, Room } from "./choose.ts";
+import type { Choice, PlacementCapacity } from "./choose.ts";
 import { keeps, keyRoom, queueRoom } from "./filters.ts";
 import { reserveForGang, roomBesideGang } from "./gang-reservation.ts";
 import { placeGang, type HostOf } from "./gangs.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
 import { chooseNear, goesNear } from "./near.ts";
-import { Nearness } from "./nearness.ts";
-import { recallsFor, type Recalled, type Spared } from "./recall.ts";
+import { DataLocality } from "./data-locality.ts";
+import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
 
-export interface PlaceOptions extends Spared {
+export interface PlaceOptions extends ExemptWorkers {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
   readonly tasksMax: number;
   /** Without it, the members of a gang reach each other by host name. */
@@ -97,7 +97,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
     if (stuck.length >= siftAt) {
       // Most remaining classes probably need what is now full. Dropping them in one pass is far cheaper.
       const tried = new Set(stuck);
-      const isLeft = (own: TaskClass) => hasHope(turn, room, own) && isNew(own) && !tried.has(own);
+      const isLeft = (own: TaskClass) => mayPlace(turn, room, own) && isNew(own) && !tried.has(own);
       lines = queueLines(state, totals, isLeft);
       siftAt = stuck.length * 8;
     }
@@ -125,7 +125,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
 }
 
 /** False if the class is certain to get nothing in this call, not even a reservation. */
-function hasHope(turn: Turn, room: Room, own: TaskClass): boolean {
+function mayPlace(turn: Turn, room: PlacementCapacity, own: TaskClass): boolean {
   const job = turn.state.jobs.get(firstOf(own.open));
   if (!job) return false;
   if (job.gang) return true;
@@ -150,8 +150,8 @@ function passedBefore(state: State): TaskClass[] {
   return classes;
 }
 
-interface Step {
-  readonly room: Room;
+interface PlacementRound {
+  readonly room: PlacementCapacity;
   /** Classes before this one that found no room. */
   readonly stuck: readonly TaskClass[];
   readonly most: number;
@@ -160,7 +160,7 @@ interface Step {
 }
 
 /** Assigns one run of the class's tasks to one worker. Returns their number, or 0 if the class is stuck. */
-function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number {
+function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRound): number {
   const { state } = turn;
   const { room } = step;
   let looked = 0;
@@ -180,7 +180,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
     looked++;
     let choice: Choice | undefined;
     if (goesNear(job, first)) {
-      const nearness = (room.nearness ??= new Nearness(state, turn.blobs, room));
+      const nearness = (room.nearness ??= new DataLocality(state, turn.blobs, room));
       const near = chooseNear({ room, nearness, job, task: first, own, stuck: step.stuck });
       if (near) return assignRun(turn, near.job, near.task, near, countFor(near, most, step));
     } else choice = chooseWorker(room, job, own, first, step.stuck);
@@ -197,7 +197,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: Step): number
   return 0;
 }
 
-function countFor(choice: Choice, most: number, step: Step): number {
+function countFor(choice: Choice, most: number, step: PlacementRound): number {
   const fair = choice.ahead ? choice.count : Math.min(choice.count, step.fair);
   return Math.min(most, fair, limits.sliceTasksMax);
 }
@@ -216,7 +216,7 @@ function assignRun(turn: Turn, job: Job, first: number, choice: Choice, count: n
 }
 
 /** A class that is starved by smaller tasks reserves the emptiest worker that is large enough (S4). */
-function reserveIfStarved(turn: Turn, room: Room, own: TaskClass): void {
+function reserveIfStarved(turn: Turn, room: PlacementCapacity, own: TaskClass): void {
   if (!isStarved(turn, own)) return;
   const { state } = turn;
   const job = state.jobs.get(firstOf(own.open));

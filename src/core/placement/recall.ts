@@ -23,7 +23,7 @@ export interface Recall {
 }
 
 /** Workers that are left alone for now. */
-export interface Spared {
+export interface ExemptWorkers {
   /** Workers with an unanswered recall. They get no second one. */
   readonly recalling: ReadonlySet<number>;
   /** Workers that just gave back attempts without being asked. They get no work. */
@@ -44,7 +44,7 @@ const backlogMicrosMin = 20_000;
 export function recallsFor(
   { state, time }: Turn,
   stuck: readonly TaskClass[],
-  { recalling, resting }: Spared,
+  { recalling, resting }: ExemptWorkers,
 ): Recalled {
   const busy = [...state.workers.values()].filter(
     (worker) => worker.aheadCount > 0 && worker.state === "active" && !recalling.has(worker.number),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.fixture.ts";
-import { pastLevel, safetyLevel } from "../masters/feature-level.ts";
+import { pastLevel, appsLevel } from "../masters/feature-level.ts";
 import { outlook } from "../explain/outlook.ts";
 import { FlowCluster, needs } from "../flows/flows.fixture.ts";
 import { openTurn } from "../machine.ts";
@@ -9,7 +9,7 @@ import { emit } from "../turn.ts";
 
 const small = needs({ cpu: 10 });
 
-function limited(slotsMax: number, level = safetyLevel) {
+function limited(slotsMax: number, level = appsLevel) {
   const cluster = new FlowCluster();
   cluster.state.featureLevel = level;
   const worker = cluster.worker("w1", { cpu: 2_000 }, { slotsMax, protocol: 99 });
@@ -50,6 +50,6 @@ test("the limit holds from the moment at which no master would count otherwise",
   const { cluster } = limited(2, pastLevel);
   expect(cluster.letters(cluster.submit({ tasks: 3, spec: small }))).toBe("aaa");
   const turn = openTurn(cluster.state, 1, cluster.time, cluster.state.wall);
-  emit(turn, { kind: "featureLevel", v: 1, level: safetyLevel });
+  emit(turn, { kind: "featureLevel", v: 1, level: appsLevel });
   expect(cluster.letters(cluster.submit({ spec: small }))).toBe("r");
 });

@@ -4,16 +4,16 @@ import type { Takes } from "../../protocol/model/workers.ts";
 import { listed } from "../../protocol/text.ts";
 import type { JobSettings, TaskClass, Worker } from "../state.ts";
 
-type Place = Pick<JobSettings, "queue" | "priority">;
+type QueueAndPriority = Pick<JobSettings, "queue" | "priority">;
 
-export function isTaken(takes: Takes | undefined, place: Place): boolean {
+export function isTaken(takes: Takes | undefined, place: QueueAndPriority): boolean {
   return takes === undefined || notTakenText(takes, place) === undefined;
 }
 
 /** Says why a worker does not take the job, or returns undefined if it does. */
 export function notTakenText(
   takes: Takes | undefined,
-  { queue, priority }: Place,
+  { queue, priority }: QueueAndPriority,
 ): string | undefined {
   const { queues, priorityMin = priority, priorityMax = priority } = takes ?? {};
   if (queues && !queues.includes(queue))
@@ -22,11 +22,11 @@ export function notTakenText(
   return priority > priorityMax ? `does not accept priorities above ${priorityMax}` : undefined;
 }
 
-export function anyIsChoosy(workers: readonly Worker[]): boolean {
+export function anyIsSelective(workers: readonly Worker[]): boolean {
   return workers.some(({ info }) => info.takes !== undefined);
 }
 
 /** Equal for classes that suit the same workers. Among choosy workers, equal needs are not enough for that. */
-export function shapeAmong(isChoosy: boolean, { shape, queue, priority }: TaskClass): string {
-  return isChoosy ? `${priority} ${queue} ${shape}` : shape;
+export function shapeAmong(isSelective: boolean, { shape, queue, priority }: TaskClass): string {
+  return isSelective ? `${priority} ${queue} ${shape}` : shape;
 }

@@ -151,12 +151,12 @@ function changesFor(
   }
   if (!waits || all.some(isLeaving)) return change;
   const { reasons } = explain(state, waits.job, waits.task, state.time);
-  const isInTheWay = (one: Replica) =>
+  const isBlocking = (one: Replica) =>
     one.version !== waits.version &&
     reasons.some(
       ({ rule, workers }) => rule === "free" && workers.includes(one.worker?.info.id ?? ""),
     );
-  if (all.some(isInTheWay)) {
+  if (all.some(isBlocking)) {
     const text = "Stop the old version first. Calls wait while the new one starts.";
     change.push({ text, command: `skein service set ${name} --stop-first` });
   }

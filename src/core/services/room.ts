@@ -70,9 +70,9 @@ function makeRoom(turn: Turn, service: Service, job: Job, open: readonly Worker[
   const found = find(true, false) ?? find(false, true) ?? find(true, true);
   reserve(turn, job, found?.worker.number ?? 0);
   // One old replica makes room at a time, and the next waits until the new one in that room is ready.
-  const isUnderWay = (one: Replica) =>
+  const isInProgress = (one: Replica) =>
     isLeaving(one) || (one.job === job && one.state === "starting");
-  if (found && !all.some(isUnderWay)) {
+  if (found && !all.some(isInProgress)) {
     for (const replica of choose(found.replicas, 1, all)) dismiss(turn, replica);
   }
   if (found) return;

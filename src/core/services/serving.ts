@@ -43,7 +43,7 @@ export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRe
     const before = runningRecord(service, job, task);
     if (before && !takesCalls(before)) continue;
     if (!learnFunctions(turn, service, job, functions)) continue;
-    if (isBusy) proveAnew(turn, service, job);
+    if (isBusy) proveAgain(turn, service, job);
     // A replica that recovers before its replacement is ready may stay.
     const to = said === "sick" && before?.state === "replacing" ? "replacing" : said;
     if (before?.state === to && isSamePlace(before.place, place)) continue;
@@ -54,7 +54,7 @@ export function serving(turn: Turn, { worker, incarnation, replicas }: ServingRe
 }
 
 /** A busy replica may also hang. Its version must not become the current one before that is known (V2). */
-function proveAnew(turn: Turn, { record }: Service, job: Job): void {
+function proveAgain(turn: Turn, { record }: Service, job: Job): void {
   if (record.next !== servesOf(job).version || record.completeSince < 0) return;
   setRecord(turn, { ...record, completeSince: turn.time }, { kind: "noted" });
 }

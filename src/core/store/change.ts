@@ -10,7 +10,7 @@ import type { State } from "../state.ts";
 import { sumOfText } from "../sums.ts";
 import { emit, type Turn } from "../turn.ts";
 import { createStoreList, hashOfKey, isListed } from "./list.ts";
-import type { Keys, Place, StoredObject, StoreEntry, StoreList } from "./list.ts";
+import type { Keys, StoreLocation, StoredObject, StoreEntry, StoreList } from "./list.ts";
 
 export type StoreChange =
   | ({ readonly kind: "stored" } & StoredObject)
@@ -116,7 +116,12 @@ function count(state: State, { place, key, size }: StoredObject, sign: 1 | -1): 
 }
 
 /** A key that is discarded again moves to the end, and its grace restarts. */
-function setTrash(store: StoreList, place: Place, key: string, time: number | undefined): void {
+function setTrash(
+  store: StoreList,
+  place: StoreLocation,
+  key: string,
+  time: number | undefined,
+): void {
   const trash = store.trash[place];
   const sumAt = (at?: number) => (at === undefined ? 0 : sumOfText(`${at} ${place} ${key}`));
   store.sum = (store.sum - sumAt(trash.get(key)) + sumAt(time)) | 0;

@@ -4,10 +4,10 @@
 import type { PayloadHash } from "../../protocol/ids.ts";
 
 export const places = ["database", "bucket"] as const;
-export type Place = (typeof places)[number];
+export type StoreLocation = (typeof places)[number];
 
 export interface StoredObject {
-  readonly place: Place;
+  readonly place: StoreLocation;
   /** `JOURNAL-ID/HASH-RANDOM`. A key is never used twice, so a late delete harms nothing. */
   readonly key: string;
   readonly size: number;
@@ -18,9 +18,9 @@ export interface StoreList {
   bucket: string | null;
   readonly objects: Map<PayloadHash, StoredObject>;
   /** Key → the cluster time at which it was discarded, oldest first. No key returns from here. */
-  readonly trash: Readonly<Record<Place, Map<string, number>>>;
+  readonly trash: Readonly<Record<StoreLocation, Map<string, number>>>;
   /** The size of the objects in each place. */
-  readonly bytes: Record<Place, number>;
+  readonly bytes: Record<StoreLocation, number>;
   /** The sum of the hashes of all objects and of the trash, so that no digest walks through them. */
   sum: number;
 }
@@ -35,7 +35,7 @@ export type StoreEntry = { readonly v: 1 } & (
 );
 
 export interface Keys {
-  readonly place: Place;
+  readonly place: StoreLocation;
   readonly keys: readonly string[];
 }
 

@@ -10,7 +10,7 @@ import type { WorkerRegistered } from "../entry.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import { idleWorker, type State, type Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { checkLevel, safetyLevel } from "../masters/feature-level.ts";
+import { checkLevel, appsLevel } from "../masters/feature-level.ts";
 import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
@@ -48,7 +48,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   const choosy = info.devices
     ? "workers with devices"
     : info.takes && "workers that choose their jobs";
-  const early = choosy && checkLevel(state, safetyLevel, choosy);
+  const early = choosy && checkLevel(state, appsLevel, choosy);
   const refusal = early ?? (manifest && checkManifest(state, info.id, manifest));
   if (refusal) return refusal;
   const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
@@ -79,13 +79,13 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   // An incarnation that was forgotten, or temporarily replaced, continues its own report numbering.
   if ((!known || another) && recorded > 0)
     emit(turn, { kind: "reported", v: 1, worker, n: recorded });
-  const anew = state.workers.get(worker);
+  const registered = state.workers.get(worker);
   // A drain applies to the machine and survives a restart, unless it told the process to exit.
   const { leaving } = request;
-  if (anew && leaving && !isCordoned && !isDraining(anew)) {
-    changeTo(turn, anew, "draining", { deadline: deadlineOf(turn, leaving), exit: true });
-  } else if (anew && isCordoned && !isDraining(anew)) {
-    changeTo(turn, anew, "draining", { deadline: 0, exit: false, reason: known.drainReason });
+  if (registered && leaving && !isCordoned && !isDraining(registered)) {
+    changeTo(turn, registered, "draining", { deadline: deadlineOf(turn, leaving), exit: true });
+  } else if (registered && isCordoned && !isDraining(registered)) {
+    changeTo(turn, registered, "draining", { deadline: 0, exit: false, reason: known.drainReason });
   }
   return { ok: true, worker };
 }
@@ -165,7 +165,7 @@ export function applyWorkerRegistered(
  * active, so it holds only from the level at which every master does. Older workers name no limit.
  */
 export function slotsMaxOf({ featureLevel }: State, { slotsMax }: WorkerInfo): number {
-  return (featureLevel >= safetyLevel ? slotsMax : undefined) ?? Number.MAX_SAFE_INTEGER;
+  return (featureLevel >= appsLevel ? slotsMax : undefined) ?? Number.MAX_SAFE_INTEGER;
 }
 
 /** Adds a timeline note, unless the worker is merely registering with a new leader. */

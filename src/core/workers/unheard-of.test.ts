@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { Cluster } from "../cluster.fixture.ts";
-import { isUnheardOf } from "./unheard-of.ts";
+import { isUnknownToJournal } from "./unheard-of.ts";
 
 const bytes = (task: number, attempt: number) =>
   encodeOutcomes([{ task, attempt, code: 0, micros: 1, logBytes: 0, value: new Uint8Array([49]) }]);
@@ -12,8 +12,8 @@ function running() {
   const worker = cluster.worker("w", { cpu: 2_000 });
   const job = cluster.submit({ tasks: 3 });
   expect(cluster.letters(job)).toBe("aar");
-  const says = (more: Partial<Parameters<typeof isUnheardOf>[1]>, id = "w") =>
-    isUnheardOf(cluster.state, {
+  const says = (more: Partial<Parameters<typeof isUnknownToJournal>[1]>, id = "w") =>
+    isUnknownToJournal(cluster.state, {
       info: { id, incarnation: `${id}-1` },
       held: [],
       recorded: 0,

@@ -22,7 +22,7 @@ interface Registration {
 }
 
 /** Call this before deciding the registration, because later assignments may reuse the same numbers. */
-export function isUnheardOf(
+export function isUnknownToJournal(
   state: State,
   { info, held, recorded, reports }: Registration,
 ): boolean {

@@ -20,7 +20,7 @@ import type { Beat, Table } from "../../protocol/services/gateway-views.ts";
 import { badResponse, callBroken, callTimeout, clientStalled } from "./call-errors.ts";
 import { serviceDown, serviceFull, serviceRemoved } from "./call-errors.ts";
 import type { Call, Replica } from "./call.ts";
-import { candidates, Chooser } from "./choose.ts";
+import { candidates, ReplicaPicker } from "./choose.ts";
 import { isRepeatable } from "./resend.ts";
 import { Service } from "./service.ts";
 import { Directory } from "./table.ts";
@@ -49,7 +49,7 @@ const slowMs = 1_000;
 
 export class Balancer {
   readonly #clock: Clock;
-  readonly #chooser: Chooser;
+  readonly #chooser: ReplicaPicker;
   readonly #onNews: () => void;
   readonly #services = new Map<string, Service>();
   #directory: Directory | undefined;
@@ -58,7 +58,7 @@ export class Balancer {
 
   constructor({ clock, random, onNews }: BalancerOptions) {
     this.#clock = clock;
-    this.#chooser = new Chooser(random);
+    this.#chooser = new ReplicaPicker(random);
     this.#onNews = onNews;
   }
 

@@ -6,7 +6,7 @@ export class Breaker {
   #failures = 0;
   #pauseMs: number = limits.breakerMs;
   #pausedUntil = -Infinity;
-  #isOnTrial = false;
+  #isOnProbation = false;
 
   allows(now: number): boolean {
     return now >= this.#pausedUntil;
@@ -15,15 +15,15 @@ export class Breaker {
   /** A call goes to the replica. After a pause, other calls stay away until this one has shown something. */
   used(now: number): void {
     if (this.#failures < limits.breakerFailuresMax) return;
-    this.#isOnTrial = true;
+    this.#isOnProbation = true;
     this.#pausedUntil = now + this.#pauseMs;
   }
 
   /** Calls that were under way when a pause began fail too, but only a failed trial doubles the pause. */
   failed(now: number): void {
-    if (this.#isOnTrial) this.#pauseMs = Math.min(2 * this.#pauseMs, limits.breakerMaxMs);
+    if (this.#isOnProbation) this.#pauseMs = Math.min(2 * this.#pauseMs, limits.breakerMaxMs);
     else if (++this.#failures !== limits.breakerFailuresMax) return;
-    this.#isOnTrial = false;
+    this.#isOnProbation = false;
     this.#pausedUntil = now + this.#pauseMs;
   }
 
@@ -32,6 +32,6 @@ export class Breaker {
     this.#failures = 0;
     this.#pauseMs = limits.breakerMs;
     this.#pausedUntil = -Infinity;
-    this.#isOnTrial = false;
+    this.#isOnProbation = false;
   }
 }

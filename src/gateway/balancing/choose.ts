@@ -5,7 +5,7 @@ import type { Call, Replica } from "./call.ts";
 
 const states = ["ready", "sick", "silent"] as const;
 
-export class Chooser {
+export class ReplicaPicker {
   readonly #random: () => number;
 
   /** `random` yields [0, 1). */
@@ -19,7 +19,7 @@ export class Chooser {
     if (call.tried.length === 0) {
       // Usually both are fine, and the others need no look.
       const [a, b] = this.#drawTwo(replicas);
-      if (isFine(a, fn, now) && isFine(b, fn, now)) return lighter(a, b, now);
+      if (isHealthy(a, fn, now) && isHealthy(b, fn, now)) return lighter(a, b, now);
     }
     const withRoom = candidates(replicas, fn, now).filter((one) => one.hasRoom(now));
     const [a, b] = this.#drawTwo(awayFromFailures(withRoom, call, now));
@@ -50,7 +50,7 @@ export function candidates(
   return usable;
 }
 
-function isFine(one: Replica | undefined, fn: string | undefined, now: number): one is Replica {
+function isHealthy(one: Replica | undefined, fn: string | undefined, now: number): one is Replica {
   if (one?.listing.entry.state !== "ready") return false;
   return one.hasRoom(now) && one.breaker.allows(now) && one.serves(fn);
 }

@@ -18,7 +18,7 @@ import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdConnection, GrpcStreamOptions } from "./connection.ts";
-import { dialMembers, foreignCluster, hiddenLeader, noLeader, type Dialled } from "./dial.ts";
+import { dialMembers, foreignCluster, hiddenLeader, noLeader, type DialResult } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { credentials, headerOf, methods, opPut, range, statusAnswer } from "./messages.ts";
 import { tokenAnswer, txn, valueIs, type Header, type Status } from "./messages.ts";
@@ -36,7 +36,7 @@ export interface EtcdCallOptions {
   readonly linear?: "read" | "write";
 }
 
-interface Ask {
+interface PendingRequest {
   readonly method: string;
   readonly message: Uint8Array;
   readonly end: number;
@@ -57,7 +57,7 @@ export class EtcdClient {
   #connection: EtcdConnection | undefined;
   /** Dropped connections that still have calls in flight. */
   readonly #retired = new Set<EtcdConnection>();
-  #dialling: Promise<Dialled> | undefined;
+  #dialling: Promise<DialResult> | undefined;
   /** The cluster id in the first response. All later responses must match it. */
   #clusterId: string | undefined;
   #revision = 0;
@@ -79,7 +79,7 @@ export class EtcdClient {
   }
 
   /** Dials every endpoint once and waits for all of them: for the preflight. */
-  survey(): Promise<Dialled> {
+  survey(): Promise<DialResult> {
     return this.#dial(true);
   }
 
@@ -162,7 +162,7 @@ export class EtcdClient {
     for (const connection of this.#retired) connection.destroy(reason);
   }
 
-  async #ask(connection: EtcdConnection, ask: Ask): Promise<Buffer> {
+  async #ask(connection: EtcdConnection, ask: PendingRequest): Promise<Buffer> {
     try {
       return await this.#askLoggedIn(connection, ask);
     } catch (error) {
@@ -171,7 +171,10 @@ export class EtcdClient {
     }
   }
 
-  async #askLoggedIn(connection: EtcdConnection, { method, message, end }: Ask): Promise<Buffer> {
+  async #askLoggedIn(
+    connection: EtcdConnection,
+    { method, message, end }: PendingRequest,
+  ): Promise<Buffer> {
     for (let tries = 1; ; tries++) {
       try {
         const token = await this.#tokenFor(connection, end);
@@ -260,7 +263,7 @@ export class EtcdClient {
   }
 
   /** Concurrent callers share one dial. */
-  #dial(all: boolean): Promise<Dialled> {
+  #dial(all: boolean): Promise<DialResult> {
     const { endpoints, tls } = this.place;
     const [clock, clusterId] = [this.#clock, this.#clusterId];
     const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
@@ -276,7 +279,7 @@ export class EtcdClient {
     return this.#dialling;
   }
 
-  #adopt(dialled: Dialled): Dialled {
+  #adopt(dialled: DialResult): DialResult {
     const { connection, status } = dialled;
     if (this.#stopped) {
       connection.destroy(this.#stopped);

@@ -37,7 +37,7 @@ export interface Trouble {
   readonly error: Error;
 }
 
-export interface Dialled extends Answered {
+export interface DialResult extends Answered {
   /** All members that had responded so far, including the chosen one. */
   readonly answered: readonly Answered[];
   readonly troubles: readonly Trouble[];
@@ -47,7 +47,7 @@ const patienceMs = 150;
 const againMs = 50;
 
 /** Rejects with `EngineUnavailable` if no endpoint has a leader, and with a halt if cluster ids differ. */
-export async function dialMembers(options: DialOptions): Promise<Dialled> {
+export async function dialMembers(options: DialOptions): Promise<DialResult> {
   const search = new Search(options);
   try {
     const chosen = await search.run();
@@ -71,7 +71,7 @@ class Search {
     this.#connections = endpoints.map((endpoint) => new EtcdConnection({ endpoint, tls, clock }));
   }
 
-  async run(): Promise<Dialled> {
+  async run(): Promise<DialResult> {
     const { all = false } = this.#options;
     let first: (() => void) | undefined;
     let leader: (() => void) | undefined;

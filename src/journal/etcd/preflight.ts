@@ -6,7 +6,7 @@ import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdClient } from "./client.ts";
 import { NotGrpc } from "./connection.ts";
-import { hiddenLeader, type Dialled, type Trouble } from "./dial.ts";
+import { hiddenLeader, type DialResult, type Trouble } from "./dial.ts";
 import { EtcdRefusal } from "./errors.ts";
 import { membersAnswer, methods, opPut, range, txn, valueIs } from "./messages.ts";
 import { readMetrics } from "./metrics.ts";
@@ -225,7 +225,7 @@ async function countMembers(client: EtcdClient): Promise<number> {
 }
 
 /** Returns the quota, if known. Halts if this user cannot read etcd's usage. */
-async function findQuota(client: EtcdClient, { status, connection }: Dialled) {
+async function findQuota(client: EtcdClient, { status, connection }: DialResult) {
   if (status.quota > 0) return status.quota;
   const isHidden = status.leader === hiddenLeader;
   const metrics = await readMetrics(connection.endpoint, client.place).catch((error: unknown) => {

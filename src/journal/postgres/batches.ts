@@ -51,14 +51,14 @@ export async function passBarrier(database: Database, { index, hash }: Head): Pr
   return rows.length > 0;
 }
 
-export interface Ends extends Head {
+export interface JournalBounds extends Head {
   readonly trimmed: number;
 }
 
 /** Returns undefined if the table is empty. */
-export async function selectEnds(database: Database): Promise<Ends | undefined> {
+export async function selectEnds(database: Database): Promise<JournalBounds | undefined> {
   const { schema } = database;
-  const [ends] = await database.read<Ends>(sql`
+  const [ends] = await database.read<JournalBounds>(sql`
     select index, term, hash, batch_id as "batchId", (select trimmed from ${schema}.cluster)
     from ${schema}.batches order by index desc limit 1`);
   return ends;

@@ -33,10 +33,10 @@ export function ageAmong(ages: readonly number[], age: number): number {
 }
 
 /** Returns the time for an age, in seconds. */
-export type Dating = (age: number) => number;
+export type MtimeOfAge = (age: number) => number;
 
 /** Some tools compare only whole seconds, so that is the usual step. */
-export function backFromNow(stepSeconds = 1): Dating {
+export function backFromNow(stepSeconds = 1): MtimeOfAge {
   // The clock of files is up to a tick behind, and a file that is written next must be newer.
   const now = Date.now() / 1_000 - 0.02;
   return (age) => now - age * stepSeconds;
@@ -48,7 +48,7 @@ export const shortStepSeconds = 0.000_1;
 /** Sets the times of paths, and follows no link. */
 export async function setAges(
   aged: Iterable<readonly [path: string, age: number]>,
-  dating: Dating,
+  dating: MtimeOfAge,
 ): Promise<void> {
   let count = 0;
   for (const [path, age] of aged) {

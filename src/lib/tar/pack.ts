@@ -49,7 +49,7 @@ export interface Listing {
   readonly sockets: readonly string[];
 }
 
-interface Listed {
+interface PackEntry {
   readonly type: string;
   readonly path: string;
   readonly mode: number;
@@ -99,7 +99,7 @@ async function* entriesOf(folder: string, options: PackOptions): AsyncGenerator<
 }
 
 async function list(root: string, folder: string, { skip, skipFolder }: PackOptions) {
-  const entries: Listed[] = [];
+  const entries: PackEntry[] = [];
   const sockets: string[] = [];
   const stack = childrenOf(root, "");
   for (let path = stack.pop(); path !== undefined; path = stack.pop()) {

@@ -8,7 +8,7 @@ import { close, open, writeFile } from "node:fs";
 import { mkdir, symlink } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { backFromNow, type Dating, setAges } from "./ages.ts";
+import { backFromNow, type MtimeOfAge, setAges } from "./ages.ts";
 import {
   entryType,
   keptMode,
@@ -23,7 +23,7 @@ import { repackHint, TarReader } from "./reader.ts";
 export interface UnpackOptions {
   /** Creates the files without permission to write. */
   readonly readOnly?: boolean;
-  readonly dating?: Dating | undefined;
+  readonly dating?: MtimeOfAge | undefined;
 }
 
 /** The longest name that common file systems take. */
@@ -122,7 +122,7 @@ class TreeWriter {
   }
 
   /** Nothing is dated in the future, whatever the archive says. */
-  setTimes(dating: Dating): Promise<void> {
+  setTimes(dating: MtimeOfAge): Promise<void> {
     let least = 0;
     for (const age of this.#ages.values()) least = Math.min(least, age);
     return setAges(this.#ages, (age) => dating(age - least));

@@ -23,7 +23,7 @@ interface Ports extends BearersPorts {
   readonly retentionClock: Pick<Clock, "wall">;
 }
 
-export class Bearers {
+export class TokenAuthenticator {
   readonly #ports: Ports;
   /** The records that are known to be durable. The core replaces a record whenever it changes. */
   readonly #durable = new WeakMap<Token, Bearer>();

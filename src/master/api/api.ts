@@ -13,7 +13,7 @@ import type { RequestListener, Server } from "node:http";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SkeinError, type Problem } from "../../protocol/errors.ts";
 import { noRouteText } from "../../protocol/old-messages.ts";
-import { Bearers } from "../access/bearers.ts";
+import { TokenAuthenticator } from "../access/bearers.ts";
 import { JournalEnd } from "../access/journal-end.ts";
 import { Passes } from "../access/passes.ts";
 import type { Master } from "../wiring/parts.ts";
@@ -75,7 +75,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   const login = new Login({ token, clock, addresses: () => master.identity.addresses });
   const others = () => otherOrigins(master);
   const journalEnd = new JournalEnd(master, clock);
-  const bearers = new Bearers({ loop, clock, journalEnd, retentionClock });
+  const bearers = new TokenAuthenticator({ loop, clock, journalEnd, retentionClock });
   const owners = { held: master.troubles.held, hasOutbox: master.journal.engine === "postgres" };
   const passes = new Passes(token, { loop, clock, journalEnd, ...owners });
   const { allowedHosts } = settings;
@@ -146,7 +146,7 @@ function otherOrigins({ loop, identity }: Master): readonly string[] {
   );
 }
 
-interface Front {
+interface RequestHooks {
   readonly forwarder: Forwarder;
   readonly checkOrigin: OriginCheck;
   readonly checkAuth: AuthCheck;
@@ -158,7 +158,7 @@ interface Front {
 
 /** Checks Host and Origin, and serves the paths that need no token. Returns true if it responded. */
 function answerBeforeAuth(
-  { forwarder, checkOrigin, answerProbe, login, download, dashboard }: Front,
+  { forwarder, checkOrigin, answerProbe, login, download, dashboard }: RequestHooks,
   newId: () => string,
   ...[request, response]: Parameters<RequestListener>
 ): boolean {
@@ -179,7 +179,7 @@ function answerBeforeAuth(
   return dashboard.serve(request, response) || login.serve(request, response, newId);
 }
 
-function createApp(master: Master, front: Front, newId: () => string): FastifyInstance {
+function createApp(master: Master, front: RequestHooks, newId: () => string): FastifyInstance {
   const app = fastify({
     serverFactory: (handle) => {
       let ready = false;

@@ -10,7 +10,7 @@ import { endReasons } from "../../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "../storage/archive/archive.ts";
 import { factsOf } from "../storage/archive/job-json.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
-import type { Hub } from "./hub.ts";
+import type { OutcomeHub } from "./hub.ts";
 
 export interface FedBatch {
   readonly index: number;
@@ -115,14 +115,14 @@ function workerId(state: State, number: number): string {
 }
 
 /** Call this before orders are sent, because they may bring results of the same batch. */
-export function keepOutcomes({ index, effects }: FedBatch, hub: Hub): void {
+export function keepOutcomes({ index, effects }: FedBatch, hub: OutcomeHub): void {
   effects.forEach((effect, n) => {
     if (effect.kind === "outcomes") hub.keep(effect.job, { index, n }, effect.block);
   });
 }
 
 /** Notifies followers. Call this after `feedArchive`, so that they find the batch in the archive. */
-export function notifyHub(state: State, batch: FedBatch, hub: Hub): void {
+export function notifyHub(state: State, batch: FedBatch, hub: OutcomeHub): void {
   hub.batch(batch.effects);
   for (const [n, effect] of batch.effects.entries()) {
     if (effect.kind === "outcomes") hub.block(effect.job, { index: batch.index, n }, effect.block);

@@ -34,7 +34,7 @@ const recentBlockBytesMax = 2 * limits.inlineBytesMax;
 const recentBytesMax = 2 * 1024 * 1024;
 const bytesPerBlock = 400;
 
-export class Hub {
+export class OutcomeHub {
   readonly #watchers = new Set<HubWatcher>();
   readonly #listeners = new Map<JobNumber, Set<HubListener>>();
   /** Two generations. Dropping the older one at once is cheaper than dropping job by job. */

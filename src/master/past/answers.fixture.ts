@@ -1,12 +1,12 @@
 // A process of the past for tests. The batch that it is asked for tells it how to behave.
 
 import { getPriority } from "node:os";
-import type { Asked } from "./questions.ts";
+import type { PastQuery } from "./questions.ts";
 
 export const behaviours = { answer: 1, hang: 2, die: 3, refuse: 4 };
 
 if (process.argv[1]?.includes("answers.fixture")) {
-  process.on("message", ({ input, present }: Asked<"moment">) => {
+  process.on("message", ({ input, present }: PastQuery<"moment">) => {
     const index = "index" in input ? input.index : 0;
     if (index === behaviours.die) process.kill(process.pid, "SIGKILL");
     if (index === behaviours.refuse) {

@@ -14,7 +14,7 @@ export interface SpanQuestion {
 }
 
 /** How the attempts of one task ended on one worker. */
-export interface Ends {
+export interface AttemptCounts {
   readonly task: string;
   readonly worker: string;
   ended: number;
@@ -85,7 +85,7 @@ export interface SpanFacts {
   /** Failures of the suspects, and those that were not the task's own. */
   readonly blamed: Failures;
   readonly others: Failures;
-  readonly ends: readonly Ends[];
+  readonly ends: readonly AttemptCounts[];
   readonly newCode: readonly NewCode[];
   readonly newVersions: readonly NewVersion[];
 }

@@ -10,8 +10,8 @@ import { decodeEntries } from "../deciding/state-machine/codec.ts";
 import { HistoryFiles } from "./history-files.ts";
 import { firstAfter, outOfReach, type Sources } from "./out-of-reach.ts";
 import type { PastOwner, Present } from "./questions.ts";
-import { Rebuilder, type BatchVisitor, type Held, type Machine } from "./rebuilder.ts";
-import { Starts } from "./starts.ts";
+import { Rebuilder, type BatchVisitor, type RebuiltState, type Machine } from "./rebuilder.ts";
+import { ReplayBases } from "./starts.ts";
 
 export interface Moment {
   readonly state: State;
@@ -45,7 +45,7 @@ export class Moments {
   constructor(owner: PastOwner, machine = thisMachine) {
     this.#owner = owner;
     this.#files = new HistoryFiles(owner);
-    this.#sources = { master: owner.master, files: this.#files, starts: new Starts(owner) };
+    this.#sources = { master: owner.master, files: this.#files, starts: new ReplayBases(owner) };
     this.#rebuilder = new Rebuilder(this.#sources, machine);
   }
 
@@ -111,7 +111,7 @@ export class Moments {
     throw await outOfReach(this.#sources, index + 1);
   }
 
-  async #momentOf({ state, witness }: Held, when: When): Promise<Moment> {
+  async #momentOf({ state, witness }: RebuiltState, when: When): Promise<Moment> {
     const present = this.#present;
     const wall =
       "wall" in when ? Math.max(state.wall, Math.min(when.wall, present.wall)) : state.wall;

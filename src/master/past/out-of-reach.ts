@@ -3,12 +3,12 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import type { HistoryPoint } from "../storage/history/reach.ts";
 import type { HistoryFiles } from "./history-files.ts";
-import type { Starts } from "./starts.ts";
+import type { ReplayBases } from "./starts.ts";
 
 export interface Sources {
   readonly master: string;
   readonly files: HistoryFiles;
-  readonly starts: Starts;
+  readonly starts: ReplayBases;
 }
 
 const elsewhere = "query another master with --url";

@@ -14,7 +14,14 @@ import type { Log } from "../../lib/log.ts";
 import { runnableFile } from "../../lib/thread.ts";
 import { fromProblem, SkeinError } from "../../protocol/errors.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
-import type { Asked, PastOwner, Present, QuestionName, Questions, Replied } from "./questions.ts";
+import type {
+  PastQuery,
+  PastOwner,
+  Present,
+  QuestionName,
+  Questions,
+  Replied,
+} from "./questions.ts";
 
 export interface PastClientOptions {
   readonly owner: PastOwner;
@@ -111,7 +118,7 @@ export class PastClient {
     return now;
   }
 
-  #send(asked: Asked, signal: AbortSignal | undefined): Promise<unknown> {
+  #send(asked: PastQuery, signal: AbortSignal | undefined): Promise<unknown> {
     if (this.#isStopped) throw this.#ended();
     const child = (this.#child ??= this.#start());
     return new Promise((resolve, reject) => {

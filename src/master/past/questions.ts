@@ -39,7 +39,7 @@ export interface Present {
   readonly isCurrent: boolean;
 }
 
-export interface Asked<Name extends QuestionName = QuestionName> {
+export interface PastQuery<Name extends QuestionName = QuestionName> {
   readonly owner: PastOwner;
   readonly present: Present;
   readonly name: Name;

@@ -23,7 +23,7 @@ export interface BatchVisitor {
   batch?(state: State, batch: StoredBatch, effects: readonly Effect[]): void;
 }
 
-export interface Held {
+export interface RebuiltState {
   readonly state: State;
   readonly witness: DigestWitness;
   /** The hash of the state's last batch, if the history has that batch. */
@@ -47,7 +47,7 @@ const pauseShare = 0.75;
 export class Rebuilder {
   readonly #sources: Sources;
   readonly #machine: Machine;
-  #held: Held | undefined;
+  #held: RebuiltState | undefined;
   #freeBytes = Infinity;
   #pauseAt = Infinity;
 
@@ -67,7 +67,7 @@ export class Rebuilder {
     this.#held = undefined;
   }
 
-  async rebuild(index: number): Promise<Held> {
+  async rebuild(index: number): Promise<RebuiltState> {
     // Each round that fails has found a file or a batch to be unusable, which the next round avoids.
     for (;;) {
       const held = await this.#startFor(index);
@@ -78,7 +78,7 @@ export class Rebuilder {
   }
 
   /** Continues from the state that `rebuild` has just returned, and shows the visitor every batch. */
-  async advance(held: Held, index: number, visitor: BatchVisitor): Promise<void> {
+  async advance(held: RebuiltState, index: number, visitor: BatchVisitor): Promise<void> {
     const { files } = this.#sources;
     if (files.reach(held.state.index) >= index) await this.#apply(held, index, visitor);
     if (held.state.index === index) return;
@@ -86,7 +86,7 @@ export class Rebuilder {
   }
 
   /** Undefined if the best start has turned out to be unusable. */
-  async #startFor(index: number): Promise<Held | undefined> {
+  async #startFor(index: number): Promise<RebuiltState | undefined> {
     const { files, starts } = this.#sources;
     // A snapshot without its own batch is no moment: after a restore, the cluster never had that state.
     const leads = (from: number) => from <= index && files.reach(from) >= index && files.has(index);
@@ -101,7 +101,7 @@ export class Rebuilder {
     return this.#load(start);
   }
 
-  async #load(start: Start): Promise<Held | undefined> {
+  async #load(start: Start): Promise<RebuiltState | undefined> {
     const { files, starts } = this.#sources;
     this.#checkMemory(start.size * loadFactor);
     const state = await starts.load(start);
@@ -117,7 +117,11 @@ export class Rebuilder {
   }
 
   /** Applies batches up to `index`, or up to the first that is missing or does not fit. */
-  async #apply(held: Held, index: number, visitor: BatchVisitor | undefined): Promise<void> {
+  async #apply(
+    held: RebuiltState,
+    index: number,
+    visitor: BatchVisitor | undefined,
+  ): Promise<void> {
     const { files } = this.#sources;
     const { state } = held;
     const from = state.index;
@@ -136,7 +140,11 @@ export class Rebuilder {
   }
 
   /** Returns false at a batch that does not continue the state. */
-  #applyRun(held: Held, run: Iterable<StoredBatch>, visitor: BatchVisitor | undefined): boolean {
+  #applyRun(
+    held: RebuiltState,
+    run: Iterable<StoredBatch>,
+    visitor: BatchVisitor | undefined,
+  ): boolean {
     const { state, witness } = held;
     for (const batch of run) {
       const isNext = batch.index === state.index + 1 && batch.journalId === state.journalId;

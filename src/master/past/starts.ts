@@ -20,7 +20,7 @@ export interface Start {
 
 const empty: Start = { kind: "empty", file: "", index: 0, size: 0 };
 
-export class Starts {
+export class ReplayBases {
   readonly #owner: PastOwner;
   readonly #unusable = new Set<string>();
   #all: readonly Start[] | undefined;

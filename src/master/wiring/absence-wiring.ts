@@ -1,7 +1,7 @@
 // Connects the part that forgets masters and workers that are away.
 
 import { systemClock } from "../../lib/clock.ts";
-import { Absences } from "../masters/leading/absences.ts";
+import { AbsentMasters } from "../masters/leading/absences.ts";
 import type { Master, Stores } from "./parts.ts";
 
 interface Wiring extends Pick<Master, "loop" | "identity"> {
@@ -9,9 +9,9 @@ interface Wiring extends Pick<Master, "loop" | "identity"> {
   readonly parts: () => Master;
 }
 
-export function wireAbsences({ loop, identity, stores, parts }: Wiring): Absences {
+export function wireAbsences({ loop, identity, stores, parts }: Wiring): AbsentMasters {
   const excuseOf = (id: string) => parts().troubles.evidence.excuseOf(id);
-  return new Absences({
+  return new AbsentMasters({
     clock: systemClock,
     loop,
     own: identity.id,

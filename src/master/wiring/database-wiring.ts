@@ -8,7 +8,7 @@ import { measureTables } from "../../journal/postgres/usage.ts";
 import { systemClock as clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import { freshLeader } from "../masters/leading/known-leader.ts";
-import { DatabaseRoom } from "../storage/disk/database-room.ts";
+import { DatabaseQuota } from "../storage/disk/database-quota.ts";
 import { DatabaseLogs } from "../storage/logs/database-logs.ts";
 import type { Master, Stores } from "./parts.ts";
 
@@ -27,7 +27,7 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
     return undefined;
   }
   const shared = { clock, log, leads: () => loop.leads };
-  const room = new DatabaseRoom({
+  const room = new DatabaseQuota({
     ...shared,
     bytesMax: stores.databaseBytesMax ?? limits.databaseBytesMax,
     measure: () => measureTables(database),

@@ -12,7 +12,7 @@ import type { Planner } from "../controllers/schedules/planner.ts";
 import type { Services } from "../controllers/services/services.ts";
 import type { Blobs } from "../data/blobs/blobs.ts";
 import type { Relay } from "../data/relay/relay.ts";
-import type { Hub } from "../deciding/hub.ts";
+import type { OutcomeHub } from "../deciding/hub.ts";
 import type { Loop } from "../deciding/loop/loop.ts";
 import type { JournalTail } from "../deciding/loop/tail.ts";
 import type { PeerFiles } from "../deciding/recovery/peer-files.ts";
@@ -21,7 +21,7 @@ import type { Metrics } from "../health/metrics/metrics.ts";
 import type { Series } from "../health/metrics/series.ts";
 import type { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import type { Troubles } from "../health/troubles/troubles.ts";
-import type { Absences } from "../masters/leading/absences.ts";
+import type { AbsentMasters } from "../masters/leading/absences.ts";
 import type { KeyWatch } from "../masters/leading/key-watch.ts";
 import type { Leadership } from "../masters/leading/leadership.ts";
 import type { StoppedWriters } from "../masters/leading/stopped-writer.ts";
@@ -31,7 +31,7 @@ import type { PastClient } from "../past/past-client.ts";
 import type { Archive } from "../storage/archive/archive.ts";
 import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
 import type { Downloads } from "../storage/checkpoints/downloads.ts";
-import type { DatabaseRoom } from "../storage/disk/database-room.ts";
+import type { DatabaseQuota } from "../storage/disk/database-quota.ts";
 import type { ClusterKey } from "../storage/disk/key-files.ts";
 import type { Usage } from "../storage/disk/usage-watch.ts";
 import type { History } from "../storage/history/history.ts";
@@ -87,7 +87,7 @@ export interface Master {
   /** The logs that workers have pushed, to this master or to another. */
   readonly keptLogs: KeptLogs;
   /** Only on PostgreSQL. */
-  readonly database?: { readonly room: DatabaseRoom; readonly logs: DatabaseLogs } | undefined;
+  readonly database?: { readonly room: DatabaseQuota; readonly logs: DatabaseLogs } | undefined;
   readonly databaseBytesMax?: number | undefined;
 
   // Deciding
@@ -96,7 +96,7 @@ export interface Master {
   /** Reads new batches from the journal. */
   readonly tail: JournalTail;
   /** Tells waiting requests and streams what is new. */
-  readonly hub: Hub;
+  readonly hub: OutcomeHub;
 
   // Other masters
   /** Decides when this master campaigns, and when it hands over. */
@@ -104,7 +104,7 @@ export interface Master {
   /** Only on SQLite, where a stopped process can hold the journal's lock. */
   readonly stoppedWriters: StoppedWriters | undefined;
   /** Forgets the masters that have been away for long. */
-  readonly absences: Absences;
+  readonly absences: AbsentMasters;
   /** Only in a cluster that has a key. Set before the master serves. */
   keyWatch?: KeyWatch;
   readonly peers: Peers;

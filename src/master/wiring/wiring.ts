@@ -31,7 +31,7 @@ import { Blobs } from "../data/blobs/blobs.ts";
 import { ping } from "../data/blobs/ping.ts";
 import { probePort, type ProbePorts } from "../data/blobs/port-probe.ts";
 import { Relay } from "../data/relay/relay.ts";
-import { Hub } from "../deciding/hub.ts";
+import { OutcomeHub } from "../deciding/hub.ts";
 import { admit } from "../deciding/loop/admission.ts";
 import { headTerm, journalPorts } from "../deciding/loop/journal-ports.ts";
 import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
@@ -46,7 +46,7 @@ import { Series } from "../health/metrics/series.ts";
 import { WorkerEnds } from "../health/troubles/worker-ends.ts";
 import { watchedProblems } from "../health/troubles/cluster-problems.ts";
 import { watchTroubles, type Troubles } from "../health/troubles/troubles.ts";
-import { Disputes } from "../masters/leading/disputes.ts";
+import { DigestDisputes } from "../masters/leading/disputes.ts";
 import { handOverIfCutOff } from "../masters/leading/hand-over.ts";
 import { Leadership } from "../masters/leading/leadership.ts";
 import { StoppedWriters } from "../masters/leading/stopped-writer.ts";
@@ -137,7 +137,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Deciding
     loop,
     tail: wireTail(wiring),
-    hub: new Hub(),
+    hub: new OutcomeHub(),
     // Other masters
     leadership: wireLeadership(wiring),
     stoppedWriters: wireStoppedWriters(wiring),
@@ -368,7 +368,7 @@ function lookNow({ tail }: Master, done: (answered: boolean) => void): void {
 
 function wirePeers(wiring: Wiring): Peers {
   const { stores, loop, log, identity, version, nearest, halt, parts } = wiring;
-  const disputes = new Disputes({
+  const disputes = new DigestDisputes({
     log,
     halt,
     loop: () => loop,

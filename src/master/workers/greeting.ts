@@ -24,7 +24,7 @@ export function checkHello(hello: WorkerHello, journalId: string): MasterRefuse 
   return undefined;
 }
 
-export interface Greeter {
+export interface GreetingContext {
   readonly identity: MasterIdentity;
   readonly version: string;
   readonly journalId: string;
@@ -35,7 +35,7 @@ export interface Greeter {
   readonly disposable?: boolean;
 }
 
-export function welcome(hello: WorkerHello, greeter: Greeter): MasterWelcome {
+export function welcome(hello: WorkerHello, greeter: GreetingContext): MasterWelcome {
   const { identity, version, journalId, masters, lostAfterMs = limits.lostAfterMs } = greeter;
   return {
     kind: "welcome",

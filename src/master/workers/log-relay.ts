@@ -20,14 +20,14 @@ export interface LogListener {
   readonly onEnd: (problem?: string, away?: boolean) => void;
 }
 
-interface Following {
+interface LogSubscription {
   readonly worker: number;
   readonly listener: LogListener;
 }
 
 export class LogRelay {
   #next = 1;
-  readonly #following = new Map<number, Following>();
+  readonly #following = new Map<number, LogSubscription>();
   readonly #send: (worker: number, message: MasterMessage) => boolean;
 
   constructor(send: (worker: number, message: MasterMessage) => boolean) {

@@ -28,7 +28,7 @@ function workersOf(job: Job): number[] {
   return workers;
 }
 
-export interface Whereabouts {
+export interface WorkerAddresses {
   /** The host:port that the worker's session comes from. */
   readonly remote: string;
   /** The URL at which the worker's port has answered. It follows `--advertise`. */
@@ -38,7 +38,7 @@ export interface Whereabouts {
 }
 
 /** The host at which other machines reach a worker. An IPv6 address has no brackets. */
-export function reachableHost({ remote, probed, ownHost }: Whereabouts): string {
+export function reachableHost({ remote, probed, ownHost }: WorkerAddresses): string {
   const from = bare(remote.replace(/:\d+$/, ""));
   const host = probed === undefined ? from : bare(new URL(probed).hostname);
   return isLoopback(host) ? bare(ownHost ?? host) : host;

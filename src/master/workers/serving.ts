@@ -33,16 +33,16 @@ type ServingPorts = Pick<SessionsPorts, "clock" | "log" | "probe" | "workAt"> & 
   readonly loop: Pick<SessionsPorts["loop"], "peek" | "request">;
 };
 
-type Way = Omit<ReplicaPlace, "local">;
-const noWay: Way = { via: "", pin: "" };
+type ReplicaRoute = Omit<ReplicaPlace, "local">;
+const noWay: ReplicaRoute = { via: "", pin: "" };
 
 /** What one registration of a worker has said. */
-interface Said {
+interface ServingReport {
   replicas: WorkerServing["replicas"];
   /** The port as JSON, to notice a change. */
   port: string;
   /** Undefined while the port is being checked. */
-  way: Way | undefined;
+  way: ReplicaRoute | undefined;
   /** What the core has heard, as JSON by `replicaId`. */
   passed: Map<string, string>;
   /** By `replicaId`: the time until which a replica whose checks get no answer counts as busy. */
@@ -53,7 +53,7 @@ interface Said {
 export class ServingReplicas {
   readonly #ports: ServingPorts;
   readonly #isBound: (session: WorkerSession) => boolean;
-  readonly #said = new WeakMap<WorkerSession, Said>();
+  readonly #said = new WeakMap<WorkerSession, ServingReport>();
   /** By worker: its replicas that listen beyond loopback. */
   readonly #exposed = new Map<number, readonly ServingReplica[]>();
   /** By `replicaKey`, the oldest figure first. */
@@ -79,7 +79,7 @@ export class ServingReplicas {
       before.replicas = replicas;
       return this.#pass(session, before);
     }
-    const said: Said = {
+    const said: ServingReport = {
       replicas,
       port: portText,
       way: undefined,
@@ -92,11 +92,11 @@ export class ServingReplicas {
     this.#probe(session, said, port, againMs.first);
   }
 
-  #isCurrent(session: WorkerSession, said: Said): boolean {
+  #isCurrent(session: WorkerSession, said: ServingReport): boolean {
     return this.#said.get(session) === said && this.#isBound(session);
   }
 
-  #probe(session: WorkerSession, said: Said, offer: WorkerPort, waitMs: number): void {
+  #probe(session: WorkerSession, said: ServingReport, offer: WorkerPort, waitMs: number): void {
     if (!this.#isCurrent(session, said)) return;
     const { clock, log, probe } = this.#ports;
     const { incarnation, connection, hello } = session;
@@ -115,12 +115,12 @@ export class ServingReplicas {
     });
   }
 
-  #found(session: WorkerSession, said: Said, way: Way): void {
+  #found(session: WorkerSession, said: ServingReport, way: ReplicaRoute): void {
     said.way = way;
     this.#pass(session, said);
   }
 
-  #pass(session: WorkerSession, said: Said): void {
+  #pass(session: WorkerSession, said: ServingReport): void {
     const { way, passed: before } = said;
     if (!way || !this.#isCurrent(session, said)) return;
     const { loop, clock } = this.#ports;
@@ -147,7 +147,7 @@ export class ServingReplicas {
     }
   }
 
-  #findBusy(session: WorkerSession, said: Said): void {
+  #findBusy(session: WorkerSession, said: ServingReport): void {
     const { loop, clock, workAt } = this.#ports;
     const before = said.busy;
     const now = clock.now();
@@ -197,7 +197,7 @@ export class ServingReplicas {
 }
 
 /** A new leader that cannot reach a worker's port must not take the way from gateways that can. */
-function wayBefore(state: State, { job, task, attempt }: ReplicaAttempt): Way | undefined {
+function wayBefore(state: State, { job, task, attempt }: ReplicaAttempt): ReplicaRoute | undefined {
   const service = state.services.get(state.jobs.get(job)?.spec.serves?.service ?? "");
   const record = service?.replicas.get(replicaKey(job, task));
   if (record?.attempt !== attempt || !record.place) return undefined;

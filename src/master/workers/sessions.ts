@@ -26,7 +26,7 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
-import { Clones } from "./clones.ts";
+import { DuplicateWorkers } from "./duplicate-workers.ts";
 import { Conditions, lendWaitingResults } from "./conditions.ts";
 import { addressesOf, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
@@ -35,7 +35,7 @@ import { orderMessages, type AssignedRange } from "./orders.ts";
 import { Recalls } from "./recalls.ts";
 import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
-import { Strangers } from "./strangers.ts";
+import { WorkersAhead } from "./workers-ahead.ts";
 import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
 import { verdictMessages, withData } from "./verdict.ts";
 import { journalBytes, reportRequest } from "./report-request.ts";
@@ -46,8 +46,8 @@ export class WorkerSessions {
   readonly #bound = new Map<number, WorkerSession>();
   readonly #liveness: WorkerLiveness;
   readonly recalls: Recalls;
-  readonly #strangers: Strangers;
-  readonly #clones: Clones;
+  readonly #strangers: WorkersAhead;
+  readonly #clones: DuplicateWorkers;
   readonly conditions: Conditions;
   readonly lostAfterMs: number;
   readonly serving: ServingReplicas;
@@ -58,8 +58,8 @@ export class WorkerSessions {
     this.#ports = ports;
     this.lostAfterMs = ports.lostAfterMs ?? limits.lostAfterMs;
     this.recalls = new Recalls(ports.clock);
-    this.#strangers = new Strangers(ports);
-    this.#clones = new Clones(ports);
+    this.#strangers = new WorkersAhead(ports);
+    this.#clones = new DuplicateWorkers(ports);
     this.conditions = new Conditions(ports.clock);
     this.serving = new ServingReplicas(ports, (one) => this.#bound.get(one.worker) === one);
     this.#liveness = new WorkerLiveness(ports, {

@@ -50,7 +50,7 @@ import { factsSchema } from "../../protocol/compute/facts.ts";
 import { isStepName } from "../../protocol/apps/step-name.ts";
 import { followUpKinds } from "../../protocol/model/steps.ts";
 
-interface Life {
+interface WorkerIncarnation {
   readonly id: WorkerId;
   readonly incarnation: Incarnation;
 }
@@ -61,7 +61,7 @@ const reasonCodes: ReadonlySet<number> = new Set(Object.values(endReasons).map((
 
 /** Checks the messages of one session, in their order. */
 export class WorkerMessages {
-  #life: Life | undefined;
+  #life: WorkerIncarnation | undefined;
 
   /** Validates the messages of one frame. @throws MessageError */
   check(messages: readonly unknown[]): readonly WorkerMessage[] {
@@ -141,7 +141,7 @@ function checkPosition({ position }: Fields): void {
   checkText(said, "incarnation");
 }
 
-function lifeOf(of: Fields): Life {
+function lifeOf(of: Fields): WorkerIncarnation {
   const { id, incarnation } = of;
   if (typeof id !== "string" || !workerIdPattern.test(id)) throw wrong("id", id, "a name");
   if (typeof incarnation !== "string" || !incarnationPattern.test(incarnation)) {

@@ -16,7 +16,7 @@ import { asError } from "../../lib/as-error.ts";
 import { isNoSpace, systemCode } from "../../lib/files/no-space.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hashPattern } from "../../protocol/ids.ts";
-import { bufferBytes, Measurer, sumsLength, withBuffer, type Measured } from "./blocks.ts";
+import { bufferBytes, BlockHasher, sumsLength, withBuffer, type Measured } from "./blocks.ts";
 
 export interface BlobId {
   readonly hash: string;
@@ -109,7 +109,7 @@ export async function saveSums(dir: string, blob: Measured): Promise<void> {
 
 export function measureFile(handle: FileHandle): Promise<Measured> {
   return withBuffer(async (buffer) => {
-    const measurer = new Measurer();
+    const measurer = new BlockHasher();
     for (let at = 0; ; at += buffer.length) {
       const bytes = await readAt(handle, buffer, at);
       measurer.add(bytes);

@@ -16,7 +16,7 @@ import type { PayloadRange, PayloadSource } from "../payload-store.ts";
 import { blobFile, isUntouched, listBlobFiles, loadSums, measureFile } from "./blob-files.ts";
 import { removeBlobFile, saveSums, stamp, throwDiskError, unlessMissing } from "./blob-files.ts";
 import { type BlobId } from "./blob-files.ts";
-import { blockBytes, inBuffers, Measurer, type Measured } from "./blocks.ts";
+import { blockBytes, inBuffers, BlockHasher, type Measured } from "./blocks.ts";
 import { Draft } from "./draft.ts";
 import { readChecked, unlessUnreadable, type OpenBlob } from "./open-blob.ts";
 import type { PartFile } from "./part-file.ts";
@@ -98,7 +98,7 @@ export class BlobStore {
   async put(source: PayloadSource, options: BlobPutOptions = {}): Promise<BlobId> {
     checkRoom(options.size ?? 0, options);
     await using draft = await this.newDraft();
-    const measurer = new Measurer();
+    const measurer = new BlockHasher();
     await inBuffers(source instanceof Uint8Array ? [source] : source, (bytes, position) => {
       checkRoom(position + bytes.length, options);
       const writing = draft.write(bytes, position);

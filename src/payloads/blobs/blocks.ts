@@ -58,7 +58,7 @@ export interface Measured {
 }
 
 /** Computes the hash and the sums of bytes that arrive in order. Only the last may end within a block. */
-export class Measurer {
+export class BlockHasher {
   readonly #hasher = createHash("sha256");
   #sums = Buffer.alloc(0);
   #size = 0;

@@ -11,7 +11,7 @@ import type { BlobId } from "../blobs/blob-files.ts";
 import { chunkBytesOf, inBuffers, sumsBetween, sumsOf } from "../blobs/blocks.ts";
 import type { PayloadRange } from "../payload-store.ts";
 import type { BlobPeer, PeerClient } from "./peer-client.ts";
-import { Picker, type Ask, type AskEnd } from "./picker.ts";
+import { Picker, type ChunkRequest, type AskEnd } from "./picker.ts";
 import type { Traffic } from "./traffic.ts";
 import { contentRange, decodeChunks, encodeWant, headerNames, rangeHeader } from "./wire.ts";
 import { unlessSilent } from "./wire.ts";
@@ -46,7 +46,10 @@ export class Download {
   readonly #sink: Sink;
   readonly #picker: Picker;
   readonly #links = new Map<string, Link>();
-  readonly #open = new Map<Ask, { stop: AbortController; bytes: number; heardAt: number }>();
+  readonly #open = new Map<
+    ChunkRequest,
+    { stop: AbortController; bytes: number; heardAt: number }
+  >();
   readonly #running = new Set<Promise<void>>();
   #end: ((error?: Error) => void) | undefined;
   #gainedBytes = 0;
@@ -161,7 +164,7 @@ export class Download {
     }
   }
 
-  async #perform(ask: Ask, link: Link): Promise<void> {
+  async #perform(ask: ChunkRequest, link: Link): Promise<void> {
     const stop = new AbortController();
     this.#open.set(ask, { stop, bytes: 0, heardAt: 0 });
     const how = await this.#request(ask, link.peer, stop.signal).catch((error: unknown) => {
@@ -185,7 +188,7 @@ export class Download {
     this.#ask();
   }
 
-  async #request(ask: Ask, peer: BlobPeer, signal: AbortSignal): Promise<AskEnd> {
+  async #request(ask: ChunkRequest, peer: BlobPeer, signal: AbortSignal): Promise<AskEnd> {
     const { client } = this.#tools;
     const { hash, size } = this.#blob;
     const headers =
@@ -223,7 +226,7 @@ export class Download {
     return "arrived";
   }
 
-  async *#metered(ask: Ask, response: IncomingMessage): AsyncGenerator<Buffer> {
+  async *#metered(ask: ChunkRequest, response: IncomingMessage): AsyncGenerator<Buffer> {
     const { client, traffic } = this.#tools;
     const open = this.#open.get(ask);
     for await (const bytes of unlessSilent(response, client.silentMs)) {

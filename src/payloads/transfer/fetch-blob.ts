@@ -45,7 +45,7 @@ export interface Slice extends PayloadRange {
 
 /** Brings the blob into the store. Run only one of these for a hash at a time. */
 export function fetchBlob(tools: FetchTools, blob: BlobId, peers: readonly BlobPeer[]): Fetch {
-  return new Fetching(tools, blob, peers, undefined);
+  return new BlobFetch(tools, blob, peers, undefined);
 }
 
 /** A slice has no hash of its own, so it comes only from peers that have checked the whole blob. */
@@ -56,10 +56,10 @@ export function fetchSlice(
   slice: Slice,
 ): Fetch {
   const end = Math.min(slice.end, blob.size);
-  return new Fetching(tools, blob, peers, { ...slice, start: Math.min(slice.start, end), end });
+  return new BlobFetch(tools, blob, peers, { ...slice, start: Math.min(slice.start, end), end });
 }
 
-class Fetching implements Fetch {
+class BlobFetch implements Fetch {
   readonly done: Promise<void>;
   readonly #tools: FetchTools;
   readonly #blob: BlobId;

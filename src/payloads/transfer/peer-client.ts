@@ -34,7 +34,7 @@ interface Abortable {
   readonly signal?: AbortSignal | undefined;
 }
 
-interface Asking extends Abortable {
+interface PeerRequestOptions extends Abortable {
   readonly headers?: OutgoingHttpHeaders;
 }
 
@@ -123,7 +123,7 @@ export class PeerClient implements Disposable {
   }
 
   /** Resolves when the response's headers have arrived. The caller consumes or destroys its body. */
-  async get(port: Port, path: string, asking: Asking = {}): Promise<IncomingMessage> {
+  async get(port: Port, path: string, asking: PeerRequestOptions = {}): Promise<IncomingMessage> {
     for (;;) {
       const sent = this.#start(port, "GET", path, asking).end();
       try {
@@ -153,7 +153,12 @@ export class PeerClient implements Disposable {
     return text;
   }
 
-  #start(port: Port, method: string, path: string, { headers, signal }: Asking): ClientRequest {
+  #start(
+    port: Port,
+    method: string,
+    path: string,
+    { headers, signal }: PeerRequestOptions,
+  ): ClientRequest {
     signal?.throwIfAborted();
     const { agent, host } = this.#poolOf(port);
     const all = { ...headers, host, ...(port.grant && { authorization: `Bearer ${port.grant}` }) };

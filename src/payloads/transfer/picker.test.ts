@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { leastSent, Picker, type Ask, type PeerKind } from "./picker.ts";
+import { leastSent, Picker, type ChunkRequest, type PeerKind } from "./picker.ts";
 import { Swarm } from "./swarm.fixture.ts";
 
 function pickerOf(chunks: number, peers: Record<string, PeerKind | number[]>) {
@@ -8,14 +8,15 @@ function pickerOf(chunks: number, peers: Record<string, PeerKind | number[]>) {
     picker.setPeer(id, Array.isArray(has) ? "partial" : has);
     if (Array.isArray(has)) picker.peerGained(id, has);
   }
-  const asks = (now = 0, downloads = 1): Ask[] => {
+  const asks = (now = 0, downloads = 1): ChunkRequest[] => {
     const ask = picker.next(now, downloads);
     return ask ? [ask, ...asks(now, downloads)] : [];
   };
   return { picker, asks };
 }
 
-const shown = (asks: readonly Ask[]) => asks.map(({ peer, chunks }) => `${peer} ${chunks.join()}`);
+const shown = (asks: readonly ChunkRequest[]) =>
+  asks.map(({ peer, chunks }) => `${peer} ${chunks.join()}`);
 
 describe("a reader", () => {
   it("takes the rarest chunk first, and lets the source choose among those that nobody has", () => {

@@ -12,7 +12,7 @@ import { limits } from "../../protocol/limits.ts";
 export type PeerKind = "partial" | "complete" | "master";
 
 /** One request. */
-export interface Ask {
+export interface ChunkRequest {
   readonly peer: string;
   /** The peer sends one of these. After `chose`, only that one is left. */
   chunks: readonly number[];
@@ -28,7 +28,7 @@ interface Source {
   kind: PeerKind;
   /** The chunks that a partial peer has and the reader lacks. */
   readonly useful: Set<number>;
-  readonly asks: Set<Ask>;
+  readonly asks: Set<ChunkRequest>;
   failures: number;
   restsUntil: number;
 }
@@ -47,7 +47,7 @@ export class Picker {
   /** For each chunk, the number of partial peers that have it. */
   readonly #holders: Uint8Array;
   readonly #sources = new Map<string, Source>();
-  readonly #asks = new Set<Ask>();
+  readonly #asks = new Set<ChunkRequest>();
   #usualMs = 0;
 
   constructor(chunks: number, random: () => number) {
@@ -68,7 +68,7 @@ export class Picker {
   setPeer(id: string, kind: PeerKind): void {
     const source = this.#sources.get(id);
     if (!source) {
-      const empty = { useful: new Set<number>(), asks: new Set<Ask>() };
+      const empty = { useful: new Set<number>(), asks: new Set<ChunkRequest>() };
       return void this.#sources.set(id, { id, kind, ...empty, failures: 0, restsUntil: 0 });
     }
     for (const chunk of source.useful) this.#holders[chunk] = this.#holdersOf(chunk) - 1;
@@ -96,7 +96,7 @@ export class Picker {
    * Returns the next request to send, if any. Call it after every event, and several times a second. Each request
    * takes a buffer, so a worker that runs many `downloads` gives each of them fewer.
    */
-  next(now: number, downloads = 1): Ask | undefined {
+  next(now: number, downloads = 1): ChunkRequest | undefined {
     if (this.#asks.size >= limits.chunkRequestsMax) return undefined;
     const lateMs = Math.max(limits.chunkLateMs, 4 * this.#usualMs);
     for (const ask of this.#asks) ask.isLate ||= now - ask.since >= lateMs;
@@ -105,7 +105,7 @@ export class Picker {
     const sources = [...this.#sources.values()];
     const share = Math.max(2, Math.floor(limits.chunkAnswersMax / sources.length));
     const ready = sources
-      .filter((one) => one.restsUntil <= now && one.asks.size < (isWell(one) ? share : 1))
+      .filter((one) => one.restsUntil <= now && one.asks.size < (isResponsive(one) ? share : 1))
       .filter((one) => one.kind !== "partial" || one.useful.size > 0)
       .map((source) => ({ source, rank: rankOf(source) + this.#random() }))
       .toSorted((a, b) => a.rank - b.rank);
@@ -114,7 +114,7 @@ export class Picker {
       const chunks =
         source.kind === "partial"
           ? this.#rarest(source.useful, coming)
-          : this.#ofComplete(source, sources.filter(isWell), coming);
+          : this.#ofComplete(source, sources.filter(isResponsive), coming);
       if (chunks.length === 0) continue;
       const ask = { peer: source.id, chunks, since: now, isLate: false };
       this.#asks.add(ask);
@@ -169,14 +169,14 @@ export class Picker {
   }
 
   /** Notes which chunk the peer is sending. Returns false if that chunk comes from elsewhere by now. */
-  chose(ask: Ask, chunk: number): boolean {
+  chose(ask: ChunkRequest, chunk: number): boolean {
     const isWanted = ask.chunks.length === 1 || !this.#coming().has(chunk);
     ask.chunks = [chunk];
     return isWanted && this.lacks(chunk);
   }
 
   /** Returns the other requests that are needless now. The caller drops them. */
-  ended(ask: Ask, how: AskEnd, now: number): Ask[] {
+  ended(ask: ChunkRequest, how: AskEnd, now: number): ChunkRequest[] {
     const source = this.#sources.get(ask.peer);
     this.#asks.delete(ask);
     if (source?.asks.delete(ask))
@@ -194,7 +194,7 @@ export class Picker {
   }
 }
 
-function isWell({ failures, asks }: Source): boolean {
+function isResponsive({ failures, asks }: Source): boolean {
   for (const ask of asks) if (ask.isLate) return false;
   return failures === 0;
 }

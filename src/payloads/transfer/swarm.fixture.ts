@@ -3,7 +3,7 @@
 
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { limits } from "../../protocol/limits.ts";
-import { leastSent, Picker, type Ask, type AskEnd } from "./picker.ts";
+import { leastSent, Picker, type ChunkRequest, type AskEnd } from "./picker.ts";
 import { Semaphore, type Release } from "./semaphore.ts";
 
 export interface SwarmPlan {
@@ -44,7 +44,7 @@ export class Swarm {
   readonly #members: Member[] = [];
   readonly #sources: Member[];
   readonly #readers: Member[];
-  readonly #flows = new Map<Ask, Flow>();
+  readonly #flows = new Map<ChunkRequest, Flow>();
   #seed: number;
   readonly #random = () => (this.#seed = (this.#seed * 48_271) % 0x7f_ff_ff_ff) / 0x7f_ff_ff_ff;
 
@@ -141,7 +141,7 @@ export class Swarm {
     }
   }
 
-  #end(ask: Ask, how: AskEnd): void {
+  #end(ask: ChunkRequest, how: AskEnd): void {
     const flow = this.#flows.get(ask);
     if (!flow) return;
     this.#flows.delete(ask);

@@ -14,12 +14,12 @@ export interface DataOffer {
   readonly advertise?: string;
   /** The pin of the port's certificate. Without it the port speaks plain HTTP on loopback. */
   readonly pin?: string;
-  readonly room: Room;
+  readonly room: FreeSpace;
   /** The previous leader declined the offer, so the verdict does not wait for a check of the port. */
   readonly declined?: boolean;
 }
 
-export interface Room {
+export interface FreeSpace {
   /** How many more bytes of copies the worker takes. It is 0 on a disk that is too full for copies (B7). */
   readonly bytes: number;
   /** How full the worker is, from 0 to 100, by the measure that its own limits use. */
@@ -98,7 +98,7 @@ export interface WorkerSpare {
 export interface WorkerStock {
   readonly kind: "stock";
   readonly term: number;
-  readonly room: Room;
+  readonly room: FreeSpace;
   readonly fetching: readonly FetchProgress[];
   /** The bytes that this process has sent to peers, and received from them. */
   readonly sentBytes: number;

@@ -32,10 +32,10 @@ export interface SaveOutputsOptions {
 interface SaveOptions extends DownloadOptions {
   readonly onNote: (text: string) => void;
   /** Finishes an earlier download: its whole files are kept, and its drafts are removed. */
-  readonly resuming?: Resuming;
+  readonly resuming?: ResumeState;
 }
 
-interface Resuming {
+interface ResumeState {
   /** The folders whose drafts have been removed. */
   readonly swept: Set<string>;
   readonly onKept: () => void;

@@ -59,7 +59,7 @@ export function npmLayer(
   return { name: "npm", files, prepare: ["sh", "-ec", script, packages ? "ci" : "install"] };
 }
 
-interface Wanted {
+interface NpmRequest {
   readonly project: string;
   readonly manifest: Manifest;
   readonly names: readonly string[];
@@ -83,7 +83,10 @@ function lockfileOf(project: string, folder: string): Lockfile | undefined {
   return relative(folder, project) in lock ? { file, lock } : undefined;
 }
 
-function lockedPart({ project, manifest, names, folders }: Wanted, { file, lock }: Lockfile): Lock {
+function lockedPart(
+  { project, manifest, names, folders }: NpmRequest,
+  { file, lock }: Lockfile,
+): Lock {
   const top = dirname(file);
   const own = relative(top, project);
   const hint = "Run `npm install`. If the project uses another installer, delete this lockfile.";
@@ -133,7 +136,7 @@ function fromLocalPath(name: string): Error {
 }
 
 /** Without a lockfile of npm, the installed versions are the best record. */
-function pinned({ project, manifest: own, names, folders }: Wanted): object {
+function pinned({ project, manifest: own, names, folders }: NpmRequest): object {
   const roots = names.flatMap((name) => {
     const folder = folders[name] ?? findPackage(name, project);
     if (folder !== undefined) return [[name, folder]];

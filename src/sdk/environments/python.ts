@@ -30,7 +30,7 @@ export function pythonLayer(path: string): LayerPlan {
     const hint = "List the packages or wheels in requirements.txt, or run `uv lock`.";
     throw invalid(`${path} is neither a requirements file nor uv.lock.`, hint);
   }
-  const found: Found = { files: [], unpinned: [], names: new Map() };
+  const found: PythonRequirements = { files: [], unpinned: [], names: new Map() };
   const prepare = [...run, "sent", "pip", "install", "-r", addRequirements(found, path)];
   return { name: "python", files: found.files, prepare, unpinned: found.unpinned };
 }
@@ -63,7 +63,7 @@ function fromLock(path: string): LayerPlan {
   return { name: "python", files, prepare: [...run, folder, ...sync] };
 }
 
-interface Found {
+interface PythonRequirements {
   readonly files: PlannedFile[];
   readonly unpinned: string[];
   /** The names in the layer, by absolute path. They are numbered, so that no path of this machine is in the hash. */
@@ -71,7 +71,7 @@ interface Found {
 }
 
 /** Adds a file and all that it names, and returns its name in the layer. */
-function addRequirements(found: Found, path: string, namedBy?: string): string {
+function addRequirements(found: PythonRequirements, path: string, namedBy?: string): string {
   const known = found.names.get(resolve(path));
   if (known !== undefined) return known;
   const name = `requirements-${found.names.size}.txt`;
@@ -86,7 +86,7 @@ function addRequirements(found: Found, path: string, namedBy?: string): string {
 const lineParts =
   /^(--[\w-]+[\s=]+|-\w\s*|[\w.-]+(?:\[.*?\])?\s*@\s*)?(.*?)((?:\[|\s*;|\s+--|#).*)?$/;
 
-function sentLine(found: Found, line: string, file: string): string {
+function sentLine(found: PythonRequirements, line: string, file: string): string {
   const [, lead = "", quoted = "", rest = ""] = lineParts.exec(line) ?? [];
   const target = quoted.replace(/^(["'])(.*)\1$/, "$2");
   if (target === "" || target.includes("${") || /^(?!file:)[\w+]+:\/\//.test(target)) {
@@ -110,7 +110,7 @@ function sentLine(found: Found, line: string, file: string): string {
   return `${lead}./${addLocal(found, resolve(local))}${rest}`;
 }
 
-function addLocal(found: Found, path: string): string {
+function addLocal(found: PythonRequirements, path: string): string {
   const plain = basename(path).replace(/[^\w.+!-]/g, "_");
   const name = found.names.get(path) ?? `${found.names.size}/${plain}`;
   if (!found.names.has(path)) found.files.push({ name: `sent/${name}`, source: { path }, without });

@@ -15,7 +15,7 @@ import type { JobLine, LinesSubmit, SubmitOptions, WholeClient } from "../../cli
 import { revoke, type GroupClient } from "../../client/job-calls.ts";
 import type { IdempotencyKeys } from "../../client/keys.ts";
 import { hasGivenUp, OlderMasters, onGone, type Participant } from "../../client/participant.ts";
-import { onAbort, type Patience } from "../../client/wait.ts";
+import { onAbort, type OutageTolerance } from "../../client/wait.ts";
 import { fromProblem, type Problem } from "../../protocol/errors.ts";
 import type { AcceptedLine, EndedLine } from "../../protocol/job-lines.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -33,7 +33,7 @@ const linesCharsMax = 2 * limits.inlineBytesMax;
 
 export interface Submitter extends Participant {
   readonly client: WholeClient;
-  readonly patience?: Patience | undefined;
+  readonly patience?: OutageTolerance | undefined;
   /** Has the attempt's pass, but its requests outlive the attempt, so they can carry those of others. */
   readonly lasting?: GroupClient;
   /** The trace context of submits that have none. */

@@ -6,7 +6,7 @@ import { callFunction, type FunctionCall } from "./call.ts";
 import { fetchService, type FetchInit } from "./fetch.ts";
 import { GatewayCalls } from "./gateway-calls.ts";
 
-export type Calling = ReturnType<typeof openCalling>;
+export type ServiceCaller = ReturnType<typeof openCalling>;
 
 export function openCalling(client: Client, isOwnCluster: boolean) {
   const gateways = new GatewayCalls(client, isOwnCluster);

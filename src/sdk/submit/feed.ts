@@ -9,7 +9,7 @@ import type { JobWriter } from "./job-writer.ts";
 /** How long to wait for a slow source before sending an incomplete part. */
 const lingerMs = 20;
 
-export interface Feeding {
+export interface InputFeed {
   readonly builder: PartBuilder;
   readonly writer: JobWriter;
   readonly signal: AbortSignal | undefined;
@@ -40,7 +40,7 @@ export function watchPromises(inputs: unknown): AbortSignal | undefined {
 /** Feeds all inputs. The last, incomplete part stays in the builder. */
 export async function feed(
   inputs: Iterable<unknown> | AsyncIterable<unknown>,
-  feeding: Feeding,
+  feeding: InputFeed,
 ): Promise<void> {
   if (isAsync(inputs)) return feedSlowly(inputs, feeding);
   const { builder, writer, signal } = feeding;
@@ -73,7 +73,7 @@ async function* awaited(first: PromiseLike<unknown>, rest: Iterator<unknown>) {
 
 async function feedSlowly(
   inputs: AsyncIterable<unknown>,
-  { builder, writer, signal, keyed, rejected, over: attemptOver }: Feeding,
+  { builder, writer, signal, keyed, rejected, over: attemptOver }: InputFeed,
 ): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
   let lingering: Promise<void> | undefined;

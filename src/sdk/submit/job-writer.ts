@@ -42,7 +42,7 @@ export interface JobPlan {
   readonly clock?: Clock;
 }
 
-interface Place {
+interface PartPosition {
   readonly number: number;
   /** The number of its first task. */
   readonly first: number;
@@ -253,7 +253,7 @@ export class JobWriter {
     this.#failed.abort(new SkeinError("job_closed", message));
   }
 
-  async #send(part: InputPart, place: Place): Promise<void> {
+  async #send(part: InputPart, place: PartPosition): Promise<void> {
     const job = await this.#opening;
     if (!job) return;
     try {
@@ -263,7 +263,11 @@ export class JobWriter {
     }
   }
 
-  async #put(job: JobView, part: InputPart, { number, first, before }: Place): Promise<void> {
+  async #put(
+    job: JobView,
+    part: InputPart,
+    { number, first, before }: PartPosition,
+  ): Promise<void> {
     const { signal } = this.#plan.options;
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const put = () =>

@@ -1,7 +1,7 @@
 // What the SDK knows about the attempt that it runs in, when it is that attempt's `ctx.skein`.
 
 import type { Client } from "../../client/index.ts";
-import type { Patience } from "../../client/wait.ts";
+import type { OutageTolerance } from "../../client/wait.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
 import type { JobEnvironment } from "../../protocol/compute/environment.ts";
 import type { FileRef } from "../../protocol/data/values.ts";
@@ -20,7 +20,7 @@ export interface Parent {
   /** Called when a master says that the attempt is over, which its worker may not know yet. */
   readonly onGivenUp: (error: Error) => void;
   /** Lets calls wait out an outage. A replica has none. */
-  readonly patience: Patience | undefined;
+  readonly patience: OutageTolerance | undefined;
   /** Delays the attempt's success until the change has been made or has failed. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Returns the hash of the parent's bundle, or undefined if the task is one of its app. @throws SkeinError `unknown_task` */

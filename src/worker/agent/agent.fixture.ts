@@ -217,7 +217,7 @@ export class FakeResults implements ResultKeeper {
     this.#waiting = [];
   }
 
-  areHad(hashes: readonly string[]): boolean {
+  areDelivered(hashes: readonly string[]): boolean {
     return hashes.every((hash) => this.had.has(hash));
   }
 
@@ -233,7 +233,7 @@ export class FakeResults implements ResultKeeper {
   /** Marks a payload as stored with this session's leader. */
   brought(hash: string): void {
     this.had.add(hash);
-    const ready = this.#waiting.filter(({ hashes }) => this.areHad(hashes));
+    const ready = this.#waiting.filter(({ hashes }) => this.areDelivered(hashes));
     this.#waiting = this.#waiting.filter((one) => !ready.includes(one));
     for (const { done } of ready) done();
   }

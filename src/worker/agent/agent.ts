@@ -34,7 +34,7 @@ import type { SessionNumber } from "../sessions/session.ts";
 import type { AppOffer, Executor, SteppingSlots } from "../slots/executor.ts";
 import { WorkerAttempts } from "./attempts.ts";
 import type { DevicePool } from "./devices.ts";
-import { Leaving } from "./leaving.ts";
+import { WorkerDrain } from "./worker-drain.ts";
 import { ProgressHints } from "./progress.ts";
 
 export interface AgentPorts {
@@ -77,7 +77,7 @@ export class Agent {
   readonly #hints: ProgressHints;
   #term = 0;
   #leader: SessionNumber | undefined;
-  readonly #leaving: Leaving;
+  readonly #leaving: WorkerDrain;
   #turning = false;
   #ended = false;
   #saidGoodbye = false;
@@ -87,7 +87,7 @@ export class Agent {
     this.#info = info;
     const { clock } = ports;
     this.#reports = new Reports(clock, ports.spool, predecessor);
-    this.#leaving = new Leaving({
+    this.#leaving = new WorkerDrain({
       clock,
       leftovers: () => ({
         held: this.#attempts.held,

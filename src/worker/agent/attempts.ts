@@ -25,8 +25,8 @@ import { WorkerResources } from "./amounts.ts";
 import { type WorkerJob, Jobs } from "./jobs.ts";
 import { type AttemptKey, endItem } from "./lane.ts";
 import { SlotLanes, type LanesOptions } from "./lanes.ts";
-import type { Leaving } from "./leaving.ts";
-import { Lending } from "./lending.ts";
+import type { WorkerDrain } from "./worker-drain.ts";
+import { ResourceLender } from "./lending.ts";
 import { OrderQueue } from "./orders.ts";
 import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
@@ -43,14 +43,14 @@ export interface AttemptsOptions extends Omit<
   readonly outbox: ReportOutbox;
   readonly results: ResultKeeper;
   readonly hints: ProgressHints;
-  readonly leaving: Pick<Leaving, "rests">;
+  readonly leaving: Pick<WorkerDrain, "rests">;
   /** Asks the agent for a turn, in which it calls `dispatch` and `report`. */
   readonly onChange: () => void;
 }
 
 export class WorkerAttempts {
   readonly replicas: WorkerReplicas;
-  readonly lending: Lending;
+  readonly lending: ResourceLender;
   readonly waiting: WaitingResults;
   readonly #o: AttemptsOptions;
   readonly #jobs = new Jobs();
@@ -87,7 +87,12 @@ export class WorkerAttempts {
     this.#lanes = new SlotLanes({ ...common, placeShared: (job) => this.#shared.place(job) });
     const { pool } = this.#lanes;
     this.#shared = new SharedLanes({ ...common, pool });
-    this.lending = new Lending({ ...common, pool, shared: this.#shared, waiting: this.waiting });
+    this.lending = new ResourceLender({
+      ...common,
+      pool,
+      shared: this.#shared,
+      waiting: this.waiting,
+    });
     this.replicas = new WorkerReplicas({
       ...options,
       room: this.#room,

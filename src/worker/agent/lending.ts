@@ -29,7 +29,7 @@ export interface LendingOptions {
 /** Attempts of the same task definition share a profile, also across jobs. */
 type Definition = WorkerJob["profile"];
 
-export class Lending {
+export class ResourceLender {
   readonly #o: LendingOptions;
   /** The definitions of the attempts that have fallen asleep since the last `clearQueue`, each with a job. */
   readonly #lately = new Map<Definition, WorkerJob>();

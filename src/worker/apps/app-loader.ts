@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
-import { type AppLaunch, hashOfNames } from "../slots/shared/app-launch.ts";
+import { type AppLaunch, hashOfNames } from "../slots/common/app-launch.ts";
 import { appFailed, type AppPlace, placeOf, type WorkerApp } from "./app-options.ts";
 import { describeApp, type SlotPlace } from "./describe.ts";
 import { listOwnFiles, type OwnFiles } from "./own-files.ts";

@@ -13,7 +13,7 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import type { AppOffer, Executor, Slot, SlotHandlers } from "../slots/executor.ts";
 import { deadSlot } from "../slots/parent/process-executor.ts";
-import type { AppLaunch } from "../slots/shared/app-launch.ts";
+import type { AppLaunch } from "../slots/common/app-launch.ts";
 import type { AppLoader, FailedApp, LoadedApp } from "./app-loader.ts";
 import { failingSlot } from "./failing-slot.ts";
 import { undoName } from "../../protocol/apps/undos.ts";

@@ -10,12 +10,12 @@ import { exitText } from "../slots/parent/exit-cause.ts";
 import { sandboxCommand, type SandboxOptions } from "../slots/parent/sandbox.ts";
 import { SlotChild, type SlotChildOptions } from "../slots/parent/slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "../slots/parent/slot-folder.ts";
-import type { AppExports, AppLaunch } from "../slots/shared/app-launch.ts";
-import { OutputTail } from "../slots/shared/command-output.ts";
-import { deviceVariables } from "../slots/shared/device-variables.ts";
-import { killStraysGently } from "../slots/shared/process-tree.ts";
-import { RealPipes } from "../slots/shared/real-pipes.ts";
-import type { FromSlot, SlotDescribed } from "../slots/shared/wire.ts";
+import type { AppExports, AppLaunch } from "../slots/common/app-launch.ts";
+import { OutputTail } from "../slots/common/command-output.ts";
+import { deviceVariables } from "../slots/common/device-variables.ts";
+import { killStraysGently } from "../slots/common/process-tree.ts";
+import { RealPipes } from "../slots/common/real-pipes.ts";
+import type { FromSlot, SlotDescribed } from "../slots/common/wire.ts";
 
 export interface SlotPlace {
   readonly dataDir: string;

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { sharingLabel } from "../../protocol/model.ts";
-import { type AppExports, functionText } from "../slots/shared/app-launch.ts";
+import { type AppExports, functionText } from "../slots/common/app-launch.ts";
 import { checkSize, manifestOf } from "./manifest.ts";
 import { Project } from "./project.fixture.ts";
 

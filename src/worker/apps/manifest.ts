@@ -20,7 +20,7 @@ import {
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { count, sizeText } from "../../protocol/text.ts";
-import { type AppExports, type ExportedTask, functionText } from "../slots/shared/app-launch.ts";
+import { type AppExports, type ExportedTask, functionText } from "../slots/common/app-launch.ts";
 import { appFailed } from "./app-options.ts";
 import { nearestFiles } from "./own-files.ts";
 

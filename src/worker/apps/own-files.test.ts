@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
 import { expect, test } from "vitest";
-import { readProc, treeOf } from "../slots/shared/process-tree.ts";
+import { readProc, treeOf } from "../slots/common/process-tree.ts";
 import { placeOf } from "./app-options.ts";
 import { listOwnFiles } from "./own-files.ts";
 import { Project } from "./project.fixture.ts";

@@ -10,14 +10,14 @@ import { unstartedItem } from "../slots/parent/outcome-items.ts";
 import { cacheKey } from "./cache-key.ts";
 
 /** `take` prints a hit's output and holds its files, so its outcome must then be reported. */
-export type Found =
+export type CacheLookup =
   | { readonly miss: CacheMiss }
   | { readonly origin: CacheOrigin; readonly take: (given: SlotAttempt) => OutcomeItem };
 
 export interface CacheMeans {
   readonly start: (handlers: SlotHandlers) => Slot;
   /** Resolves with nothing if the leader does not answer. Never rejects. */
-  readonly find: (questions: readonly CacheQuestion[]) => Promise<readonly Found[]>;
+  readonly find: (questions: readonly CacheQuestion[]) => Promise<readonly CacheLookup[]>;
 }
 
 type CacheFacts = NonNullable<AttemptFacts["cache"]>;

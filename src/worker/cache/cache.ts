@@ -11,7 +11,7 @@ import type { WorkerData } from "../data/worker-data.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Executor, SlotAttempt } from "../slots/executor.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
-import { CacheSlot, type Found } from "./cache-slot.ts";
+import { CacheSlot, type CacheLookup } from "./cache-slot.ts";
 
 export interface CacheParts {
   readonly http: Pick<MasterHttp, "request">;
@@ -59,7 +59,7 @@ async function prepare(
   { code: { kind } }: JobDescriptor,
   answer: CacheAnswer,
   signal: AbortSignal,
-): Promise<Found> {
+): Promise<CacheLookup> {
   if ("miss" in answer) return answer;
   const { origin, code, payloads } = answer;
   const value = Buffer.from(answer.value, "base64");

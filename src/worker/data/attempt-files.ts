@@ -20,7 +20,7 @@ import {
   type WantedFile,
 } from "../payloads/task-files.ts";
 import { identify } from "../payloads/upload.ts";
-import { eachLimited } from "../slots/shared/each-limited.ts";
+import { eachLimited } from "../slots/common/each-limited.ts";
 import type { BlobReader } from "./blob-reader.ts";
 import type { Blobs } from "./blobs.ts";
 import type { EarlyFetches } from "./early-fetches.ts";

@@ -13,7 +13,7 @@ import type {
   MasterFetch,
   MasterFree,
   MasterSecured,
-  Room,
+  FreeSpace,
 } from "../../protocol/data/blob-messages.ts";
 import { inBlocks, packHashes, unpackHashes } from "../../protocol/data/hash-block.ts";
 import type { SessionNumber } from "../sessions/session.ts";
@@ -31,13 +31,13 @@ export interface BlobsOptions {
 }
 
 /** After "declined", the caller must store the blob with the leader. */
-export type Securing = "secured" | "declined" | "lost";
+export type SecureOutcome = "secured" | "declined" | "lost";
 
 interface Claim {
   readonly n: number;
   readonly blob: BlobRef;
   readonly scratch: boolean;
-  done: ((end: Securing) => void) | undefined;
+  done: ((end: SecureOutcome) => void) | undefined;
 }
 
 /** A blob that was used more recently goes only if room is really short. */
@@ -179,7 +179,7 @@ export class Blobs {
   // ── results ────────────────────────────────────────────────────────────────────────────
 
   /** Keeps a blob that is on the disk until the returned function is called. `done` may be called at once. */
-  claim(blob: BlobRef, scratch: boolean, done?: (end: Securing) => void): () => void {
+  claim(blob: BlobRef, scratch: boolean, done?: (end: SecureOutcome) => void): () => void {
     const { hash } = blob;
     const claim: Claim = { n: ++this.#lastClaim, blob, scratch, done };
     const claims = this.#claims.get(hash) ?? new Set();
@@ -205,7 +205,7 @@ export class Blobs {
     for (const claim of claims) if (claim.n <= n) settle(claim, "secured");
   }
 
-  #settleAll(hash: string, end: Securing): void {
+  #settleAll(hash: string, end: SecureOutcome): void {
     for (const claim of Array.from(this.#claims.get(hash) ?? [])) settle(claim, end);
   }
 
@@ -338,7 +338,7 @@ export class Blobs {
     };
   }
 
-  get room(): Room {
+  get room(): FreeSpace {
     return roomOf(this.#usage);
   }
 
@@ -357,7 +357,7 @@ export class Blobs {
   }
 }
 
-function settle(claim: Claim, end: Securing): void {
+function settle(claim: Claim, end: SecureOutcome): void {
   const { done } = claim;
   claim.done = undefined;
   done?.(end);

@@ -23,7 +23,7 @@ import type { ResultSource } from "../payloads/upload.ts";
 import type { Fetched } from "./fetches.ts";
 import type { BlobRef, Slice } from "./ports.ts";
 import { type DiskSpace, roomOf } from "./room.ts";
-import type { DataCalls, DataFailure, DataNotice, Handing } from "./thread-wire.ts";
+import type { DataCalls, DataFailure, DataNotice, HandoffRequest } from "./thread-wire.ts";
 import type { ListenPlace, Opened, ThreadSettings } from "./thread-wire.ts";
 
 const readingMs = 1_000;
@@ -207,7 +207,10 @@ async function putFile(file: string): Promise<BlobRef> {
   }
 }
 
-async function hand(hash: string, { target, range, isCopy, isFresh }: Handing): Promise<boolean> {
+async function hand(
+  hash: string,
+  { target, range, isCopy, isFresh }: HandoffRequest,
+): Promise<boolean> {
   if (!isCopy && !range) {
     const path = await store.path(hash);
     if (path === undefined || !(isFresh || (await isSound(hash)))) return false;

@@ -12,7 +12,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { ResultKeeper, Results, StoreResultOptions } from "../payloads/results.ts";
 import type { ResultSource } from "../payloads/upload.ts";
 import type { SessionNumber } from "../sessions/session.ts";
-import type { Blobs, Securing } from "./blobs.ts";
+import type { Blobs, SecureOutcome } from "./blobs.ts";
 import type { BlobRef } from "./ports.ts";
 import type { DataThread } from "./thread.ts";
 
@@ -70,7 +70,7 @@ export class ResultPlaces implements ResultKeeper {
   async secure(blob: BlobRef, wishes: StoreResultOptions): Promise<boolean> {
     const { blobs, signal } = this.#o;
     let release: (() => void) | undefined;
-    const answer = new Promise<Securing>((done) => {
+    const answer = new Promise<SecureOutcome>((done) => {
       release = blobs.claim(blob, wishes.scratch === true, done);
     });
     wishes.onCopying?.();
@@ -114,8 +114,8 @@ export class ResultPlaces implements ResultKeeper {
     this.#o.uploads.end();
   }
 
-  areHad(hashes: readonly string[]): boolean {
-    return hashes.length === 0 || this.#o.uploads.areHad(this.#uploaded(hashes));
+  areDelivered(hashes: readonly string[]): boolean {
+    return hashes.length === 0 || this.#o.uploads.areDelivered(this.#uploaded(hashes));
   }
 
   bring(hashes: readonly string[], done: () => void): void {

@@ -3,7 +3,7 @@
 // Percentages are of the whole disk, because several workers can share one. Four percent of a large disk are
 // plenty, though. So the limits that refuse something treat every disk as if it had at most 20 GiB.
 
-import type { Room } from "../../protocol/data/blob-messages.ts";
+import type { FreeSpace } from "../../protocol/data/blob-messages.ts";
 
 export interface DiskSpace {
   readonly size: number;
@@ -23,7 +23,7 @@ const diskBytesMax = 20 * 2 ** 30;
 const shares = { spare: 0.8, copies: 0.9, tasks: 0.95 };
 
 /** The room for copies, as the leader is told. */
-export function roomOf(usage: Usage): Room {
+export function roomOf(usage: Usage): FreeSpace {
   const { disk, bytes, bytesMax } = usage;
   const share = Math.max(0, 1 - disk.free / Math.min(disk.size, diskBytesMax), bytes / bytesMax);
   return {

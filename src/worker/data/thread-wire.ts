@@ -32,7 +32,7 @@ export interface ListenPlace {
   readonly tls: boolean;
 }
 
-export interface Handing {
+export interface HandoffRequest {
   readonly target: string;
   readonly range?: Omit<Slice, "path"> | undefined;
   /** The target must not share its bytes with the store. */
@@ -58,7 +58,7 @@ export interface DataCalls {
   /** The caller keeps its file, which shares its bytes with the store from then on. */
   put(source: ResultSource): BlobRef | undefined;
   /** Returns false if the blob is missing or damaged. */
-  hand(hash: string, handing: Handing): boolean;
+  hand(hash: string, handing: HandoffRequest): boolean;
   read(hash: string): Uint8Array | undefined;
   fetch(id: number, blob: BlobRef, slice: Slice | undefined): void;
   addPeers(id: number, peers: readonly Peer[]): void;

@@ -8,17 +8,17 @@ import type { Labels } from "../../protocol/model.ts";
 import { duration, shortId } from "../../protocol/text.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
-import { OutputTail } from "../slots/shared/command-output.ts";
-import { removeTree } from "../slots/shared/remove-tree.ts";
+import { OutputTail } from "../slots/common/command-output.ts";
+import { removeTree } from "../slots/common/remove-tree.ts";
 import { buildFailure, type BuildFailure, type BuildOrder, runBuild } from "./build-slot.ts";
 import { diskBytes, readVariables, syncFiles } from "./layer-files.ts";
-import type { LayerRoom } from "./layer-room.ts";
+import type { LayerEvictor } from "./layer-evictor.ts";
 import { downloadsOf, type LayerStore } from "./layer-store.ts";
 
 export interface BuildsOptions {
   readonly tasks: SlotExecutor;
   readonly store: LayerStore;
-  readonly room: LayerRoom;
+  readonly room: LayerEvictor;
   readonly secrets: Labels;
   /** Called when `all` has changed. */
   readonly onChange: () => void;

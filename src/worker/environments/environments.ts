@@ -6,11 +6,11 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor, WorkerLoad } from "../../protocol/messages.ts";
 import type { Executor, Slot, SlotHandlers } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
-import type { PreparedEnvironment } from "../slots/shared/prepared-environment.ts";
+import type { PreparedEnvironment } from "../slots/common/prepared-environment.ts";
 import { Builds, type Waiter } from "./builds.ts";
 import { EnvironmentSlot } from "./environment-slot.ts";
 import { activate } from "./layer-files.ts";
-import { LayerRoom } from "./layer-room.ts";
+import { LayerEvictor } from "./layer-evictor.ts";
 import { LayerStore, type StoredLayer } from "./layer-store.ts";
 import { layersToBuild, shortened, withOwnPackages } from "./own-packages.ts";
 
@@ -35,7 +35,7 @@ export interface EnvironmentsParts {
 export class Environments implements Executor {
   readonly #parts: EnvironmentsParts;
   readonly #store: LayerStore;
-  readonly #room: LayerRoom;
+  readonly #room: LayerEvictor;
   readonly #builds: Builds;
   #sweeping: Promise<void> | undefined;
   #isOpen = false;
@@ -51,7 +51,7 @@ export class Environments implements Executor {
     }
     this.#parts = parts;
     this.#store = new LayerStore(dataDir, log);
-    this.#room = new LayerRoom(this.#store, environmentsBytesMax);
+    this.#room = new LayerEvictor(this.#store, environmentsBytesMax);
     this.#builds = new Builds({ ...parts, store: this.#store, room: this.#room, secrets });
   }
 

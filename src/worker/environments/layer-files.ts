@@ -6,10 +6,10 @@ import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
 import type { Labels } from "../../protocol/model.ts";
 import { sizeText } from "../../protocol/text.ts";
-import { eachLimited } from "../slots/shared/each-limited.ts";
-import { defaultPath, gpuNames } from "../slots/shared/kept-environment.ts";
-import type { PreparedEnvironment } from "../slots/shared/prepared-environment.ts";
-import { cookieName } from "../slots/shared/process-tree.ts";
+import { eachLimited } from "../slots/common/each-limited.ts";
+import { defaultPath, gpuNames } from "../slots/common/kept-environment.ts";
+import type { PreparedEnvironment } from "../slots/common/prepared-environment.ts";
+import { cookieName } from "../slots/common/process-tree.ts";
 import type { StoredLayer } from "./layer-store.ts";
 
 const variablesBytesMax = 64 * 1_024;

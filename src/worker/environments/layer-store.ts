@@ -14,7 +14,7 @@ import { syncFolder, writeWhole } from "../../lib/files/whole-file.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { environmentsFolder } from "../slots/parent/slot-folder.ts";
-import { removeTree } from "../slots/shared/remove-tree.ts";
+import { removeTree } from "../slots/common/remove-tree.ts";
 
 export interface StoredLayer {
   readonly folder: string;

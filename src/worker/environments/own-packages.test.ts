@@ -4,7 +4,7 @@ import { folderWith } from "../../files/folder.fixture.ts";
 import { versionsDigest } from "../../files/installed-packages.ts";
 import { silentLog } from "../../lib/log.ts";
 import type { JobEnvironment } from "../../protocol/compute/environment.ts";
-import { LayerRoom } from "./layer-room.ts";
+import { LayerEvictor } from "./layer-evictor.ts";
 import { LayerStore } from "./layer-store.ts";
 import { layersToBuild, shortened } from "./own-packages.ts";
 
@@ -28,7 +28,7 @@ test("the submitter's packages replace their layer only while all versions are t
 
 test("a layer in use does not go with the packages that its slot has skipped", async () => {
   const store = new LayerStore((await folderWith({}))("."), silentLog);
-  const room = new LayerRoom(store, Infinity);
+  const room = new LayerEvictor(store, Infinity);
   const [npm, files] = [store.folderOf("npm"), store.folderOf("files")];
   for (const [folder, base] of [[npm], [files, npm]] as const) {
     await store.begin(folder);

@@ -5,7 +5,7 @@ import { delimiter } from "node:path";
 import { linksName, packageLinks } from "../../files/bundle-layers.ts";
 import { versionsDigest } from "../../files/installed-packages.ts";
 import type { JobEnvironment, Layer } from "../../protocol/compute/environment.ts";
-import type { PreparedEnvironment } from "../slots/shared/prepared-environment.ts";
+import type { PreparedEnvironment } from "../slots/common/prepared-environment.ts";
 
 /** `layers` stays whole, because the children of a task inherit it. */
 export interface Shortened extends JobEnvironment {

@@ -1,7 +1,7 @@
 // Hides the values of --prepare-env in one stream of a build's output.
 
 /** A shorter value is a switch such as 1, and masking it would garble the output. */
-const secretBytesLeast = 4;
+const secretBytesMin = 4;
 
 export class SecretMask {
   /** In Latin-1, so that one character is one byte. */
@@ -14,7 +14,7 @@ export class SecretMask {
       // Installers print the password of an address also without the rest.
       .flatMap((value) => [value, /\/\/[^/:@]*:([^/]+)@/.exec(value)?.[1] ?? ""])
       .map((value) => Buffer.from(value).toString("latin1"))
-      .filter(({ length }) => length >= secretBytesLeast)
+      .filter(({ length }) => length >= secretBytesMin)
       .sort((a, b) => b.length - a.length);
   }
 

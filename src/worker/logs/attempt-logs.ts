@@ -276,7 +276,7 @@ export class AttemptLogs {
       }
       this.#wrote(log, isWritten || bytes.length === 0);
     }
-    this.#goOn(waited);
+    this.#proceed(waited);
   }
 
   async #writeFile(log: AttemptLog, file: OwnFile): Promise<void> {
@@ -286,7 +286,7 @@ export class AttemptLogs {
     const isWritten = await this.#tried(this.#appendToFile(log, file), file.path);
     this.#fileWrites--;
     this.#wrote(log, isWritten);
-    this.#goOn(waited);
+    this.#proceed(waited);
   }
 
   async #appendToFile(log: AttemptLog, file: OwnFile): Promise<number> {
@@ -324,7 +324,7 @@ export class AttemptLogs {
     if (this.#listeners.size > 0) this.#notify(log.key);
   }
 
-  #goOn(waited: number): void {
+  #proceed(waited: number): void {
     this.#pendingBytes -= waited;
     this.#write();
     if (!this.behind) for (const go of this.#onCaughtUp.splice(0)) go();

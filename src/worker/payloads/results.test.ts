@@ -83,7 +83,7 @@ test("a result is stored with the leader and kept in a file until it is recorded
   expect(stored.get(hash)).toBe("frames");
   expect(await readFile(join(folder, hash), "utf8")).toBe("frames");
   expect(results.bytes).toBe(6);
-  expect(results.areHad([hash])).toBe(true);
+  expect(results.areDelivered([hash])).toBe(true);
   results.forget([hash]);
   await settled();
   expect(await readdir(folder)).toEqual([]);
@@ -133,9 +133,9 @@ test("another leader is asked, and gets what it lacks", async () => {
   stored.delete(lacking);
   asked = [];
   results.begin(2);
-  expect(results.areHad([here])).toBe(false);
+  expect(results.areDelivered([here])).toBe(false);
   await brought(here, lacking);
-  expect(results.areHad([here, lacking])).toBe(true);
+  expect(results.areDelivered([here, lacking])).toBe(true);
   expect(asked.toSorted()).toEqual(
     [here, lacking]
       .map((hash) => `HEAD ${hash.slice(0, 4)}`)
@@ -153,7 +153,7 @@ test("an upload that is answered after a change of leader counts for neither", a
     return 201;
   };
   const hash = await give("late");
-  expect(results.areHad([hash])).toBe(false);
+  expect(results.areDelivered([hash])).toBe(false);
 });
 
 test("an answer of a session that has ended is not heard", async () => {
@@ -228,7 +228,7 @@ test("lost here too, or damaged: it is not waited for, and never sent as what it
   stored.clear();
   results.begin(1);
   await brought(lost, damaged);
-  expect(results.areHad([lost, damaged])).toBe(true);
+  expect(results.areDelivered([lost, damaged])).toBe(true);
   expect(stored.size).toBe(0);
   // A new result with the same bytes is still stored.
   expect(stored.has(await give("lost"))).toBe(true);

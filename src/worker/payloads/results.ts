@@ -29,7 +29,7 @@ export interface ResultKeeper {
   begin(session: SessionNumber): void;
   end(): void;
   /** Whether each payload is with this session's leader or is lost, so a report need not wait. */
-  areHad(hashes: readonly string[]): boolean;
+  areDelivered(hashes: readonly string[]): boolean;
   /** Uploads the payloads that the leader lacks, then calls `done` if the session is still current. */
   bring(hashes: readonly string[], done: () => void): void;
   /** Releases one reference per hash, for outcomes that are recorded or will never be reported. */
@@ -92,7 +92,7 @@ export async function findResults(
 const asksMax = 8;
 const uploadsMax = 2;
 
-interface Kept {
+interface RetainedResult {
   claims: number;
   size: number;
   /** Undefined if no local copy could be kept. */
@@ -107,7 +107,7 @@ interface Kept {
 
 export class Results implements ResultKeeper {
   readonly #o: ResultKeeperOptions;
-  readonly #kept = new Map<string, Kept>();
+  readonly #kept = new Map<string, RetainedResult>();
   /** Removals in progress. */
   readonly #removing = new Map<string, Promise<void>>();
   readonly #had = new Set<string>();
@@ -169,7 +169,7 @@ export class Results implements ResultKeeper {
 
   async #upload(
     stored: StoredResult,
-    kept: Kept,
+    kept: RetainedResult,
     source: ResultSource,
     {
       signal,
@@ -203,14 +203,14 @@ export class Results implements ResultKeeper {
     this.#setUnstored(kept, false);
   }
 
-  #setUnstored(kept: Kept, is: boolean): void {
+  #setUnstored(kept: RetainedResult, is: boolean): void {
     const isForgotten = kept.claims === 0;
     if (kept.isUnstored === is || (is && isForgotten)) return;
     kept.isUnstored = is;
     this.#unstoredBytes += is ? kept.size : -kept.size;
   }
 
-  #claim({ hash, size }: StoredResult, source: ResultSource): Kept {
+  #claim({ hash, size }: StoredResult, source: ResultSource): RetainedResult {
     const known = this.#kept.get(hash);
     if (known) {
       known.claims++;
@@ -219,7 +219,7 @@ export class Results implements ResultKeeper {
       return known;
     }
     const ended = new AbortController();
-    const kept: Kept = {
+    const kept: RetainedResult = {
       claims: 1,
       size,
       source: undefined,
@@ -234,7 +234,7 @@ export class Results implements ResultKeeper {
   }
 
   /** Never rejects. A result is uploaded even if no local copy can be kept. */
-  async #keep(hash: string, kept: Kept, source: ResultSource): Promise<void> {
+  async #keep(hash: string, kept: RetainedResult, source: ResultSource): Promise<void> {
     if (kept.source) return;
     await this.#removing.get(hash);
     const file = this.#file(hash);
@@ -269,14 +269,14 @@ export class Results implements ResultKeeper {
     this.#bringing.clear();
   }
 
-  areHad(hashes: readonly string[]): boolean {
+  areDelivered(hashes: readonly string[]): boolean {
     return hashes.every((hash) => this.#had.has(hash) || this.#lost.has(hash));
   }
 
   bring(hashes: readonly string[], done: () => void): void {
     const session = this.#session;
     if (session === undefined) return;
-    const wanted = [...new Set(hashes)].filter((hash) => !this.areHad([hash]));
+    const wanted = [...new Set(hashes)].filter((hash) => !this.areDelivered([hash]));
     const all = wanted.map((hash) => this.#bringing.get(hash) ?? this.#bringOne(hash));
     void Promise.allSettled(all).then(() => {
       if (this.#listensTo(session)) done();

@@ -43,9 +43,9 @@ export class SmallUploads {
     await nextTurn();
     while (this.#waiting.length > 0) {
       const group = this.#waiting.splice(0, limits.smallPayloadsMax);
-      const isResting = performance.now() - this.#failedAt < restMs;
-      const stored = new Set(isResting ? [] : await this.#send(group).catch(() => []));
-      if (!isResting && stored.size === 0) this.#failedAt = performance.now();
+      const isBackingOff = performance.now() - this.#failedAt < restMs;
+      const stored = new Set(isBackingOff ? [] : await this.#send(group).catch(() => []));
+      if (!isBackingOff && stored.size === 0) this.#failedAt = performance.now();
       for (const { done } of group) done(stored);
     }
     this.#isSending = false;

@@ -3,7 +3,7 @@
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import type { IssuePass } from "../slots/parent/slot-support.ts";
-import { namesCluster } from "../slots/shared/kept-environment.ts";
+import { namesCluster } from "../slots/common/kept-environment.ts";
 
 export interface ReplicaIdentity {
   readonly job: JobDescriptor;

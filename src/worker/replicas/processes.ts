@@ -5,7 +5,7 @@ import { SocketAddress } from "node:net";
 import { endianness } from "node:os";
 import { isLoopback } from "../../lib/tls/dialer.ts";
 import { exposedMax } from "../../protocol/services/replica-address.ts";
-import { readProc, treeOf } from "../slots/shared/process-tree.ts";
+import { readProc, treeOf } from "../slots/common/process-tree.ts";
 
 const listenState = "0A";
 

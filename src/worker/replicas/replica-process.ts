@@ -10,7 +10,7 @@ import { sandboxCommand } from "../slots/parent/sandbox.ts";
 import { type ChildHandlers, SlotChild } from "../slots/parent/slot-child.ts";
 import { makeSlotFolder, recordGroup } from "../slots/parent/slot-folder.ts";
 import { removeFiles } from "../slots/parent/slot-folder.ts";
-import { shortFolder } from "../slots/shared/short-folder.ts";
+import { shortFolder } from "../slots/common/short-folder.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
 import type { FromReplica, ToReplica } from "./wire.ts";
 

@@ -1,10 +1,10 @@
-// The messages between a worker and the slot of a replica. They use the frames of ../slots/shared/wire.ts.
+// The messages between a worker and the slot of a replica. They use the frames of ../slots/common/wire.ts.
 // Output is not among them: a replica writes to its stdout and stderr, and waits while those are full.
 
 import type { Labels, Serves, TaskError } from "../../protocol/model.ts";
 import type { ServedFunction } from "../../protocol/model/services.ts";
-import type { SlotAnswer, SlotQuestion, SlotRead } from "../slots/shared/file-questions.ts";
-import type { SlotCode, SlotGroup } from "../slots/shared/wire.ts";
+import type { SlotAnswer, SlotQuestion, SlotRead } from "../slots/common/file-questions.ts";
+import type { SlotCode, SlotGroup } from "../slots/common/wire.ts";
 
 /** The one order that a replica's slot gets. */
 export interface ReplicaOrder {

@@ -68,7 +68,7 @@ export class ReportOutbox {
     this.#session = session;
     results.begin(session);
     this.#bring();
-    if (this.#isInheritedHad) return this.#register(session);
+    if (this.#isInheritedDelivered) return this.#register(session);
     this.#cancelWait = clock.after(inheritedWaitMs, () => this.#register(session));
   }
 
@@ -87,30 +87,32 @@ export class ReportOutbox {
     if (this.#session === undefined) return;
     this.#bring();
     if (!this.#isRegistered) {
-      if (this.#isInheritedHad) this.#register(this.#session);
+      if (this.#isInheritedDelivered) this.#register(this.#session);
       return;
     }
     const ready: WorkerReport[] = [];
     for (const { report, hashes, endsAt } of reports.after(this.#sent)) {
       const isAlone = report.n === reports.recordedMax + 1;
       const fits = endsAt - reports.recordedBytes <= limits.unrecordedBytesMax;
-      if ((!fits && !isAlone) || !results.areHad(hashes)) break;
+      if ((!fits && !isAlone) || !results.areDelivered(hashes)) break;
       ready.push(report);
       this.#sent = report.n;
     }
     if (ready.length > 0) send(this.#session, ready);
   }
 
-  get #isInheritedHad(): boolean {
+  get #isInheritedDelivered(): boolean {
     const { reports, results } = this.#o;
-    return reports.after(0).every(({ inherited, hashes }) => !inherited || results.areHad(hashes));
+    return reports
+      .after(0)
+      .every(({ inherited, hashes }) => !inherited || results.areDelivered(hashes));
   }
 
   #bring(): void {
     const { reports, results } = this.#o;
     for (const { report, hashes } of reports.after(this.#asked)) {
       this.#asked = report.n;
-      if (!results.areHad(hashes)) results.bring(hashes, () => this.flush());
+      if (!results.areDelivered(hashes)) results.bring(hashes, () => this.flush());
     }
   }
 
@@ -125,7 +127,7 @@ export class ReportOutbox {
     for (const { report, hashes } of reports.after(0)) {
       bytes += reportBytes(report);
       const fits = bytes <= registerBytesMax || inside.length === 0;
-      if (behind.length > 0 || !fits || !results.areHad(hashes)) behind.push(report.n);
+      if (behind.length > 0 || !fits || !results.areDelivered(hashes)) behind.push(report.n);
       else {
         inside.push(report);
         this.#sent = report.n;

@@ -36,12 +36,12 @@ const spoolAfterMs = 1_000;
 const followUpsMax = 500;
 
 /** A report that is not recorded. */
-export type Unrecorded = Pick<Kept, "report" | "hashes" | "inherited" | "endsAt">;
+export type Unrecorded = Pick<UnackedReport, "report" | "hashes" | "inherited" | "endsAt">;
 
 /** Called with recorded attempts, which the worker may now forget. */
 export type Forget = (ends: BlockEnds) => void;
 
-interface Kept {
+interface UnackedReport {
   readonly report: WorkerReport;
   readonly bytes: number;
   /** The total size of all reports up to this one, including recorded ones. */
@@ -75,7 +75,7 @@ export class Reports {
   #lastItems: OutcomeItem[] = [];
   readonly #returned = new RangeList();
   readonly #followUps: FollowUp[] = [];
-  #kept: Kept[] = [];
+  #kept: UnackedReport[] = [];
   #bytes = 0;
   #recordedBytes = 0;
   #n = 0;

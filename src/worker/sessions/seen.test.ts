@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { jobOf, rangeOf, startOf } from "../agent/agent.fixture.ts";
-import { Seen } from "./seen.ts";
+import { SeenPosition } from "./seen.ts";
 
 const position = (index: number) => ({ term: 3, incarnation: "m1", index });
 const verdict = {
@@ -12,7 +12,7 @@ const verdict = {
 } as const;
 
 test("what a worker has seen rises with the orders of the leader that it listens to", () => {
-  const seen = new Seen();
+  const seen = new SeenPosition();
   seen.follow(3, [verdict]);
   expect(seen.position).toEqual(position(10));
   const range = { ...rangeOf(1, 0, 1), fence: 14 };
@@ -23,13 +23,13 @@ test("what a worker has seen rises with the orders of the leader that it listens
 });
 
 test("orders of another term are not obeyed, and so not seen", () => {
-  const seen = new Seen(position(5));
+  const seen = new SeenPosition(position(5));
   seen.follow(4, [verdict, { kind: "recorded", term: 2, n: 1, index: 99 }]);
   expect(seen.position).toEqual(position(5));
 });
 
 test("a master of an older version does not say where it stands: then nothing is known", () => {
-  const seen = new Seen(position(5));
+  const seen = new SeenPosition(position(5));
   const { position: _, ...older } = verdict;
   seen.follow(3, [older, { kind: "recorded", term: 3, n: 1, index: 12 }]);
   expect(seen.position).toBeNull();

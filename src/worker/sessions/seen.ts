@@ -7,7 +7,7 @@
 import type { MasterMessage } from "../../protocol/messages.ts";
 import type { JournalPosition } from "../../protocol/model/cluster.ts";
 
-export class Seen {
+export class SeenPosition {
   position: JournalPosition | null;
 
   /** `found` is the position saved in the spool with its outcomes. */

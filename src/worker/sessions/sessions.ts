@@ -308,7 +308,9 @@ export class MasterConnections {
     // A master that has vanished is still listed for a minute, which is no news while another one answers.
     const mayBeGone = [...this.#open.values()].some(({ welcome }) => welcome?.disposable);
     const tell =
-      tries > (mayBeGone ? quietTries : 1) && isToldAgain(tries) && !this.#isReachedOtherwise(url);
+      tries > (mayBeGone ? quietTries : 1) &&
+      shouldLogAgain(tries) &&
+      !this.#isReachedOtherwise(url);
     if (wasOpen) log.warn("lost connection to a master", { url, reason, hint: doctorHint });
     else
       log[tell ? "warn" : "debug"]("master unreachable", {
@@ -358,7 +360,7 @@ export class MasterConnections {
       const text = "an address rejected this worker; continuing to work and retrying";
       return log[isNews ? "warn" : "debug"](text, { ...fields, hint: hint ?? unknownHint });
     }
-    const tell = isNews || isToldAgain(master.tries);
+    const tell = isNews || shouldLogAgain(master.tries);
     log[tell ? "error" : "debug"]("a master rejected this worker", fields);
     if (ended) return onRefused({ code, message, hint: endedHint, ended });
     const isAboutApp = this.#o.hasApp && (code === "conflict" || code === "bad_request");
@@ -377,7 +379,7 @@ export class MasterConnections {
 }
 
 /** A repeated failure is logged only when its count is a power of two. */
-function isToldAgain(tries: number): boolean {
+function shouldLogAgain(tries: number): boolean {
   return Number.isInteger(Math.log2(tries));
 }
 

@@ -6,7 +6,7 @@ import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { countInputs, evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
-import { encodeSlotFrame } from "./shared/frames.ts";
+import { encodeSlotFrame } from "./common/frames.ts";
 
 const away = new FakeStore().file("away.fa", "ACGT");
 

@@ -7,10 +7,10 @@ import {
   ProgressScanner,
   OutputTail,
   type ProgressLine,
-} from "./shared/command-output.ts";
-import { encodeSlotFrame, SlotFrameReader } from "./shared/frames.ts";
-import { decodeRows, RowBuffer } from "./shared/rows.ts";
-import { errorJson } from "./shared/task-errors.ts";
+} from "./common/command-output.ts";
+import { encodeSlotFrame, SlotFrameReader } from "./common/frames.ts";
+import { decodeRows, RowBuffer } from "./common/rows.ts";
+import { errorJson } from "./common/task-errors.ts";
 
 describe("frames", () => {
   test("arrive whole however they are cut", () => {

@@ -12,11 +12,11 @@
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
-import { encodeSlotFrame, SlotFrameReader } from "./shared/frames.ts";
+import { encodeSlotFrame, SlotFrameReader } from "./common/frames.ts";
 import { killSlot } from "./child/kill-slot.ts";
 import { peakSampler } from "./child/use-meter.ts";
-import { cell, cellBytes, claim } from "./shared/rows.ts";
-import type { FromSlot, SlotWithdraw } from "./shared/wire.ts";
+import { cell, cellBytes, claim } from "./common/rows.ts";
+import type { FromSlot, SlotWithdraw } from "./common/wire.ts";
 
 const lookMs = 10;
 const idleLooksMax = 50;

@@ -104,8 +104,8 @@ async function soak(minutes: number, rate: number, random: Random): Promise<stri
   console.log(
     `${killed.workers} attempts died with a worker, and ${killed.slots} with a shared slot.`,
   );
-  const isInVain = minutes >= judgedMinutes && Math.min(killed.workers, killed.slots) === 0;
-  const missed = isInVain ? ["the kills of workers or of shared slots hit no attempt"] : [];
+  const isUnsuccessful = minutes >= judgedMinutes && Math.min(killed.workers, killed.slots) === 0;
+  const missed = isUnsuccessful ? ["the kills of workers or of shared slots hit no attempt"] : [];
   const slow = reached < 0.8 * rate ? [`only ${reached} jobs a second could be sent`] : [];
   const runs = readLedger(ledger);
   const twice = runs.length - new Set(runs.map(({ task, attempt }) => `${task} ${attempt}`)).size;

@@ -26,7 +26,7 @@ export const dataMutants: readonly Mutant[] = [
   ),
   one(
     "a copy is deleted without counting the others",
-    "src/master/data/blobs/freeing.ts",
+    "src/master/data/blobs/blob-collector.ts",
     "return isSurplus(holder, others, wanted);",
     "return true;",
     1_000_002,

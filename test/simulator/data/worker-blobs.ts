@@ -27,7 +27,7 @@ export class WorkerBlobs {
     bytes: 0,
     begin: () => {},
     end: () => {},
-    areHad: () => true,
+    areDelivered: () => true,
     bring: () => {},
     forget: (hashes) => {
       for (const hash of hashes) this.#references.get(hash)?.shift()?.();

@@ -1,6 +1,6 @@
 // The real `StoreTerm` of one master's process, over calls that are late, fail, or lose their answers.
 
-import type { Place } from "../../../src/core/store/list.ts";
+import type { StoreLocation } from "../../../src/core/store/list.ts";
 import type { Loop } from "../../../src/master/deciding/loop/loop.ts";
 import type { Done, PlaceCalls } from "../../../src/master/storage/store/store-ports.ts";
 import { StoreTerm, type Upload } from "../../../src/master/storage/store/store-term.ts";
@@ -46,7 +46,7 @@ export class MasterStore {
     this.term = undefined;
   }
 
-  upload(hash: string, place: Place): Upload {
+  upload(hash: string, place: StoreLocation): Upload {
     return { hash, place, size: 1, put: (key, done) => this.#place(place).touch(key, done) };
   }
 
@@ -68,7 +68,7 @@ export class MasterStore {
     });
   }
 
-  #place(place: Place): PlaceCalls {
+  #place(place: StoreLocation): PlaceCalls {
     const objects = this.#objects;
     const held = objects.held[place];
     return {

@@ -2,7 +2,7 @@
 
 import { one, type Mutant } from "../mutants.ts";
 
-const upkeep = "src/master/storage/store/upkeep.ts";
+const upkeep = "src/master/storage/store/store-reconciler.ts";
 const term = "src/master/storage/store/store-term.ts";
 
 export const objectMutants: readonly Mutant[] = [

@@ -2,7 +2,7 @@
 
 import type { Entry } from "../../../src/core/entry.ts";
 import type { Request } from "../../../src/core/machine.ts";
-import { isListed, places, type Place } from "../../../src/core/store/list.ts";
+import { isListed, places, type StoreLocation } from "../../../src/core/store/list.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import type { Parts } from "../master-parts.ts";
 import { bundle } from "../plans.ts";
@@ -42,12 +42,12 @@ export class SimObjects {
     this.#actLater();
   }
 
-  graceMs(place: Place): number {
+  graceMs(place: StoreLocation): number {
     return place === "database" ? limits.databaseTrashMs : limits.bucketTrashMs;
   }
 
   /** During the faults, a listing may omit keys. */
-  list(place: Place, prefix: string): Set<string> {
+  list(place: StoreLocation, prefix: string): Set<string> {
     const isShown = () => this.world.calm || this.random.chance(0.95);
     return new Set([...this.held[place]].filter((key) => key.startsWith(prefix) && isShown()));
   }
@@ -143,7 +143,7 @@ export class SimObjects {
   }
 
   /** `time` is the caller's cluster time when it made the call. */
-  delete(place: Place, keys: readonly string[], time: number): void {
+  delete(place: StoreLocation, keys: readonly string[], time: number): void {
     const { world } = this;
     for (const key of keys) {
       this.held[place].delete(key);

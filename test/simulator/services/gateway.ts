@@ -1,5 +1,5 @@
 // One process of a gateway: the real balancer, with simulated beats around it. The beats follow
-// src/gateway/beats.ts, which needs promises: one is always under way, and news goes in another beside it.
+// src/gateway/heartbeats.ts, which needs promises: one is always under way, and news goes in another beside it.
 
 import { Balancer } from "../../../src/gateway/balancing/balancer.ts";
 import type { BeatAnswer } from "../../../src/master/controllers/services/service-term.ts";

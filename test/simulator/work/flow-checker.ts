@@ -62,7 +62,7 @@ export class FlowChecker {
     for (const other of this.#children.values()) {
       if (!this.#isOf(other.number, entry) || other.body !== body) continue;
       const isSpared = inParts && this.#startedOver.has(taskName(entry));
-      if (other.attempt === attempt || isSpared || this.#isInVain(other.number)) continue;
+      if (other.attempt === attempt || isSpared || this.#isUnsuccessful(other.number)) continue;
       world.fail(`F2: ${taskName(entry)} makes child ${other.number} again, as ${number}`);
     }
     const child = { ...entry, number, orphanBatches: 0 };
@@ -80,7 +80,7 @@ export class FlowChecker {
     const { world, counts } = this.#work;
     const child = this.#children.get(entry.child);
     const isFree = child && this.#isOf(entry.child, entry) && child.attempt < entry.attempt;
-    if (!isFree || this.#isInVain(entry.child)) {
+    if (!isFree || this.#isUnsuccessful(entry.child)) {
       return world.fail(`F2: ${taskName(entry)} claims job ${entry.child}`);
     }
     child.attempt = entry.attempt;
@@ -110,7 +110,7 @@ export class FlowChecker {
 
   #mayRetire(number: number): void {
     const child = this.#children.get(number);
-    const isNeeded = child && this.#outcomeOf(child) === undefined && !this.#isInVain(number);
+    const isNeeded = child && this.#outcomeOf(child) === undefined && !this.#isUnsuccessful(number);
     this.#work.world.check(!isNeeded, `F4: child ${number} is retired before its parent's end`);
   }
 
@@ -165,7 +165,7 @@ export class FlowChecker {
     return child?.job === job && child.task === task;
   }
 
-  #isInVain(number: number): boolean {
+  #isUnsuccessful(number: number): boolean {
     const ended = this.#work.world.checker.jobs.get(number)?.ended;
     return ended === "" ? this.#job(number).stopping !== null : ended !== "succeeded";
   }

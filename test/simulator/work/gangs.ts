@@ -94,7 +94,7 @@ export class SimGangs {
   }
 
   /** Whether the journal says that the member's round can no longer succeed. */
-  isInVain({ job, attempt }: AttemptName): boolean {
+  isUnsuccessful({ job, attempt }: AttemptName): boolean {
     const round = this.#rounds.get(job);
     return round?.attempt === attempt && round.isBroken;
   }

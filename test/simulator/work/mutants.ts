@@ -13,8 +13,8 @@ export const workMutants: readonly Mutant[] = [
   one(
     "a parent that runs again does not find its children that have succeeded",
     "src/core/flows/children.ts",
-    "if (child && (!isInVain(child) ||",
-    `if (child?.ended === "" && (!isInVain(child) ||`,
+    "if (child && (!isUnsuccessful(child) ||",
+    `if (child?.ended === "" && (!isUnsuccessful(child) ||`,
     3_000_001,
   ),
   one(
@@ -48,8 +48,8 @@ export const workMutants: readonly Mutant[] = [
   one(
     "a gang is charged when a neighbour of its lost member fails",
     "src/core/gangs/verdict.ts",
-    "failures.some(isNobodysFault)",
-    "failures.every(isNobodysFault)",
+    "failures.some(isBlameless)",
+    "failures.every(isBlameless)",
     3_000_032,
   ),
   one(

@@ -130,7 +130,7 @@ export class SimWork {
       const { task, attempt } = slot.running;
       const job = slot.job.number;
       const untold = `${node} is not told that ${job}/${task}#${attempt}`;
-      if (this.gangs.isInVain({ job, task, attempt })) return [`R6: ${untold} must stop`];
+      if (this.gangs.isUnsuccessful({ job, task, attempt })) return [`R6: ${untold} must stop`];
       if (slot.isAsleep === (sleepers.get(`${job}/${task}`)?.attempt === attempt)) return [];
       return [`F5: ${untold} ${slot.isAsleep ? "has woken" : "sleeps"}`];
     });

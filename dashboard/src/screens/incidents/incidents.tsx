@@ -80,15 +80,15 @@ export function Lasted({
   return <span className="dim num">{ms > 0 ? duration(ms) : ""}</span>;
 }
 
-function goesOn({ until, stopped }: Pick<IncidentView, "until" | "stopped">): boolean {
+function isOngoing({ until, stopped }: Pick<IncidentView, "until" | "stopped">): boolean {
   return until === null && stopped === undefined;
 }
 
 /** The Overview's pointer to the newest ongoing incident. */
 export function OngoingIncident() {
-  const [newest, ...others] = useIncidents().data?.items.filter(goesOn) ?? [];
+  const [newest, ...others] = useIncidents().data?.items.filter(isOngoing) ?? [];
   if (!newest) return null;
-  const { text } = newest.findings.find(goesOn) ?? newest;
+  const { text } = newest.findings.find(isOngoing) ?? newest;
   return (
     <p className="ongoing">
       <b>An incident has been ongoing since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}

@@ -89,12 +89,12 @@ function Sheet({ job, shape }: { readonly job: JobView; readonly shape: number }
   );
 }
 
-interface Place {
+interface TaskRef {
   readonly job: string;
   readonly task: number;
 }
 
-function Cell({ job, task, view }: Place & { readonly view: TaskView | undefined }) {
+function Cell({ job, task, view }: TaskRef & { readonly view: TaskView | undefined }) {
   const mark = view && <State state={shownState(view)} />;
   return (
     <li>
@@ -111,7 +111,7 @@ function Cell({ job, task, view }: Place & { readonly view: TaskView | undefined
 const marks: Readonly<Record<string, string>> = { not_found: "gone", too_large: "too large" };
 const warning = { tone: "warn", sign: "⚠" } as const;
 
-function Picture({ job, task }: Place) {
+function Picture({ job, task }: TaskRef) {
   const { data: image, error } = useQuery(imageQuery(job, task));
   const [isDamaged, setDamaged] = useState(false);
   const show = useCallback(

@@ -4,7 +4,7 @@ import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { plural } from "../../../../src/protocol/text.ts";
 import { useRounds } from "../../api/queries.ts";
-import type { GangRound, Place } from "../../api/rounds.ts";
+import type { GangRound, RankRange } from "../../api/rounds.ts";
 import { Ago, Card, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 
@@ -62,7 +62,7 @@ function Round(props: {
   );
 }
 
-function Ranks({ job, place }: { readonly job: string; readonly place: Place }) {
+function Ranks({ job, place }: { readonly job: string; readonly place: RankRange }) {
   const { worker, state, first, last } = place;
   return (
     <li>

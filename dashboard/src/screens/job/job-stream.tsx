@@ -22,7 +22,7 @@ import {
   shownWhole,
   stateName,
 } from "./stream-drawing.ts";
-import type { Range, Scale, Shown } from "./stream-drawing.ts";
+import type { Range, Scale, LaidOutStream } from "./stream-drawing.ts";
 
 export function Stream({ job, compact }: { readonly job: JobView; readonly compact?: boolean }) {
   const stream = useTaskStream(job.id, job.ended === null);
@@ -226,7 +226,7 @@ function zoomedBy(key: string, { from, to }: Range, whole: Range): Range | "whol
   return key === "0" ? "whole" : undefined;
 }
 
-function barText({ stream: { bars, lanes }, at: begin }: Shown, at: number): string {
+function barText({ stream: { bars, lanes }, at: begin }: LaidOutStream, at: number): string {
   if (!bars) return "";
   const lane = lanes[bars.lane[at] ?? 0];
   const took = (bars.end[at] ?? 0) - (bars.start[at] ?? 0);

@@ -32,29 +32,29 @@ export interface Scale {
 }
 
 /** A stream with its layout. A zoomed part reuses the rows of the whole stream, so nothing jumps. */
-export interface Shown {
+export interface LaidOutStream {
   readonly stream: StreamView;
   /** The start, in ms after the start of the whole stream. */
   readonly at: number;
   /** The position and height of each lane, in rows. */
-  readonly places: readonly Place[];
+  readonly places: readonly LaneBox[];
 }
 
-interface Place {
+interface LaneBox {
   readonly top: number;
   readonly high: number;
 }
 
-export function shownWhole(stream: StreamView): Shown {
+export function shownWhole(stream: StreamView): LaidOutStream {
   return { stream, at: 0, places: stream.lanes.map((_, lane) => ({ top: lane, high: 1 })) };
 }
 
 /** `whole` consists of cells, so it has one row per worker. The worker's slots in `part` share that row. */
-export function shownPart(whole: StreamView, part: StreamView): Shown {
+export function shownPart(whole: StreamView, part: StreamView): LaidOutStream {
   const rows = new Map(whole.lanes.map(({ worker }, row) => [worker, row]));
   const slots = new Map<string, number>();
   for (const { worker } of part.lanes) slots.set(worker, (slots.get(worker) ?? 0) + 1);
-  const places = part.lanes.map(({ worker, slot }): Place => {
+  const places = part.lanes.map(({ worker, slot }): LaneBox => {
     const high = 1 / (slots.get(worker) ?? 1);
     // A worker that joined after `whole` was fetched stays hidden until the next fetch.
     return { top: (rows.get(worker) ?? -1) + slot * high, high };
@@ -64,7 +64,7 @@ export function shownPart(whole: StreamView, part: StreamView): Shown {
 
 export function drawStream(
   canvas: Canvas,
-  { whole, part }: { readonly whole: Shown; readonly part: Shown | undefined },
+  { whole, part }: { readonly whole: LaidOutStream; readonly part: LaidOutStream | undefined },
   scale: Scale,
   brush: Range | undefined,
 ): void {
@@ -125,7 +125,7 @@ function drawLanes(
  */
 function drawCells(
   { context }: Canvas,
-  { stream, at: begin, places }: Shown,
+  { stream, at: begin, places }: LaidOutStream,
   scale: Scale,
   range: Range,
 ): void {
@@ -139,7 +139,7 @@ function drawCells(
   for (const [at, lane] of cells.lane.entries()) {
     const start = begin + (cells.cell[at] ?? 0) * cells.ms;
     const place = places[lane];
-    if (start > range.to || start + cells.ms < range.from || !isInSight(place, scale)) continue;
+    if (start > range.to || start + cells.ms < range.from || !isVisible(place, scale)) continue;
     const [x, end] = [xOf(start, scale), xOf(start + cells.ms, scale)];
     const share = (cells.running[at] ?? 0) / Math.max(most.get(lane) ?? 1, 1e-9);
     const high = share * (scale.rowPx - 1);
@@ -183,13 +183,17 @@ class Rects {
   }
 }
 
-function isInSight({ top, high }: Place = nowhere, { sight, rowPx }: Scale): boolean {
+function isVisible({ top, high }: LaneBox = nowhere, { sight, rowPx }: Scale): boolean {
   return (top + high) * rowPx >= sight.from && top * rowPx <= sight.to;
 }
 
-const nowhere: Place = { top: -1, high: 0 };
+const nowhere: LaneBox = { top: -1, high: 0 };
 
-function drawBars({ context }: Canvas, { stream, at: begin, places }: Shown, scale: Scale): void {
+function drawBars(
+  { context }: Canvas,
+  { stream, at: begin, places }: LaidOutStream,
+  scale: Scale,
+): void {
   const { bars } = stream;
   if (!bars) return;
   const { range, rowPx, left, width } = scale;
@@ -197,7 +201,7 @@ function drawBars({ context }: Canvas, { stream, at: begin, places }: Shown, sca
   for (const [at, lane] of bars.lane.entries()) {
     const [start, end] = [begin + (bars.start[at] ?? 0), begin + (bars.end[at] ?? 0)];
     const place = places[lane] ?? nowhere;
-    if (end < range.from || start > range.to || !isInSight(place, scale)) continue;
+    if (end < range.from || start > range.to || !isVisible(place, scale)) continue;
     const lanePx = place.high * rowPx;
     const gap = lanePx > 6 ? 2 : lanePx > 4 ? 1 : 0;
     const x = xOf(start, scale);
@@ -237,7 +241,7 @@ function niceStep(least: number): number {
 
 /** Returns the bar under a point. `y` is in rows, and `time` in ms after the start of the whole stream. */
 export function barAt(
-  { stream: { bars }, at: begin, places }: Shown,
+  { stream: { bars }, at: begin, places }: LaidOutStream,
   y: number,
   time: number,
   slack: number,

@@ -8,7 +8,7 @@ import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { filterOption, valuesOf } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
-import { isRefused, isRush } from "../../api/lists.ts";
+import { isRefused, isHighChurn } from "../../api/lists.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { usePages } from "../../api/pages.ts";
 import { useJobs } from "../../api/queries.ts";
@@ -109,7 +109,7 @@ export function JobRows(props: {
           onOpen={(job) => void navigate({ to: "/jobs/$job", params: { job: job.id } })}
           more={more}
           total={total}
-          isRush={isRush(rows)}
+          isHighChurn={isHighChurn(rows)}
           {...(maySubmit && { chosen, onChoose: flip, mayChoose })}
         />
       ) : null}

@@ -14,12 +14,12 @@ import { serviceQueries } from "../../api/live.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 
-interface Of {
+interface ServiceProps {
   readonly service: AnyView<"service">;
 }
 
 /** A rollback holds its version from the click on, so a colleague's deploy cannot change what is confirmed. */
-type Asked =
+type PendingAction =
   | { readonly kind: "scale" | "restart" | "remove" }
   | { readonly kind: "rollback"; readonly version: ServiceVersionView };
 
@@ -27,14 +27,14 @@ function useMayChange(service: AnyView<"service">): boolean {
   return useAccess().mayChange(service) && service.state !== "removing";
 }
 
-export function Actions({ service }: Of) {
-  const [asked, setAsked] = useState<Asked>();
+export function Actions({ service }: ServiceProps) {
+  const [asked, setAsked] = useState<PendingAction>();
   if (!useMayChange(service)) return null;
   const { versions, rollbackTo, next } = service;
   // While a rollback is under way, its goal is already the next version.
   const back = versions.find(({ number }) => number === rollbackTo && number !== next);
   const close = () => setAsked(undefined);
-  const button = (name: string, ask: Asked) => (
+  const button = (name: string, ask: PendingAction) => (
     <button type="button" onClick={() => setAsked(ask)}>
       {name}
     </button>
@@ -59,11 +59,14 @@ export function Actions({ service }: Of) {
 
 const verbs = { rollback: "Roll back", scale: "Scale", restart: "Restart", remove: "Remove" };
 
-const titleOf = ({ name }: AnyView<"service">, asked: Asked | undefined): string =>
+const titleOf = ({ name }: AnyView<"service">, asked: PendingAction | undefined): string =>
   asked ? `${verbs[asked.kind]} ${name}` : name;
 
 /** The button of one kept version. The version that the service runs, or is going to, has none. */
-export function ReturnTo({ service, version }: Of & { readonly version: ServiceVersionView }) {
+export function ReturnTo({
+  service,
+  version,
+}: ServiceProps & { readonly version: ServiceVersionView }) {
   const [asks, setAsks] = useState(false);
   if (!useMayChange(service)) return null;
   const verb = returnVerb(service, version);
@@ -85,7 +88,7 @@ export function ReturnTo({ service, version }: Of & { readonly version: ServiceV
 const returnVerb = ({ current }: AnyView<"service">, { number }: ServiceVersionView): string =>
   number <= (current ?? 0) ? `Roll back to v${number}` : `Deploy v${number} again`;
 
-interface FormProps extends Of {
+interface FormProps extends ServiceProps {
   readonly onClose: () => void;
 }
 

@@ -160,12 +160,12 @@ function Since({ worker: { changed, reason } }: { readonly worker: WorkerDetailV
   );
 }
 
-type Ask = "none" | "drain" | "forget";
+type PendingAction = "none" | "drain" | "forget";
 
 /** Offers the actions that the worker's state allows. Irreversible ones need confirmation. */
 function Actions({ worker }: { readonly worker: WorkerDetailView }) {
   const { id, state } = worker;
-  const [asks, setAsks] = useState<Ask>("none");
+  const [asks, setAsks] = useState<PendingAction>("none");
   const [trouble, setTrouble] = useState<string>();
   const queries = useQueryClient();
   const navigate = useNavigate();

@@ -80,11 +80,11 @@ async function runJoin(command: Command, cli: Cli): Promise<void> {
   const master = readJoinedMaster(dataDir);
   if (master && line.kind === "again")
     return serve(master, line.address && urlOfAddress(line.address));
-  if (line.kind === "again") return goOn(await resume(line.address, place, cli), command, cli);
+  if (line.kind === "again") return proceed(await resume(line.address, place, cli), command, cli);
   if (master?.invitation === hashOfToken(line.token)) return serve(master, line.url);
   const offer = { ...place, ...line, id: options.id };
   const before = joinedBy(offer);
-  if (before) return goOn(await repeated(before, line.url, cli), command, cli);
+  if (before) return proceed(await repeated(before, line.url, cli), command, cli);
   // A wrong option must not use up the invitation.
   await checkWorkerFlags(options, cli);
   const redeemed = await redeem(offer, cli);
@@ -108,7 +108,7 @@ function repeated(before: Joined, url: string, cli: Cli): Promise<Joined[]> {
   });
 }
 
-async function goOn(all: readonly Joined[], command: Command, cli: Cli): Promise<void> {
+async function proceed(all: readonly Joined[], command: Command, cli: Cli): Promise<void> {
   const options = command.opts<JoinOptions>();
   const worker = all.find(({ role }) => role === "worker");
   if (worker && (options.id ?? worker.name) !== worker.name) {

@@ -11,7 +11,7 @@ import { parseMemoryMiB } from "../../../protocol/policy/units.ts";
 import { checkSharedFlags, type ListenFlags } from "../../daemon/listen-flags.ts";
 import { checkWorkerAddress, checkWorkerFlags, type WorkerFlags } from "../../daemon/run-worker.ts";
 import { withSkeinCode } from "../../../protocol/errors.ts";
-import { gpuNames } from "../../../worker/slots/shared/kept-environment.ts";
+import { gpuNames } from "../../../worker/slots/common/kept-environment.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { described, oneOf, showOptions, wholeNumber } from "../../invocation/options.ts";
 import {

@@ -24,7 +24,7 @@ const failingMax = 5;
 /** The number of newest jobs that are scanned. Older running jobs are found through their workers. */
 const jobsLooked = 10_000;
 
-interface Made {
+interface CachedOverview {
   readonly view: OverviewView;
   readonly text: JsonText;
 }
@@ -33,7 +33,7 @@ interface Made {
 export class Overview {
   readonly #master: Master;
   readonly #clock: Clock;
-  #made: Promise<Made> | undefined;
+  #made: Promise<CachedOverview> | undefined;
   #at = 0;
 
   constructor(master: Master, clock: Clock) {
@@ -51,7 +51,7 @@ export class Overview {
     return { ...rest, workers: { total: workers.total } };
   }
 
-  #make(): Promise<Made> {
+  #make(): Promise<CachedOverview> {
     const now = this.#clock.now();
     if (this.#made && now - this.#at < sharedMs) return this.#made;
     this.#at = now;

@@ -75,9 +75,9 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addHookMetrics(metrics.registry, master);
 }
 
-type See = <T>(read: (state: State) => T) => T;
+type ReadState = <T>(read: (state: State) => T) => T;
 
-function addTasks({ registry, queues }: Metrics, see: See, time: () => number): void {
+function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => number): void {
   registry.gauge(
     {
       name: "skein_tasks",
@@ -126,7 +126,7 @@ function addTasks({ registry, queues }: Metrics, see: See, time: () => number): 
   );
 }
 
-function addFlows({ registry }: Metrics, see: See): void {
+function addFlows({ registry }: Metrics, see: ReadState): void {
   registry.gauge(
     {
       name: "skein_tasks_asking",
@@ -176,7 +176,7 @@ function oldestByQueue(state: State, time: number, shown: (name: string) => stri
   return [...oldest].map(([queue, seconds]) => [seconds, queue]);
 }
 
-function addWorkers({ registry }: Metrics, see: See): void {
+function addWorkers({ registry }: Metrics, see: ReadState): void {
   registry.gauge(
     { name: "skein_workers", help: `Workers, by state. ${sameOnAll}`, labels: ["state"] },
     () =>
@@ -213,7 +213,7 @@ function addWorkers({ registry }: Metrics, see: See): void {
   );
 }
 
-function addUse({ registry }: Metrics, master: GaugeSources, see: See): void {
+function addUse({ registry }: Metrics, master: GaugeSources, see: ReadState): void {
   const add = (name: string, what: string, amount: "cpu" | "memory", unit: number) => {
     const help = `${what} reserved by tasks and used by slots, on workers that measure it. Reported only by the leader.`;
     registry.gauge({ name, help, labels: ["pool", "state"] }, () => {
@@ -237,7 +237,7 @@ function addUse({ registry }: Metrics, master: GaugeSources, see: See): void {
   add("skein_worker_memory_bytes", "Memory", "memory", 2 ** 20);
 }
 
-function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
+function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): void {
   const { registry } = metrics;
   const { usage, archive } = master;
   const one = (name: string, help: string, read: () => number) =>
@@ -288,7 +288,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: See): void {
   );
 }
 
-function addMasters({ registry }: Metrics, master: GaugeSources, see: See): void {
+function addMasters({ registry }: Metrics, master: GaugeSources, see: ReadState): void {
   const { loop, leadership, peers, identity } = master;
   registry.gauge({ name: "skein_leads", help: "1 while this master is the leader." }, () => [
     [loop.leads ? 1 : 0],

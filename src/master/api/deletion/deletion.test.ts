@@ -273,13 +273,13 @@ test.each([
     });
   });
   const deleting = remove(id);
-  const goOn = await removal;
+  const proceed = await removal;
   const holding = vi.spyOn(IdLocks.prototype, "holding");
   onTestFinished(() => holding.mockRestore());
   let isAnswered = false;
   const retry = world.post(`/v1/jobs/${kin}/retry`, {}).finally(() => (isAnswered = true));
   await expect.poll(() => isAnswered || holding.mock.calls.length > 0).toBe(true);
-  goOn();
+  proceed();
   await deleting;
   expect((await retry).json["code"]).toBe("not_found");
   await expect.poll(left).toEqual([]);

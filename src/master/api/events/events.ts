@@ -91,10 +91,10 @@ function ended(body: BodyStream): Promise<void> {
 
 // ── where to begin ───────────────────────────────────────────────────────────────────────
 
-type Asked = { readonly at: Position | undefined } | { readonly garbage: true };
+type RequestedPosition = { readonly at: Position | undefined } | { readonly garbage: true };
 
 /** A malformed `after` throws `bad_request`. A malformed Last-Event-ID does not: a browser cannot fix it. */
-function positionAsked({ query, request }: Call<"events">): Asked {
+function positionAsked({ query, request }: Call<"events">): RequestedPosition {
   const last = request.headers["last-event-id"];
   if (typeof last === "string" && last !== "") {
     const at = parsePosition(last);
@@ -116,7 +116,7 @@ interface Begin {
 async function startAt(
   { master, reads }: ApiContext,
   { query }: Call<"events">,
-  asked: Asked,
+  asked: RequestedPosition,
 ): Promise<Begin> {
   const now = () => afterIndex(master.archive.added);
   if ("garbage" in asked) return { from: now(), why: "Last-Event-ID is not a valid position." };

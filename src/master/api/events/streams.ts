@@ -11,7 +11,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { changed, chunkOf, message, tickOf } from "./messages.ts";
-import { Changes, listTopics, type ListTopic, type Wanted } from "./topics.ts";
+import { Changes, listTopics, type ListTopic, type Subscriptions } from "./topics.ts";
 import { Viewer } from "./viewer.ts";
 
 const pageRows = 500;
@@ -45,7 +45,7 @@ export class EventStreams {
   }
 
   /** Adds a reader that starts at `at`. Returns a function that removes it. */
-  add(body: BodyStream, wanted: Wanted, at: Position): () => void {
+  add(body: BodyStream, wanted: Subscriptions, at: Position): () => void {
     const { archive } = this.#master;
     const viewer = new Viewer(
       {
@@ -60,7 +60,7 @@ export class EventStreams {
     );
     this.#viewers.add(viewer);
     if (this.#viewers.size === 1) this.#start();
-    viewer.goOn();
+    viewer.proceed();
     return () => {
       this.#viewers.delete(viewer);
       if (this.#viewers.size === 0) this.stop();
@@ -75,7 +75,7 @@ export class EventStreams {
   }
 
   /** Returns the current value of each wanted topic, for a new reader. */
-  async values(wanted: Wanted): Promise<readonly Buffer[]> {
+  async values(wanted: Subscriptions): Promise<readonly Buffer[]> {
     const overview = wanted.topics.has("overview") ? [await this.#overview()] : [];
     return [...(await this.#present(wanted)), ...overview];
   }
@@ -122,7 +122,7 @@ export class EventStreams {
       await this.#pushRows().catch((error: unknown) => {
         this.#failed(error);
         // Each reader falls back to reading the archive itself.
-        for (const viewer of this.#viewers) viewer.goOn();
+        for (const viewer of this.#viewers) viewer.proceed();
       });
       const values = await this.#valuesOf(changes);
       if (values.size > 0) await this.#toAll((viewer) => this.#give(viewer, values));
@@ -182,7 +182,7 @@ export class EventStreams {
   }
 
   /** Returns the followed jobs' current views, and messages that make the reader refetch its lists. */
-  async #present({ topics, jobs }: Wanted): Promise<readonly Buffer[]> {
+  async #present({ topics, jobs }: Subscriptions): Promise<readonly Buffer[]> {
     const lists = await readState(this.#master, ({ index }) =>
       listTopics
         .filter((topic) => topics.has(topic))
@@ -230,6 +230,6 @@ export class EventStreams {
   }
 }
 
-function wants({ topics, jobs }: Wanted, of: ListTopic | number): boolean {
+function wants({ topics, jobs }: Subscriptions, of: ListTopic | number): boolean {
   return typeof of === "number" ? jobs.has(of) : topics.has(of);
 }

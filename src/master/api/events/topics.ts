@@ -19,7 +19,7 @@ export const listTopics = [
 export type ListTopic = (typeof listTopics)[number];
 
 /** The subscriptions of one reader. */
-export interface Wanted {
+export interface Subscriptions {
   readonly topics: ReadonlySet<EventTopic>;
   readonly jobs: ReadonlySet<number>;
 }
@@ -30,7 +30,7 @@ const jobPrefix = "job:";
 export async function parseTopics(
   text: string,
   find: (ref: string) => Promise<number>,
-): Promise<Wanted> {
+): Promise<Subscriptions> {
   const topics = new Set<EventTopic>();
   const jobs = new Set<number>();
   for (const word of text.split(",").map((each) => each.trim())) {

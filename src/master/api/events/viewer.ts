@@ -7,11 +7,11 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import { isBefore } from "../../storage/archive/timeline/timeline-order.ts";
 import { ReaderGone, type BodyStream } from "../http/body-stream.ts";
 import { chunkOf, reset, restOf, type Chunk } from "./messages.ts";
-import type { Wanted } from "./topics.ts";
+import type { Subscriptions } from "./topics.ts";
 
 export interface ViewerOptions {
   readonly body: BodyStream;
-  readonly wanted: Wanted;
+  readonly wanted: Subscriptions;
   readonly archive: Pick<Archive, "timelineAfter" | "added">;
   /** The position of the shared push, if there is one. */
   readonly pushed: () => Position | undefined;
@@ -25,7 +25,7 @@ const pageRows = 500;
 const valuesBytesMax = 64 * 1024;
 
 export class Viewer {
-  readonly wanted: Wanted;
+  readonly wanted: Subscriptions;
   readonly #o: ViewerOptions;
   #at: Position;
   #reading = false;
@@ -48,7 +48,7 @@ export class Viewer {
   }
 
   /** Catches up from the archive, then follows the shared push. */
-  goOn(): void {
+  proceed(): void {
     if (this.#reading || this.over || !this.wanted.topics.has("timeline")) return;
     this.#reading = true;
     this.#read()
@@ -86,7 +86,7 @@ export class Viewer {
   chunk(chunk: Chunk): void {
     if (this.#reading || this.over || !this.wanted.topics.has("timeline")) return;
     const tooMuch = this.#o.body.waiting > limits.readerBytesMax;
-    if (tooMuch || isBefore(this.#at, chunk.from)) return this.goOn();
+    if (tooMuch || isBefore(this.#at, chunk.from)) return this.proceed();
     const rest = restOf(chunk, this.#at);
     if (isBefore(this.#at, chunk.to)) this.#at = chunk.to;
     this.push(rest);

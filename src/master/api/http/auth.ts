@@ -27,7 +27,7 @@ import {
   type Access,
   type Bearer,
 } from "../../access/bearer.ts";
-import type { Bearers } from "../../access/bearers.ts";
+import type { TokenAuthenticator } from "../../access/bearers.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { RefusalLog } from "../../access/refusal-log.ts";
 import { unknownToken } from "../../access/token-refusal.ts";
@@ -42,7 +42,7 @@ export interface AuthOptions {
   /** If this is omitted, browser sessions are not accepted. */
   readonly login?: Pick<Login, "sessionOf">;
   /** If this is omitted, only the cluster's own token is accepted. */
-  readonly bearers?: Bearers;
+  readonly bearers?: TokenAuthenticator;
   readonly passes?: Passes;
   readonly refusals?: RefusalLog;
   /** The origins of the other masters. Defaults to none. */

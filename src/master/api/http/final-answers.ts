@@ -10,7 +10,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 
-interface Confirming {
+interface LeadershipCheck {
   readonly master: Master;
   readonly reads: { ready(wish: { readonly strong: true }): Promise<void> };
 }
@@ -21,7 +21,7 @@ interface Confirming {
  * @throws SkeinError `not_leading`, `stalled`
  */
 export async function asLeader<T>(
-  context: Confirming,
+  context: LeadershipCheck,
   handle: () => Promise<T>,
   bytes = 0,
 ): Promise<T> {
@@ -50,7 +50,7 @@ export async function asLeader<T>(
  * @throws SkeinError `not_leading` on a standby, whose state may lack the newest jobs
  */
 export async function requireLead(
-  { master }: Pick<Confirming, "master">,
+  { master }: Pick<LeadershipCheck, "master">,
   bytes = 0,
 ): Promise<number> {
   const { loop } = master;
@@ -70,7 +70,7 @@ export function dependsOnState(error: unknown): boolean {
  * Shows that no other master has led since this term began. To lead now is not enough, because a slow lookup can
  * outlast two elections (I2). @throws SkeinError `not_leading`, `stalled`
  */
-export async function confirmLead({ master, reads }: Confirming, term: number): Promise<void> {
+export async function confirmLead({ master, reads }: LeadershipCheck, term: number): Promise<void> {
   await reads.ready({ strong: true });
   if (master.loop.peek((state) => state.term) === term) return;
   throw new SkeinError("stalled", "The leader changed while this request was being handled.", {

@@ -5,7 +5,7 @@ import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
 import type { Bearer } from "../../access/bearer.ts";
-import type { Bearers } from "../../access/bearers.ts";
+import type { TokenAuthenticator } from "../../access/bearers.ts";
 import type { JournalEnd } from "../../access/journal-end.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -20,7 +20,7 @@ export interface ApiContext {
   readonly master: Master;
   readonly clock: Clock;
   readonly login: Login;
-  readonly bearers: Bearers;
+  readonly bearers: TokenAuthenticator;
   readonly passes: Passes;
   readonly journalEnd: JournalEnd;
   readonly requests: TokenRequests;

@@ -153,18 +153,18 @@ export function splitStates(
   return { terms, states };
 }
 
-interface Found {
+interface JobMatches {
   readonly items: readonly JobView[];
   readonly total: number;
 }
 
-type Asked = Omit<JobsQuery, "states">;
+type StatelessQuery = Omit<JobsQuery, "states">;
 
 async function findJobs(
   context: ApiContext,
-  asked: Asked,
+  asked: StatelessQuery,
   states: readonly JobState[],
-): Promise<Found> {
+): Promise<JobMatches> {
   const live = liveStates.filter((state) => states.includes(state));
   const { terms, states: final } = ofArchive(asked.terms, states);
   const stored = { ...asked, terms };
@@ -192,9 +192,9 @@ export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
 /** Lists jobs from the archive. A job that is still in the state gets its current view. */
 async function archivedJobs(
   { master }: ApiContext,
-  asked: Asked,
+  asked: StatelessQuery,
   states: readonly (EndState | "unfinished")[],
-): Promise<Found> {
+): Promise<JobMatches> {
   const { items: rows, total } = await master.archive.jobs(
     states.length === endStates.length + 1 ? asked : { ...asked, states },
   );
@@ -209,9 +209,9 @@ async function archivedJobs(
 
 function liveJobs(
   { master }: ApiContext,
-  { limit, order, beyond, terms }: Asked,
+  { limit, order, beyond, terms }: StatelessQuery,
   states: readonly JobState[],
-): Promise<Found> {
+): Promise<JobMatches> {
   return readState(master, (state) => {
     const fitting = fittingIn(state, terms, states);
     if (order === "newest") fitting.reverse();

@@ -7,12 +7,12 @@ import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { type Code, sentFiles, type JobEnvironment } from "../../../protocol/model.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { notListedYet } from "../../data/relay/finder.ts";
+import { notListedYet } from "../../data/relay/payload-locator.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
 import { whereText } from "../../data/relay/words.ts";
 import { notLeading } from "../http/not-leading.ts";
 
-export interface Naming {
+export interface PayloadReferences {
   /** The input lines, which have the names of their files. */
   readonly lines?: Uint8Array;
   readonly code?: Code;
@@ -27,7 +27,7 @@ export interface Naming {
 export async function securePayloads(
   master: Master,
   hashes: readonly string[],
-  naming: Naming = {},
+  naming: PayloadReferences = {},
 ): Promise<void> {
   if (hashes.length === 0) return;
   const { copies, blobs, relay, loop } = master;
@@ -95,7 +95,7 @@ async function takeBundle({ payloads, blobs, relay }: Master, hash: string): Pro
 function missingError(
   { blobs }: Master,
   missing: readonly string[],
-  { lines, code, environment, retryOf }: Naming,
+  { lines, code, environment, retryOf }: PayloadReferences,
 ): SkeinError {
   const fields = missing.slice(0, 20).map((hash) => ({ pointer: "", detail: hash }));
   const lacks = new Set(missing);

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { Archive, RecordedBlock } from "../../storage/archive/archive.ts";
-import { Hub } from "../../deciding/hub.ts";
+import { OutcomeHub } from "../../deciding/hub.ts";
 import { OutcomeFeed } from "./outcome-feed.ts";
 
 test("a block and the end that are recorded while the archive is read come in this order", async () => {
-  const hub = new Hub();
+  const hub = new OutcomeHub();
   let answer: (blocks: RecordedBlock[]) => void = () => {};
   let asked = () => {};
   const reading = new Promise<void>((resolve) => {
@@ -34,7 +34,7 @@ test("a block and the end that are recorded while the archive is read come in th
 });
 
 test("what was recorded without a ring is found once the feed is told that it missed something", async () => {
-  const hub = new Hub();
+  const hub = new OutcomeHub();
   const block = Uint8Array.of(1, 2, 3);
   let recorded: RecordedBlock[] = [];
   let ended: object[] = [{ state: null }];

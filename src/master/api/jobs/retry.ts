@@ -31,7 +31,7 @@ import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying
 import { whenStopped } from "./retrying/stopping.ts";
 import { submitRetry } from "./retrying/submit-retry.ts";
 
-interface Found extends Source {
+interface RetrySource extends Source {
   readonly ended: boolean;
   readonly tasks: number;
   readonly hasChildren?: boolean;
@@ -67,7 +67,7 @@ export async function retry(
   const mode = modeOf(request);
   checkCapacity(master);
   await checkArchived(context, number);
-  const source = await seeJob<Found>(
+  const source = await seeJob<RetrySource>(
     context,
     number,
     (job) => ({
@@ -127,13 +127,13 @@ function modeOf({ fromStart, again, from, later }: RetryRequest): RetryMode {
 }
 
 /** The only task of a named job may run again however it ended. */
-function isNamed({ spec, tasks }: Found): boolean {
+function isNamed({ spec, tasks }: RetrySource): boolean {
   return spec.code.kind === "app" && tasks === 1;
 }
 
 async function retryEnded(
   context: ApiContext,
-  source: Found,
+  source: RetrySource,
   request: RetryRequest & { readonly mode: RetryMode; readonly key: RequestKey | null },
 ): Promise<JobView> {
   const { master } = context;
@@ -176,7 +176,7 @@ async function retryEnded(
 
 async function tasksToRetry(
   { master: { archive } }: ApiContext,
-  source: Found,
+  source: RetrySource,
   { id, state }: JobView,
   { again }: RetryRequest,
 ): Promise<Uint32Array> {

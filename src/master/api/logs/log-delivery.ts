@@ -125,8 +125,8 @@ export class LogDelivery {
       this.#away = this.#workerLog.away;
     }
     if (await this.#copyKept(body)) return true;
-    const mayGoOn = this.#o.follow || this.#workerLog !== undefined;
-    if (this.#away && mayGoOn && (await this.#o.mayCome())) return false;
+    const mayContinue = this.#o.follow || this.#workerLog !== undefined;
+    if (this.#away && mayContinue && (await this.#o.mayCome())) return false;
     if (!this.#records.idle) return false;
     await body.write(missing(this.#position, this.#endWords()));
     return true;

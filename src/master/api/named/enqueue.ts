@@ -37,7 +37,7 @@ interface Sender {
 }
 
 /** A member on its way. `id` is the job's own if the caller gave none. */
-interface Wanted extends CallerRef {
+interface PendingEnqueue extends CallerRef {
   /** The name of its lock. */
   readonly name: string;
   readonly member: Member;
@@ -74,9 +74,9 @@ export async function enqueueMembers(
   term: number,
 ): Promise<Answer[]> {
   // Of the members with one id, only the first is decided.
-  const firsts = new Map<string, Wanted>();
+  const firsts = new Map<string, PendingEnqueue>();
   const places = members.map((member) => (member instanceof SkeinError ? member : want(member)));
-  function want(member: Member): Wanted {
+  function want(member: Member): PendingEnqueue {
     const jobId = newJobId();
     const { task, id = jobId } = member;
     const name = IdLocks.nameOf({ task, id });
@@ -109,7 +109,7 @@ export async function enqueueMembers(
 async function answerAll(
   context: ApiContext,
   sender: Sender,
-  all: readonly Wanted[],
+  all: readonly PendingEnqueue[],
   term: number,
 ) {
   const live = inState(context, all);
@@ -121,7 +121,7 @@ async function answerAll(
   ]);
 }
 
-function inState({ master }: ApiContext, some: readonly Wanted[]): Set<Wanted> {
+function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<PendingEnqueue> {
   return master.loop.peek(
     (state) => new Set(some.filter(({ task, id }) => jobOfCaller(state, task, id))),
   );
@@ -131,7 +131,7 @@ function inState({ master }: ApiContext, some: readonly Wanted[]): Set<Wanted> {
 async function decideAll(
   context: ApiContext,
   sender: Sender,
-  all: readonly Wanted[],
+  all: readonly PendingEnqueue[],
   term: number,
 ) {
   const { master } = context;
@@ -156,7 +156,10 @@ async function decideAll(
 }
 
 /** The job that was seen in the state may not have been durable, and may have left since. */
-async function answerRepeats({ master }: ApiContext, repeats: readonly Wanted[]): Promise<void> {
+async function answerRepeats(
+  { master }: ApiContext,
+  repeats: readonly PendingEnqueue[],
+): Promise<void> {
   const finding = findAll(master, repeats).then((jobs) => {
     return new Map(repeats.map((wanted, i) => [wanted, jobs[i]]));
   });
@@ -167,8 +170,8 @@ async function answerRepeats({ master }: ApiContext, repeats: readonly Wanted[])
 
 /** Answers those that have a job. If the lookup fails, all get its error. */
 async function answerFrom(
-  some: readonly Wanted[],
-  finding: Promise<ReadonlyMap<Wanted, FoundJob | undefined>>,
+  some: readonly PendingEnqueue[],
+  finding: Promise<ReadonlyMap<PendingEnqueue, FoundJob | undefined>>,
 ): Promise<void> {
   const found = await finding.catch(asAnswer);
   for (const wanted of some) {
@@ -180,7 +183,7 @@ async function answerFrom(
   }
 }
 
-async function findUpstream(context: ApiContext, wanted: Wanted): Promise<void> {
+async function findUpstream(context: ApiContext, wanted: PendingEnqueue): Promise<void> {
   try {
     wanted.upstream = await resolveAfter(context, wanted.member.own?.after ?? []);
   } catch (error) {
@@ -204,7 +207,7 @@ interface Sending {
 
 const noneArchived: ReadonlyMap<string, string> = new Map();
 
-function send(context: ApiContext, sender: Sender, wanted: Wanted, sending: Sending): void {
+function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
   const { member, jobId, upstream } = wanted;
   const common = specOf(context, member, sender.actor.name, sending.specs);
@@ -248,7 +251,7 @@ function specOf({ master }: ApiContext, { task, policy }: Member, by: string, sp
 }
 
 /** Call this inside the callback of the batch, while the state is durable. */
-function answerOf({ master }: ApiContext, { id }: Wanted, submitted: Submitted): Answer {
+function answerOf({ master }: ApiContext, { id }: PendingEnqueue, submitted: Submitted): Answer {
   if (!submitted.ok) return toError(submitted);
   const job = master.loop.peek(({ jobs }) => jobs.get(submitted.job));
   if (!job) return new SkeinError("stalled", "The job was just removed. Retry the request.");

@@ -9,12 +9,12 @@ import type { ApiContext } from "../http/handler.ts";
 import { seeJob } from "../jobs/lookup.ts";
 import { specOfRow } from "../jobs/view.ts";
 
-interface Shown {
+interface CommandField {
   readonly command?: string;
 }
 
 /** `line` is the input as journaled, or empty if it is unknown. */
-export function taskCommandOf(code: Code, line: Uint8Array): Shown {
+export function taskCommandOf(code: Code, line: Uint8Array): CommandField {
   if (code.kind !== "command") return {};
   // Only the worker can fill in an input that is stored or refers to results.
   const isKnown = line.length > 0 && !isReferenceLine(line);
@@ -24,7 +24,11 @@ export function taskCommandOf(code: Code, line: Uint8Array): Shown {
   return { command: commandLine(argv) };
 }
 
-export async function taskCommand(context: ApiContext, job: number, task: number): Promise<Shown> {
+export async function taskCommand(
+  context: ApiContext,
+  job: number,
+  task: number,
+): Promise<CommandField> {
   const code = await seeJob<Code>(
     context,
     job,

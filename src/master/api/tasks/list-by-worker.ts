@@ -11,7 +11,7 @@ import { lackingPart, seeJob } from "../jobs/lookup.ts";
 import { liveTasks, type LiveTasks } from "./filter.ts";
 import { endedTaskView, liveSight, ranOf } from "./view.ts";
 
-interface Seen extends LiveTasks {
+interface LiveJob extends LiveTasks {
   /** The job's id. */
   readonly id: string;
 }
@@ -24,7 +24,7 @@ export async function tasksByWorker(
   listing: Listing,
 ): Promise<ListPage<TaskView>> {
   const { master } = context;
-  const live = await seeJob<Seen>(
+  const live = await seeJob<LiveJob>(
     context,
     job,
     (found, state) => ({ id: found.id, ...liveTasks(liveSight(master), state, found, listing) }),

@@ -12,7 +12,7 @@ import type { Loads } from "../../workers/loads.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 
-type Seen = JobRecord & { readonly spec: JobSettings };
+type JobWithSpec = JobRecord & { readonly spec: JobSettings };
 
 const namesakesMax = 1_000;
 
@@ -20,7 +20,7 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
   const { master } = context;
   const number = await findJob(context, call.params.job);
   await checkArchived(context, number);
-  const job = await seeJob<Seen>(
+  const job = await seeJob<JobWithSpec>(
     context,
     number,
     (live) => ({ ...jobRecord(live), spec: live.spec }),
@@ -83,12 +83,12 @@ export function sharedUse(
   return { slot: { attempts, perSlot, cores, bytes }, ranOutOfMemory, ...(advice && { advice }) };
 }
 
-function isNamedAlone({ spec }: Seen): boolean {
+function isNamedAlone({ spec }: JobWithSpec): boolean {
   return spec.code.kind === "app" && spec.perSlot === undefined;
 }
 
 /** The job, and the latest of its name. Those that wait would only crowd out those that have run. */
-async function namesakes({ master }: ApiContext, job: Seen): Promise<Seen[]> {
+async function namesakes({ master }: ApiContext, job: JobWithSpec): Promise<JobWithSpec[]> {
   const { items } = await master.archive.jobs({
     limit: namesakesMax,
     order: "newest",
@@ -104,8 +104,8 @@ function median(values: readonly number[]): number | undefined {
 }
 
 /** Failures may have ended before their real work. Of tiny tasks, only those that were held up are measured. */
-function isTypical(jobs: readonly Seen[]): boolean {
-  const sum = (of: (job: Seen) => number) => jobs.reduce((all, job) => all + of(job), 0);
+function isTypical(jobs: readonly JobWithSpec[]): boolean {
+  const sum = (of: (job: JobWithSpec) => number) => jobs.reduce((all, job) => all + of(job), 0);
   const computed = sum(({ counts, cache }) => cache?.computed ?? counts.succeeded);
   return computed > 0 && sum(({ runMs }) => runMs) >= computed * measuredFromMs;
 }

@@ -100,8 +100,8 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const pools = known.state === "ready" ? master.pools.newsFor(state, found) : [];
       const said = withPools(known, fetches, pools);
       const ahead = outlook(state, found, task, time, { ailing, wall });
-      const waitsInVain = said.state === "ready" && !pools.some(({ helps }) => helps);
-      const stuck = waitsInVain && isStuck(state, found, ailing);
+      const cannotBeHelped = said.state === "ready" && !pools.some(({ helps }) => helps);
+      const stuck = cannotBeHelped && isStuck(state, found, ailing);
       // A finished step resets the failures, so the attempts do not tell how many are left.
       const isUncounted = found.spec.serves ?? stepsOf(found, task);
       const tries = isUncounted ? undefined : policyOf(state, found.spec).retry.attempts;

@@ -8,7 +8,7 @@ import { isAway, isDraining } from "../../../core/workers/worker.ts";
 import type { DemandAsked, DemandView } from "../../../protocol/services/pool-routes.ts";
 import { demandOf, shapeOf, type Shape } from "./pool-demand.ts";
 import { loadOf } from "./pool-members.ts";
-import type { Look } from "./pool.ts";
+import type { PoolContext } from "./pool.ts";
 
 export class DemandGauge {
   readonly #times: ScalingTimes;
@@ -19,7 +19,7 @@ export class DemandGauge {
     this.#times = times;
   }
 
-  read(asked: DemandAsked, { state, time, isStopped }: Omit<Look, "actor">): DemandView {
+  read(asked: DemandAsked, { state, time, isStopped }: Omit<PoolContext, "actor">): DemandView {
     const { pool, max } = asked;
     const there = [...state.workers.values()]
       .filter((worker) => worker.info.pool === pool && !isAway(worker))

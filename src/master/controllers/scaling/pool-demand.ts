@@ -72,7 +72,7 @@ const shareMin = 1 / 1_024;
 
 export function demandOf(state: State, query: DemandQuery): Pick<Demand, "work" | "blocked"> {
   const running = runningSlots(state, query);
-  const rooms: Rooms = { queues: new Map(), keys: new Map(), jobs: jobsMax };
+  const rooms: RemainingLimits = { queues: new Map(), keys: new Map(), jobs: jobsMax };
   let blocked = 0;
   for (const own of state.classes.values()) {
     const first = frontOf(own);
@@ -188,14 +188,14 @@ function awaitsBuild(job: Job, { up, isBuilding }: DemandQuery): boolean {
 }
 
 /** What the classes before this one have left of each limit. */
-interface Rooms {
+interface RemainingLimits {
   readonly queues: Map<string, number>;
   readonly keys: Map<string, number>;
   jobs: number;
 }
 
 /** The waiting work of a class, and how many more of its tasks may run at once. */
-function waitingSlots(state: State, own: TaskClass, rooms: Rooms, query: DemandQuery) {
+function waitingSlots(state: State, own: TaskClass, rooms: RemainingLimits, query: DemandQuery) {
   const inQueue = rooms.queues.get(own.queue) ?? roomInQueue(state, own, query);
   if (inQueue === 0) return { work: 0, room: 0 };
   const keys = new Set<string>();

@@ -40,15 +40,15 @@ export function membersOf(
     const machine = Number(id.slice(prefix.length));
     if (machine > limits.poolMachinesMax) continue;
     const isForeign = worker.info.pool !== pool;
-    const isLetGo = worker.drainExit && worker.drainReason === drainReason;
+    const isScaledIn = worker.drainExit && worker.drainReason === drainReason;
     const isOverdue = time - worker.lostTime >= rules.lostMs && state.brakeUntil <= time;
     const isDue =
-      !isForeign && isAway(worker) && ((isLetGo && worker.state === "gone") || isOverdue);
+      !isForeign && isAway(worker) && ((isScaledIn && worker.state === "gone") || isOverdue);
     // Only a person gives up the last copy of a blob (B14).
     const lastCopies = isDue ? rules.lastCopiesOn(worker) : 0;
     const hasEnded = isDue && lastCopies === 0;
     const isKept = (lastCopies ?? 0) > 0;
-    const isLeaving = isLetGo && worker.state === "draining";
+    const isLeaving = isScaledIn && worker.state === "draining";
     const load = loadOf(state, worker);
     members.push({
       machine,

@@ -14,14 +14,14 @@ export interface PoolNews {
   readonly helps: boolean;
 }
 
-interface Asked {
+interface ExplainContext {
   readonly state: State;
   readonly job: Job;
   readonly time: number;
   readonly isServed: boolean;
 }
 
-export function poolNews(pool: Pool, { state, job, time, isServed }: Asked): PoolNews[] {
+export function poolNews(pool: Pool, { state, job, time, isServed }: ExplainContext): PoolNews[] {
   const queue = state.queues.get(job.spec.queue);
   if (!queue || queueRoom(queue) === 0 || keyRoom(state, job) === 0) return [];
   if (job.gang && !isAllowed(state, job)) return [];

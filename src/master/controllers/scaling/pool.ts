@@ -15,7 +15,7 @@ import { listed } from "../../../protocol/text.ts";
 import { demandOf, shapeOf, type Shape, type DemandQuery } from "./pool-demand.ts";
 import { canLeave, drainReason, membersOf, type PoolMember } from "./pool-members.ts";
 
-export interface Look {
+export interface PoolContext {
   readonly state: State;
   /** Cluster time. */
   readonly time: number;
@@ -81,7 +81,7 @@ export class Pool {
     );
   }
 
-  hear(beat: PoolBeat, look: Look): { orders: PoolOrders; requests: Request[] } {
+  hear(beat: PoolBeat, look: PoolContext): { orders: PoolOrders; requests: Request[] } {
     const { state, time, actor } = look;
     this.beat = beat;
     const members = this.members(state, time);

@@ -17,7 +17,7 @@ import {
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { DemandGauge } from "./demand-gauge.ts";
 import { poolNews, type PoolNews } from "./pool-words.ts";
-import { Pool, type Look, type PoolPorts } from "./pool.ts";
+import { Pool, type PoolContext, type PoolPorts } from "./pool.ts";
 
 export interface PoolsPorts extends PoolPorts {
   readonly loop: Pick<Loop, "leads" | "time" | "read" | "request">;
@@ -27,14 +27,14 @@ export interface PoolsPorts extends PoolPorts {
 
 type BeatAnswer = Answer<{ readonly answer: PoolAnswer }>;
 
-interface Known {
+interface LeasedPool {
   readonly lease: Lease;
   pool?: Pool;
 }
 
 export class Pools {
   readonly #ports: PoolsPorts;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, LeasedPool>();
   readonly #gauge: DemandGauge;
   #term = 0;
 
@@ -88,12 +88,16 @@ export class Pools {
     });
   }
 
-  #current(state: State): Required<Known>[] {
+  #current(state: State): Required<LeasedPool>[] {
     if (!this.#ports.loop.leads || state.term !== this.#term) return [];
     return [...this.#known.values()].flatMap(({ lease, pool }) => (pool ? [{ lease, pool }] : []));
   }
 
-  #hear(name: string, beat: PoolBeat, look: Look): { answer: BeatAnswer; requests?: Request[] } {
+  #hear(
+    name: string,
+    beat: PoolBeat,
+    look: PoolContext,
+  ): { answer: BeatAnswer; requests?: Request[] } {
     const { state, time } = look;
     if (state.term !== this.#term) this.#known.clear();
     this.#term = state.term;
@@ -118,7 +122,7 @@ export class Pools {
     return { answer: { ok: true, answer: orders }, requests };
   }
 
-  #add(name: string, { state, time }: Look): Known | undefined {
+  #add(name: string, { state, time }: PoolContext): LeasedPool | undefined {
     for (const [other, { lease }] of this.#known) {
       if (this.#known.size >= limits.poolsMax && !lease.isHeld(time)) this.#known.delete(other);
     }

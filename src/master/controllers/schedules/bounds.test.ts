@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { digest, renewDigestMemory } from "../../../core/digest.ts";
-import { safetyLevel } from "../../../core/masters/feature-level.ts";
+import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
@@ -12,7 +12,7 @@ const at = (time: string) => Date.parse(`2027-06-01T${time}:00Z`);
 const none = { startWall: 0, endWall: 0, runsMax: 0 };
 const digestOf = (state: State) => digest(state, renewDigestMemory(state));
 const times = (leader: Leader) => leader.runs().map((run) => run.slice(6));
-const atNoon = () => new Leader("2027-06-01T12:00:00Z", safetyLevel);
+const atNoon = () => new Leader("2027-06-01T12:00:00Z", appsLevel);
 
 test.each([every(5 * minute), cron("*/5 * * * *")])(
   "a schedule runs from its start to its end, both included: $kind",
@@ -72,5 +72,5 @@ test("bounds wait for feature level 7, and raise the version of a snapshot", () 
   plain.set({});
   bounded.set({ bounds });
   const encoded = [plain, bounded].map(({ state }) => encodeState({ ...state, featureLevel: 5 }));
-  expect(encoded).toMatchObject([{ version: 5 }, { version: safetyLevel }]);
+  expect(encoded).toMatchObject([{ version: 5 }, { version: appsLevel }]);
 });

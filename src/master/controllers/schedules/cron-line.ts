@@ -149,7 +149,7 @@ function withBothDays(cron: string): string {
   return [...words.slice(0, -1), `+${weekday}`].join(" ");
 }
 
-export interface Doubt {
+export interface CronProblem {
   readonly what: string;
   readonly hint: string;
   /** Whether a new schedule is refused. One that an older version has stored keeps its times. */
@@ -157,7 +157,7 @@ export interface Doubt {
 }
 
 /** Says why an expression that Croner reads may not run when its author thinks. */
-export function cronDoubt(cron: string): Doubt | undefined {
+export function cronDoubt(cron: string): CronProblem | undefined {
   const words = cron.split(" ");
   const text = JSON.stringify(cron);
   const both = withBothDays(cron);

@@ -1,7 +1,7 @@
 // Checks the time zone of a schedule. Intl also takes old abbreviations, and reads BST as Bangladesh.
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { Doubt } from "./cron-line.ts";
+import type { CronProblem } from "./cron-line.ts";
 
 /** What people mean by the usual abbreviations, in winter and in summer. */
 const meant: Readonly<Record<string, string>> = {
@@ -29,7 +29,7 @@ export function checkZoneExists(name: string): void {
 }
 
 /** Says why a zone that exists may not be the one that its author meant. */
-export function zoneDoubt(name: string): Doubt | undefined {
+export function zoneDoubt(name: string): CronProblem | undefined {
   const [, sign, hours] = /^Etc\/GMT([+-])([1-9]\d?)$/i.exec(name) ?? [];
   if (sign !== undefined) {
     const what = `${name} is ${hours} h ${sign === "+" ? "behind" : "ahead of"} UTC, the opposite of what its sign suggests.`;

@@ -10,7 +10,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Beat, GatewaysView } from "../../../protocol/services/gateway-views.ts";
 
-export interface Heard {
+export interface ReceivedBeat {
   readonly id: string;
   readonly beat: Beat;
   /** Where other machines reach the gateway, or null if they do not. */
@@ -28,7 +28,7 @@ export interface Gateway {
   confirmed: number;
 }
 
-export type Hearing =
+export type BeatOutcome =
   | { readonly kind: "late" | "repeated"; readonly gateway: Gateway }
   /** `before` is its previous beat, if this leader has heard one. */
   | { readonly kind: "new"; readonly gateway: Gateway; readonly before: Beat | undefined };
@@ -48,7 +48,7 @@ export class Gateways {
     return this.#all.size === 0;
   }
 
-  hear({ id, beat, url }: Heard): Answer<Hearing> {
+  hear({ id, beat, url }: ReceivedBeat): Answer<BeatOutcome> {
     const key = `${id} ${beat.incarnation}`;
     const heardAt = this.#clock.now();
     const gateway = this.#all.get(key);

@@ -16,9 +16,9 @@ import { replicaId } from "../../../protocol/services/calls.ts";
 import type { GatewaysView, Table } from "../../../protocol/services/gateway-views.ts";
 import { redirect } from "../../deciding/loop/inbox.ts";
 import { ReadGate } from "../../deciding/loop/read-gate.ts";
-import { Gateways, type Gateway, type Heard } from "./gateways.ts";
+import { Gateways, type Gateway, type ReceivedBeat } from "./gateways.ts";
 import type { ServicesPorts } from "./service-ports.ts";
-import { ServiceTable, type Leaving } from "./table.ts";
+import { ServiceTable, type DrainingReplica } from "./table.ts";
 import { Traffic } from "./traffic.ts";
 
 /** The table is null if the gateway has the newest. */
@@ -42,7 +42,7 @@ export class ServiceTerm {
   readonly #polls = new Map<Gateway, Poll>();
   readonly #began: { readonly index: number; readonly at: number };
   #table: ServiceTable;
-  #leaving: readonly Leaving[] = [];
+  #leaving: readonly DrainingReplica[] = [];
   #isReporting = false;
   #cancelTick: CancelTimer | undefined;
   #hasEnded = false;
@@ -99,7 +99,7 @@ export class ServiceTerm {
   // ── beats ──────────────────────────────────────────────────────────────────────────────
 
   /** Calls `done` once: at once if there is a newer table, and otherwise when one comes or the wait is over. */
-  beat(heard: Heard, waitMs: number, done: (answer: BeatAnswer) => void): void {
+  beat(heard: ReceivedBeat, waitMs: number, done: (answer: BeatAnswer) => void): void {
     const hearing = this.#gateways.hear(heard);
     if (!hearing.ok) return done(hearing);
     if (hearing.kind === "late") return done(noNews);
@@ -115,7 +115,7 @@ export class ServiceTerm {
     this.#polls.set(gateway, { done, cancel });
   }
 
-  #learn(gateway: Gateway, before: Heard["beat"] | undefined): void {
+  #learn(gateway: Gateway, before: ReceivedBeat["beat"] | undefined): void {
     const { id, beat } = gateway;
     const isNews = beat.state !== before?.state;
     if (isNews) this.#ports.log.info(`gateway is ${beat.state}`, { gateway: id });

@@ -19,16 +19,19 @@ import type {
 import type { ServicesPorts } from "./service-ports.ts";
 
 /** A replica that takes no new calls, and stops as soon as the gateways are done with it (V8). */
-export type Leaving = Pick<ReplicaRecord, "job" | "task" | "attempt" | "index" | "readyIndex">;
+export type DrainingReplica = Pick<
+  ReplicaRecord,
+  "job" | "task" | "attempt" | "index" | "readyIndex"
+>;
 
 interface Row {
   /** Undefined for a service that is being removed. */
   readonly service: TableService | undefined;
-  readonly listed: readonly Listed[];
-  readonly leaving: readonly Leaving[];
+  readonly listed: readonly RoutedReplica[];
+  readonly leaving: readonly DrainingReplica[];
 }
 
-interface Listed {
+interface RoutedReplica {
   readonly replica: TableReplica;
   readonly worker: WorkerInfo;
   readonly place: ReplicaPlace;
@@ -78,14 +81,14 @@ export class ServiceTable {
     return new Map([...this.#rows].map(([name, row]) => [name, ready(row).length]));
   }
 
-  leaving(): Leaving[] {
+  leaving(): DrainingReplica[] {
     return [...this.#rows.values()].flatMap(({ leaving }) => leaving);
   }
 
   /** The table as one gateway gets it. Only the grants differ from that of another. */
   for(gateway: string, ports: Pick<ServicesPorts, "key" | "grant">): Table {
     const rows = [...this.#rows.values()];
-    const workers = new Map<string, Listed>();
+    const workers = new Map<string, RoutedReplica>();
     for (const one of rows.flatMap(({ listed }) => listed)) {
       // A last resort may be of an earlier process of the worker, whose port and pin are out of date.
       if (!workers.has(one.worker.id) || one.replica.state !== "silent") {
@@ -151,7 +154,7 @@ function listing(
   record: ReplicaRecord | undefined,
   worker: Worker | undefined,
   state: TableReplica["state"],
-): Listed[] {
+): RoutedReplica[] {
   const version = versions.find(({ job }) => job === record?.job)?.number;
   if (!record?.place || !worker || version === undefined) return [];
   const { job, task, attempt, place } = record;

@@ -14,7 +14,7 @@ export interface BlobPorts {
   /** Checks that a worker's port answers as that worker. An error says why it does not. */
   probe(port: OfferedPort, done: (found: Endpoint | Error) => void): void;
   /** Lets `to` read from a worker's port, or upload to it. */
-  grant(worker: Life, to: string, what: "data" | "store"): string;
+  grant(worker: WorkerIncarnation, to: string, what: "data" | "store"): string;
 }
 
 /** This master as a place for copies. */
@@ -45,12 +45,12 @@ export interface StoreCopies {
   verify(hash: string, done: (isIntact: boolean) => void): void;
 }
 
-export interface Life {
+export interface WorkerIncarnation {
   readonly id: string;
   readonly incarnation: string;
 }
 
-export interface OfferedPort extends Life {
+export interface OfferedPort extends WorkerIncarnation {
   readonly offer: Omit<DataOffer, "room">;
   /** The host:port that the worker's session comes from. */
   readonly remote: string;

@@ -4,18 +4,18 @@
 import type { BlobNews, WorkerHave, WorkerStock } from "../../../protocol/data/blob-messages.ts";
 import { blockHashesMax, unpackHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { BlobLink, BlobPorts, Life } from "./blob-ports.ts";
+import type { BlobLink, BlobPorts, WorkerIncarnation } from "./blob-ports.ts";
 import { Scan } from "./scan.ts";
 import { CopyOrders } from "./copy-orders.ts";
 import { Enrolment } from "./enrolment.ts";
-import { Freeing } from "./freeing.ts";
+import { BlobCollector } from "./blob-collector.ts";
 import type { Holder } from "./holder.ts";
 import { LastCopies } from "./last-copies.ts";
 import { LocationIndex } from "./location-index.ts";
 import { Repair } from "./repair.ts";
 import { Replication } from "./replication.ts";
-import { Seeking } from "./seeking.ts";
-import { Storing } from "./storing.ts";
+import { BlobTracker } from "./blob-tracker.ts";
+import { BlobUploader } from "./blob-uploader.ts";
 
 const tickMs = 250;
 /** A blob that appears by itself stays this long, because a master may be about to call it an upload. */
@@ -26,12 +26,12 @@ export class BlobTerm {
   readonly enrolment: Enrolment;
   readonly orders: CopyOrders;
   readonly replication: Replication;
-  readonly seeking: Seeking;
-  readonly freeing: Freeing;
+  readonly seeking: BlobTracker;
+  readonly freeing: BlobCollector;
   readonly scan: Scan;
   readonly lastCopies: LastCopies;
   readonly repair: Repair;
-  readonly storing: Storing;
+  readonly storing: BlobUploader;
   readonly #onReady: () => void;
   #isReviewDue = false;
   #standbys = "";
@@ -45,14 +45,14 @@ export class BlobTerm {
       if (bound) this.lastCopies.noteIfHolding(bound);
       this.#refresh();
     });
-    const storing = new Storing(locations, (hash) => {
+    const storing = new BlobUploader(locations, (hash) => {
       this.replication.check(hash);
       this.scan.blobsChanged();
     });
     this.storing = storing;
     this.replication = new Replication(locations, orders, storing);
-    this.seeking = new Seeking(locations);
-    this.freeing = new Freeing(locations);
+    this.seeking = new BlobTracker(locations);
+    this.freeing = new BlobCollector(locations);
     this.repair = new Repair(locations, orders);
     this.lastCopies = new LastCopies(locations);
     const { repair, freeing, lastCopies } = this;
@@ -161,7 +161,7 @@ export class BlobTerm {
     this.scan.beginIfDue();
   }
 
-  received(link: BlobLink, life: Life, news: BlobNews): void {
+  received(link: BlobLink, life: WorkerIncarnation, news: BlobNews): void {
     const { locations } = this;
     if (news.term !== locations.term) return;
     const holder = locations.membership.on(link) ?? locations.membership.open(link, life);
@@ -206,7 +206,7 @@ export class BlobTerm {
     this.#refresh();
   }
 
-  #add(holder: Holder, { hash, size, seen }: Said, keptMs: number): void {
+  #add(holder: Holder, { hash, size, seen }: ReportedBlob, keptMs: number): void {
     if (holder.isStale(hash, seen)) return;
     const { holders, ports } = this.locations;
     const isNew = holders.sizeOf(hash) === undefined;
@@ -232,13 +232,13 @@ export class BlobTerm {
       holder.incoming.progressAt = this.locations.ports.clock.now();
     }
     holder.room = room;
-    holder.isCramped &&= room.percent >= limits.oldResultsPercent;
+    holder.isLowOnSpace &&= room.percent >= limits.oldResultsPercent;
     holder.traffic = { sentBytes, receivedBytes };
     holder.fetching = new Map(fetching.slice(0, blockHashesMax).map((one) => [one.hash, one]));
   }
 }
 
-interface Said {
+interface ReportedBlob {
   readonly hash: string;
   readonly size: number;
   readonly seen: number;

@@ -5,13 +5,13 @@
 // Does not own: what uses a blob (core/), the bytes (workers, relay/), sessions (workers/).
 
 import type { BlobFacts } from "../../../core/data/blob-facts.ts";
-import type { FetchProgress, Peer, Room } from "../../../protocol/data/blob-messages.ts";
+import type { FetchProgress, Peer, FreeSpace } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobPorts } from "./blob-ports.ts";
 import { BlobTerm } from "./blob-term.ts";
 import { noCounts, type BlobCounts } from "./scan.ts";
 import { lot } from "./copy-plan.ts";
-import type { Holder, Standing } from "./holder.ts";
+import type { Holder, HolderStatus } from "./holder.ts";
 import { onePerWorker } from "./location-index.ts";
 import type { UploadDone } from "./replication.ts";
 
@@ -20,7 +20,7 @@ export interface HolderFacts {
   readonly number: number;
   readonly host: string;
   readonly zone: string | undefined;
-  readonly standing: Standing;
+  readonly standing: HolderStatus;
   /** Its copies can be read now. */
   readonly serves: boolean;
   /** How long it has had no session, or 0. */
@@ -30,7 +30,7 @@ export interface HolderFacts {
   readonly problem: string | undefined;
   readonly blobs: number;
   readonly bytes: number;
-  readonly room: Room;
+  readonly room: FreeSpace;
   readonly sentBytes: number;
   readonly receivedBytes: number;
   /** What must still be copied before it may end its drain. */
@@ -49,7 +49,7 @@ export interface BlobSummary extends Readonly<BlobCounts> {
 }
 
 /** Where a blob is that nobody can send now. */
-export interface Whereabouts {
+export interface UnavailableCopies {
   /** The ids of workers, sorted. It is empty if the blob is on none that the cluster knows. */
   readonly workers: readonly string[];
   /** How long all of them have had no session. Undefined if they went before this term, and only may have it. */
@@ -179,7 +179,7 @@ export class Blobs {
     return onePerWorker(known).map((holder) => this.#factsOf(holder));
   }
 
-  whereabouts(hash: string): Whereabouts {
+  whereabouts(hash: string): UnavailableCopies {
     const term = this.#term;
     const known = onePerWorker(
       term?.locations.holders.of(hash).filter(({ number }) => number !== 0) ?? [],

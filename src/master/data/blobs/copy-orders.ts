@@ -1,23 +1,23 @@
 // The copies that the leader has ordered: at most one at a time for each blob, with a deadline.
 
 import { limits } from "../../../protocol/limits.ts";
-import { bestPlaces, lot, type Place, type Wanted } from "./copy-plan.ts";
+import { bestPlaces, lot, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
 import { Holder } from "./holder.ts";
 import type { LocationIndex } from "./location-index.ts";
 
 /** A worker, or this master together with its standbys. */
-export type Party = Holder | "master";
+export type CopyHolder = Holder | "master";
 
-export interface Wish {
+export interface CopyRequest {
   readonly hash: string;
-  readonly copies: readonly Place[];
-  readonly wanted: Wanted;
+  readonly copies: readonly FailureDomain[];
+  readonly wanted: ReplicationFactor;
 }
 
 interface Order {
-  readonly to: Party;
+  readonly to: CopyHolder;
   /** Only a repair names its source, because only repairs are rationed. */
-  readonly from: Party | undefined;
+  readonly from: CopyHolder | undefined;
   readonly size: number;
   bytes: number;
   progressAt: number;
@@ -32,8 +32,11 @@ export class CopyOrders {
   readonly #locations: LocationIndex;
   readonly #onEnd: (hash: string) => void;
   readonly #orders = new Map<string, Order>();
-  readonly #failures = new Map<string, { readonly parties: Set<Party>; readonly at: number }>();
-  readonly #sending = new Map<Party, number>();
+  readonly #failures = new Map<
+    string,
+    { readonly parties: Set<CopyHolder>; readonly at: number }
+  >();
+  readonly #sending = new Map<CopyHolder, number>();
   readonly #toMaster = { blobs: 0, bytes: 0 };
 
   constructor(locations: LocationIndex, onEnd: (hash: string) => void) {
@@ -53,21 +56,21 @@ export class CopyOrders {
     return this.#orders.get(hash)?.to === "master";
   }
 
-  sentBy(party: Party): number {
+  sentBy(party: CopyHolder): number {
     return this.#sending.get(party) ?? 0;
   }
 
-  incomingOf(party: Party): { blobs: number; bytes: number } {
+  incomingOf(party: CopyHolder): { blobs: number; bytes: number } {
     return party === "master" ? this.#toMaster : party.incoming;
   }
 
   /** Whether any place could improve the spread, even one that has just failed. */
-  canImprove(wish: Wish): boolean {
+  canImprove(wish: CopyRequest): boolean {
     return this.#best(wish, undefined).length > 0;
   }
 
   /** Returns who should get the next copy. The master is chosen only if no worker is as good. */
-  choose(wish: Wish): Party | undefined {
+  choose(wish: CopyRequest): CopyHolder | undefined {
     const { hash } = wish;
     const failed = this.#failures.get(hash)?.parties;
     const best = this.#best(wish, failed);
@@ -77,12 +80,15 @@ export class CopyOrders {
     return workers.length === 0 ? undefined : workers.reduce((a, b) => better(hash, a, b));
   }
 
-  #best({ hash, copies, wanted }: Wish, without: Set<Party> | undefined): Place[] {
+  #best(
+    { hash, copies, wanted }: CopyRequest,
+    without: Set<CopyHolder> | undefined,
+  ): FailureDomain[] {
     const { membership, ports } = this.#locations;
     const { master } = ports;
     const size = this.#locations.sizeOf(hash) ?? 0;
     const holders = new Set(copies.map((copy) => (copy instanceof Holder ? copy.id : "")));
-    const places: Place[] = membership.takers.filter((holder) => {
+    const places: FailureDomain[] = membership.takers.filter((holder) => {
       const hasRoom = holder.freeBytes >= size || holder.fetching.has(hash);
       return hasRoom && !holders.has(holder.id) && !without?.has(holder);
     });
@@ -93,7 +99,7 @@ export class CopyOrders {
     return bestPlaces(copies, wanted, places);
   }
 
-  order(hash: string, to: Party, from?: Party): void {
+  order(hash: string, to: CopyHolder, from?: CopyHolder): void {
     const locations = this.#locations;
     const size = locations.sizeOf(hash) ?? 0;
     const order = { to, from, size, bytes: 0, progressAt: locations.ports.clock.now() };
@@ -115,14 +121,14 @@ export class CopyOrders {
   }
 
   /** The master sends a blob only if no worker can. */
-  sourcesOf(hash: string): readonly Party[] {
+  sourcesOf(hash: string): readonly CopyHolder[] {
     const workers = this.#locations.sources(hash);
     const isWithMaster = this.#locations.ports.master.size(hash) !== undefined;
     return workers.length === 0 && isWithMaster ? ["master"] : workers;
   }
 
   /** `by` has the blob now, or has given up. This does nothing unless it had the order. */
-  ended(hash: string, by: Party, isStored: boolean): void {
+  ended(hash: string, by: CopyHolder, isStored: boolean): void {
     const order = this.#orders.get(hash);
     if (order?.to !== by || this.#locations.isOver) return;
     this.#orders.delete(hash);

@@ -1,6 +1,6 @@
 // Decides where the next copy of a blob goes, and whether a copy may be deleted (B2, B6). All of it is pure.
 
-export interface Place {
+export interface FailureDomain {
   readonly host: string;
   readonly zone?: string | undefined;
 }
@@ -9,12 +9,14 @@ export interface Place {
 export const spread = { none: 0, single: 1, oneMachine: 2, machines: 3, zones: 4 } as const;
 
 /** The store counts as copies in two zones. So no further copy helps, and every other one is a cache (O16). */
-export const storePlaces: readonly Place[] = ["the store", "the store's replica"].map((host) => ({
-  host,
-  zone: host,
-}));
+export const storePlaces: readonly FailureDomain[] = ["the store", "the store's replica"].map(
+  (host) => ({
+    host,
+    zone: host,
+  }),
+);
 
-export function spreadOf(places: readonly Place[]): number {
+export function spreadOf(places: readonly FailureDomain[]): number {
   if (places.length < 2) return places.length;
   if (places.every(({ host }) => host === places[0]?.host)) return spread.oneMachine;
   const first = places.find(({ zone }) => zone !== undefined)?.zone;
@@ -23,17 +25,17 @@ export function spreadOf(places: readonly Place[]): number {
 }
 
 /** The number of copies that a blob needs: 1 for scratch data, and 0 if nothing needs it. */
-export type Wanted = 0 | 1 | 2;
+export type ReplicationFactor = 0 | 1 | 2;
 
 /** The level from which on a further copy is of no use. */
-export function aimOf(wanted: Wanted): number {
+export function aimOf(wanted: ReplicationFactor): number {
   return wanted === 2 ? spread.zones : wanted;
 }
 
 /** Returns the candidates that improve the spread most. It is empty if no further copy would help. */
-export function bestPlaces<Candidate extends Place>(
-  copies: readonly Place[],
-  wanted: Wanted,
+export function bestPlaces<Candidate extends FailureDomain>(
+  copies: readonly FailureDomain[],
+  wanted: ReplicationFactor,
   candidates: readonly Candidate[],
 ): Candidate[] {
   let level = spreadOf(copies) + 1;
@@ -48,7 +50,11 @@ export function bestPlaces<Candidate extends Place>(
 }
 
 /** Whether the other copies are enough, and are spread as well without this one. */
-export function isSurplus(copy: Place, others: readonly Place[], wanted: Wanted): boolean {
+export function isSurplus(
+  copy: FailureDomain,
+  others: readonly FailureDomain[],
+  wanted: ReplicationFactor,
+): boolean {
   if (others.length < wanted) return false;
   return spreadOf(others) >= Math.min(aimOf(wanted), spreadOf([...others, copy]));
 }

@@ -7,9 +7,9 @@ import type {
   BlobOrder,
   DataOffer,
   FetchProgress,
-  Room,
+  FreeSpace,
 } from "../../../protocol/data/blob-messages.ts";
-import type { BlobLink, Endpoint, Life } from "./blob-ports.ts";
+import type { BlobLink, Endpoint, WorkerIncarnation } from "./blob-ports.ts";
 
 /**
  * - `active`: its copies count, and it takes more.
@@ -19,7 +19,7 @@ import type { BlobLink, Endpoint, Life } from "./blob-ports.ts";
  * - `lost`: its copies are being replaced (B8).
  * - `off`: it keeps no blobs for the cluster.
  */
-export type Standing = "active" | "cordoned" | "draining" | "away" | "lost" | "off";
+export type HolderStatus = "active" | "cordoned" | "draining" | "away" | "lost" | "off";
 
 export class Holder {
   readonly id: string;
@@ -32,7 +32,7 @@ export class Holder {
   number = 0;
   host = "";
   zone: string | undefined;
-  standing: Standing = "away";
+  standing: HolderStatus = "away";
   /** When the session ended, by the leader's clock. */
   closedAt: number | undefined;
   isSilent = false;
@@ -49,7 +49,7 @@ export class Holder {
   /** The worker was told that it keeps blobs. */
   isOn = false;
 
-  room: Room = { bytes: 0, percent: 0 };
+  room: FreeSpace = { bytes: 0, percent: 0 };
   fetching: ReadonlyMap<string, FetchProgress> = new Map();
   traffic = { sentBytes: 0, receivedBytes: 0 };
   readonly stored = { blobs: 0, bytes: 0 };
@@ -59,13 +59,13 @@ export class Holder {
   owed = { blobs: 0, bytes: 0 };
   isRelieved = false;
   /** The leader agreed to none of its last `spare`. */
-  isCramped = false;
+  isLowOnSpace = false;
 
   #frees = 0;
   /** The number of the `free` for each hash that the worker may not have deleted yet, in rising order. */
   readonly #freeing = new Map<string, number>();
 
-  constructor({ id, incarnation }: Life, link: BlobLink, serial: number) {
+  constructor({ id, incarnation }: WorkerIncarnation, link: BlobLink, serial: number) {
     this.id = id;
     this.incarnation = incarnation;
     this.link = link;

@@ -1,7 +1,7 @@
 // What the cluster remembers of workers that are away.
 
 import { beforeEach, expect, test } from "vitest";
-import { dataLevel, safetyLevel } from "../../../core/masters/feature-level.ts";
+import { dataLevel, appsLevel } from "../../../core/masters/feature-level.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { hashOf, World, type Speaker } from "./blobs.fixture.ts";
@@ -15,7 +15,7 @@ function begin(level: number): void {
   world.master.hasRoom = false;
   world.use([hash]);
 }
-beforeEach(() => begin(safetyLevel));
+beforeEach(() => begin(appsLevel));
 
 function pass(ms: number): void {
   world.pass(ms);
@@ -59,7 +59,7 @@ test("a worker that was away during the upgrade counts as a holder", () => {
   const [b, c] = three();
   for (const one of [b, c]) one.die();
   expect(encodeState(world.core.state)).toMatchObject({ version: 3 });
-  const master = { id: "m", incarnation: "1", addresses: [], levels: [1, safetyLevel] } as const;
+  const master = { id: "m", incarnation: "1", addresses: [], levels: [1, appsLevel] } as const;
   world.core.ask({ kind: "joinMaster", ...master });
   restart();
   world.join("d", { roomBytes: 0 });

@@ -5,24 +5,24 @@
 // - A worker is a holder from its first blob on. It ends to be one when it has none, or when it is away and all that
 //   it has is replaced.
 
-import { safetyLevel } from "../../../core/masters/feature-level.ts";
+import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import type { Holder } from "./holder.ts";
 import type { LocationIndex } from "./location-index.ts";
 
-interface Lack {
+interface CopyDeficit {
   /** The blobs that have no copy that counts, and those that have too few. */
   last: number;
   short: number;
 }
 
-const noLack = (): Lack => ({ last: 0, short: 0 });
+const noLack = (): CopyDeficit => ({ last: 0, short: 0 });
 
 /** The blobs that lack copies, as one walk of the scan finds them. */
-export class Lacks {
+export class UnderReplicatedBlobs {
   /** For each worker whose copies do not count, those that it has. */
-  readonly byWorker = new Map<number, Lack>();
+  readonly byWorker = new Map<number, CopyDeficit>();
   readonly all = noLack();
 
   /** With `isAgain`, the blob may have been counted already. Then it only raises a count that is 0. */
@@ -48,14 +48,14 @@ export class LastCopies {
   readonly #locations: LocationIndex;
   /** What the journal should say of each worker, until it does. */
   readonly #toNote = new Map<number, boolean>();
-  #lacks: Lacks | undefined;
+  #lacks: UnderReplicatedBlobs | undefined;
 
   constructor(locations: LocationIndex) {
     this.#locations = locations;
   }
 
   /** A walk knew the lists of all workers, and no worker has changed since it began. */
-  counted(lacks: Lacks): void {
+  counted(lacks: UnderReplicatedBlobs): void {
     this.#lacks = lacks;
     this.#locations.ports.loop.peek((state) => {
       for (const worker of state.workers.values()) {
@@ -127,7 +127,7 @@ export class LastCopies {
     );
   }
 
-  #lackOf(state: State, worker: Worker, { byWorker, all }: Lacks): Lack {
+  #lackOf(state: State, worker: Worker, { byWorker, all }: UnderReplicatedBlobs): CopyDeficit {
     const own = byWorker.get(worker.number) ?? noLack();
     if (!this.#isUnlisted(state, worker)) return own;
     return { last: Math.max(own.last, all.last), short: Math.max(own.short, all.short) };
@@ -136,5 +136,5 @@ export class LastCopies {
 
 function isNews(state: State, number: number, holds: boolean): boolean {
   const worker = state.workers.get(number);
-  return state.featureLevel >= safetyLevel && !!worker && mayHoldData(state, worker) !== holds;
+  return state.featureLevel >= appsLevel && !!worker && mayHoldData(state, worker) !== holds;
 }

@@ -4,13 +4,13 @@ import type { PayloadUse } from "../../../core/state.ts";
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BlobPorts, Reader } from "./blob-ports.ts";
-import { storePlaces, type Place, type Wanted } from "./copy-plan.ts";
+import { storePlaces, type FailureDomain, type ReplicationFactor } from "./copy-plan.ts";
 import { Holders } from "./holders.ts";
 import type { Holder } from "./holder.ts";
 import { Membership } from "./membership.ts";
 
 /** A standby counts only beside the leader's own copy, so it does not matter which other machine it is on. */
-const farStandby: Place = { host: "another master's machine" };
+const farStandby: FailureDomain = { host: "another master's machine" };
 
 export class LocationIndex {
   readonly ports: BlobPorts;
@@ -18,7 +18,7 @@ export class LocationIndex {
   readonly membership: Membership;
   readonly holders = new Holders();
   /** Blobs that running tasks and unrecorded results need, and how many copies each worker asked for. */
-  readonly #claims = new Map<string, Map<Holder, Wanted>>();
+  readonly #claims = new Map<string, Map<Holder, ReplicationFactor>>();
   /** The blobs on their way into the store. The state may list one already, in a batch that is not durable. */
   readonly uploading = new Set<string>();
   /** Until when each upload stays, oldest first. With a store, it may have no holder that remembers this. */
@@ -48,8 +48,8 @@ export class LocationIndex {
 
   // ── who needs it ───────────────────────────────────────────────────────────────────────
 
-  claim(holder: Holder, hash: string, wanted: Wanted): void {
-    const claims = this.#claims.get(hash) ?? new Map<Holder, Wanted>();
+  claim(holder: Holder, hash: string, wanted: ReplicationFactor): void {
+    const claims = this.#claims.get(hash) ?? new Map<Holder, ReplicationFactor>();
     this.#claims.set(hash, claims.set(holder, most(wanted, claims.get(holder) ?? 0)));
   }
 
@@ -87,13 +87,13 @@ export class LocationIndex {
   }
 
   /** The copies that jobs and names need on workers. */
-  usedCopies(hash: string): Wanted {
+  usedCopies(hash: string): ReplicationFactor {
     const use = this.useOf(hash);
     return use && use.uses > 0 ? (use.copies ?? 0) : 0;
   }
 
   /** The copies that no deletion may touch (B6). */
-  wanted(hash: string): Wanted {
+  wanted(hash: string): ReplicationFactor {
     if (this.holders.isKept(hash, this.ports.clock.now())) return 2;
     if (this.#uploads.has(hash)) return 2;
     let wanted = this.usedCopies(hash);
@@ -124,29 +124,29 @@ export class LocationIndex {
   }
 
   /** The copies that an outcome, a deletion or the end of a drain may rely on. */
-  firmCopies(hash: string): Place[] {
+  firmCopies(hash: string): FailureDomain[] {
     const counting = this.holders.of(hash).filter(({ counts }) => counts);
     return this.#withStore(hash, counting);
   }
 
   /** The copies that need no replacement. They include those of workers that may be restarting. */
-  likelyCopies(hash: string): Place[] {
+  likelyCopies(hash: string): FailureDomain[] {
     const all = this.holders.of(hash).filter((one) => one.counts || one.standing === "away");
     return this.#withStore(hash, all.every(({ counts }) => counts) ? all : onePerWorker(all));
   }
 
-  #withStore(hash: string, copies: Place[]): Place[] {
+  #withStore(hash: string, copies: FailureDomain[]): FailureDomain[] {
     return this.#withMaster(hash, this.isStored(hash) ? [...copies, ...storePlaces] : copies);
   }
 
-  #withMaster(hash: string, copies: Place[]): Place[] {
+  #withMaster(hash: string, copies: FailureDomain[]): FailureDomain[] {
     const { master } = this.ports;
     if (master.size(hash) === undefined) return copies;
     return [...copies, { host: master.host }, ...(master.isOnFarStandby(hash) ? [farStandby] : [])];
   }
 
   /** The places that the masters offer. */
-  masterPlaces(): Place[] {
+  masterPlaces(): FailureDomain[] {
     const { master } = this.ports;
     return [{ host: master.host }, ...(master.farStandbys().length > 0 ? [farStandby] : [])];
   }
@@ -183,7 +183,8 @@ export class LocationIndex {
   }
 }
 
-export const most = (a: Wanted, b: Wanted): Wanted => (a > b ? a : b);
+export const most = (a: ReplicationFactor, b: ReplicationFactor): ReplicationFactor =>
+  a > b ? a : b;
 
 /** A worker has two holders while it sends a new list. The later one is returned. */
 export function onePerWorker(holders: readonly Holder[]): Holder[] {

@@ -5,8 +5,8 @@ import { isDraining, shownState } from "../../../core/workers/worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { blobsProtocol } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { BlobLink, BlobPorts, Life } from "./blob-ports.ts";
-import { Holder, type Standing } from "./holder.ts";
+import type { BlobLink, BlobPorts, WorkerIncarnation } from "./blob-ports.ts";
+import { Holder, type HolderStatus } from "./holder.ts";
 
 export class Membership {
   readonly #ports: BlobPorts;
@@ -67,7 +67,7 @@ export class Membership {
     return this.#linked.get(link);
   }
 
-  open(link: BlobLink, life: Life): Holder {
+  open(link: BlobLink, life: WorkerIncarnation): Holder {
     const holder = new Holder(life, link, ++this.#serial);
     this.#all.add(holder);
     this.#linked.set(link, holder);
@@ -133,7 +133,7 @@ export class Membership {
   }
 }
 
-function standingOf(holder: Holder, worker: Worker | undefined, time: number): Standing {
+function standingOf(holder: Holder, worker: Worker | undefined, time: number): HolderStatus {
   const isChecking = holder.offer && !holder.endpoint && holder.problem === undefined;
   if (!holder.isOn && holder.offer?.declined === true) return "off";
   if (!holder.isOn && holder.hasVerdict && !isChecking) return "off";

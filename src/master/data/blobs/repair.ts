@@ -5,7 +5,7 @@
 // when its turn comes, so an entry in a queue can do no harm.
 
 import { limits } from "../../../protocol/limits.ts";
-import type { CopyOrders, Party, Wish } from "./copy-orders.ts";
+import type { CopyOrders, CopyHolder, CopyRequest } from "./copy-orders.ts";
 import { lot, spreadOf } from "./copy-plan.ts";
 import type { LocationIndex } from "./location-index.ts";
 
@@ -16,7 +16,7 @@ export class Repair {
   readonly #locations: LocationIndex;
   readonly #orders: CopyOrders;
   /** For each source, one list of hashes per level of spread. */
-  readonly #queues = new Map<Party, string[][]>();
+  readonly #queues = new Map<CopyHolder, string[][]>();
   #isDue = false;
 
   constructor(locations: LocationIndex, orders: CopyOrders) {
@@ -25,7 +25,7 @@ export class Repair {
   }
 
   /** A drain also covers uploads that nothing names yet. */
-  wishFor(hash: string): Wish & { readonly isDrain: boolean } {
+  wishFor(hash: string): CopyRequest & { readonly isDrain: boolean } {
     const locations = this.#locations;
     return locations.holders.of(hash).some(({ standing }) => standing === "draining")
       ? { hash, copies: locations.firmCopies(hash), wanted: locations.wanted(hash), isDrain: true }
@@ -37,7 +37,7 @@ export class Repair {
         };
   }
 
-  add({ hash, copies, wanted }: Wish): void {
+  add({ hash, copies, wanted }: CopyRequest): void {
     const sources = this.#orders.sourcesOf(hash);
     const source = sources[lot(hash, 0) % sources.length];
     if (source === undefined || wanted === 0) return;
@@ -83,7 +83,7 @@ export class Repair {
   }
 
   /** Returns false if the blob must wait for a receiver. */
-  #start(hash: string, source: Party): boolean {
+  #start(hash: string, source: CopyHolder): boolean {
     const orders = this.#orders;
     if (orders.has(hash) || !orders.sourcesOf(hash).includes(source)) return true;
     const wish = this.wishFor(hash);

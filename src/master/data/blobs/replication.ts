@@ -3,16 +3,16 @@
 import { packHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CopyOrders } from "./copy-orders.ts";
-import { aimOf, spread, spreadOf, type Wanted } from "./copy-plan.ts";
+import { aimOf, spread, spreadOf, type ReplicationFactor } from "./copy-plan.ts";
 import type { Holder } from "./holder.ts";
 import { most, type LocationIndex } from "./location-index.ts";
-import type { Storing } from "./storing.ts";
+import type { BlobUploader } from "./blob-uploader.ts";
 
 /** The error says why the store has not taken the upload. */
 export type UploadDone = (isSecured: boolean, error?: Error) => void;
 
 interface Wait {
-  wanted: Wanted;
+  wanted: ReplicationFactor;
   /** The workers that wait, each with the number of its newest `made`. */
   readonly makers: Map<Holder, number>;
   readonly uploads: UploadDone[];
@@ -35,18 +35,18 @@ const uploadTries = 3;
 export class Replication {
   readonly #locations: LocationIndex;
   readonly #orders: CopyOrders;
-  readonly #storing: Storing;
+  readonly #storing: BlobUploader;
   readonly #waits = new Map<string, Wait>();
   readonly #ordersFrom: number;
 
-  constructor(locations: LocationIndex, orders: CopyOrders, storing: Storing) {
+  constructor(locations: LocationIndex, orders: CopyOrders, storing: BlobUploader) {
     this.#locations = locations;
     this.#orders = orders;
     this.#storing = storing;
     this.#ordersFrom = locations.ports.clock.now() + listsMs;
   }
 
-  made(holder: Holder, hash: string, wanted: Wanted, n: number): void {
+  made(holder: Holder, hash: string, wanted: ReplicationFactor, n: number): void {
     const wait = this.#waitFor(hash, wanted);
     wait.makers.set(holder, n);
     wait.isOld ??= !holder.hasVerdict;
@@ -63,7 +63,7 @@ export class Replication {
     this.check(hash);
   }
 
-  #waitFor(hash: string, wanted: Wanted): Wait {
+  #waitFor(hash: string, wanted: ReplicationFactor): Wait {
     const seenAt = this.#locations.ports.clock.now();
     const wait: Wait = this.#waits.get(hash) ?? { wanted, makers: new Map(), uploads: [], seenAt };
     wait.wanted = most(wait.wanted, wanted);

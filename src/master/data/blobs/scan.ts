@@ -1,14 +1,14 @@
 // Walks through all blobs, in slices that keep the loop responsive. The walk finds what must be copied or
 // deleted, tells draining workers when they may leave, and counts for `skein status` and last-copies.ts.
 
-import type { CopyOrders, Wish } from "./copy-orders.ts";
+import type { CopyOrders, CopyRequest } from "./copy-orders.ts";
 import { aimOf, spread, spreadOf } from "./copy-plan.ts";
-import type { Freeing } from "./freeing.ts";
+import type { BlobCollector } from "./blob-collector.ts";
 import type { Holder } from "./holder.ts";
-import { Lacks, type LastCopies } from "./last-copies.ts";
+import { UnderReplicatedBlobs, type LastCopies } from "./last-copies.ts";
 import type { LocationIndex } from "./location-index.ts";
 import type { Repair } from "./repair.ts";
-import type { Storing } from "./storing.ts";
+import type { BlobUploader } from "./blob-uploader.ts";
 
 /** The blobs that jobs and names use. Copies on a worker that may be restarting still count. */
 export interface BlobCounts {
@@ -49,7 +49,7 @@ interface Walk {
   /** The best spread that the workers and masters allow. */
   readonly ceiling: number;
   readonly owed: Map<Holder, Holder["owed"]>;
-  readonly lacks: Lacks;
+  readonly lacks: UnderReplicatedBlobs;
   readonly unused: string[];
   steps: number;
 }
@@ -58,9 +58,9 @@ export interface ScanParts {
   readonly locations: LocationIndex;
   readonly orders: CopyOrders;
   readonly repair: Repair;
-  readonly freeing: Freeing;
+  readonly freeing: BlobCollector;
   readonly lastCopies: LastCopies;
-  readonly storing: Storing;
+  readonly storing: BlobUploader;
 }
 
 /** A slice takes a few milliseconds. */
@@ -126,7 +126,7 @@ export class Scan {
       counts: noCounts(),
       ceiling: spreadOf([...places, ...locations.masterPlaces()]),
       owed: new Map(draining.map((holder) => [holder, { blobs: 0, bytes: 0 }])),
-      lacks: new Lacks(),
+      lacks: new UnderReplicatedBlobs(),
       unused: [],
       steps: 0,
     };
@@ -185,12 +185,12 @@ export class Scan {
   }
 
   /** A worker with the last copy stays until its deadline, even if there is no other place. */
-  #holdsUpDrain(wish: Wish): boolean {
+  #holdsUpDrain(wish: CopyRequest): boolean {
     const { orders } = this.#parts;
     return wish.copies.length === 0 || orders.has(wish.hash) || orders.canImprove(wish);
   }
 
-  #count({ counts, ceiling }: Walk, { hash, copies }: Wish): void {
+  #count({ counts, ceiling }: Walk, { hash, copies }: CopyRequest): void {
     const { locations } = this.#parts;
     const used = locations.usedCopies(hash);
     if (used === 0) return;

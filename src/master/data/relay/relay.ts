@@ -1,5 +1,5 @@
 // A master's access to the bytes of blobs. Clients talk to masters only, so a master passes their uploads on
-// (uploads.ts) and reads for them (finder.ts). It keeps a copy itself only if no second worker can (B2).
+// (uploads.ts) and reads for them (payload-locator.ts). It keeps a copy itself only if no second worker can (B2).
 //
 // Owns: the connections to the workers' ports, and the watch on the folders of stopped workers.
 
@@ -12,8 +12,8 @@ import { systemClock, type Clock } from "../../../lib/clock.ts";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import type { PeerClient } from "../../../payloads/transfer/peer-client.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { Finder } from "./finder.ts";
-import { Leftovers } from "./leftovers.ts";
+import { PayloadLocator } from "./payload-locator.ts";
+import { OfflineBlobs } from "./offline-blobs.ts";
 import type { RelayParts } from "./relay-parts.ts";
 import { Uploads } from "./uploads.ts";
 
@@ -33,9 +33,9 @@ const reserveBytesMax = 10 * 2 ** 30;
 const spreadBytesPerMs = 10_000;
 
 export class Relay {
-  readonly finder: Finder;
+  readonly finder: PayloadLocator;
   readonly uploads: Uploads;
-  readonly leftovers: Leftovers;
+  readonly leftovers: OfflineBlobs;
   /** The bytes of payloads in responses and uploads. */
   readonly traffic = { sentBytes: 0, receivedBytes: 0 };
   readonly #options: RelayOptions;
@@ -49,8 +49,8 @@ export class Relay {
   constructor(options: RelayOptions) {
     this.#options = options;
     const parts = { ...options, client: () => (this.#client ??= openClient()) };
-    this.leftovers = new Leftovers({ ...options, clock: systemClock });
-    this.finder = new Finder(parts, this.leftovers);
+    this.leftovers = new OfflineBlobs({ ...options, clock: systemClock });
+    this.finder = new PayloadLocator(parts, this.leftovers);
     this.uploads = new Uploads(parts);
     setMaxListeners(0, this.#stop.signal);
     this.#watching = this.#watch();

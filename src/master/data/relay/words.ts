@@ -1,10 +1,10 @@
 // The phrases about blobs that errors, `skein why` and `skein status` share.
 
 import { lasting, listed } from "../../../protocol/text.ts";
-import type { Whereabouts } from "../blobs/blobs.ts";
+import type { UnavailableCopies } from "../blobs/blobs.ts";
 
 /** Says where the copies of a blob are, when none of them can be read. */
-export function whereText({ workers, awayMs }: Whereabouts): string {
+export function whereText({ workers, awayMs }: UnavailableCopies): string {
   if (workers.length === 0) return "No worker is known to have a copy.";
   const start = `Restart ${anyOf(workers)}.`;
   if (awayMs === undefined) return `No connected worker has a copy. ${start}`;

@@ -12,7 +12,7 @@ import type { Code } from "../../../protocol/model.ts";
 import { storedHashes } from "../../../protocol/outcome-block.ts";
 import { checkTexts } from "../state-machine/fragile-texts.ts";
 
-type Has = (hash: string) => boolean;
+type HasPayload = (hash: string) => boolean;
 
 /**
  * Returns the request to decide, with the list of its blobs. A submit, a part, a deploy, a schedule or a name is
@@ -22,8 +22,8 @@ type Has = (hash: string) => boolean;
 export function admit(
   request: Request,
   turn: Turn,
-  isStored: Has,
-  isOnWorkers?: Has,
+  isStored: HasPayload,
+  isOnWorkers?: HasPayload,
   needsStore = false,
 ): Request | Refusal {
   const fragile = checkTexts(turn.state, request);
@@ -52,7 +52,7 @@ export function admit(
   return isResult ? { ...request, ...marks, gone } : missing(gone[0]);
 }
 
-function isOnDisk(turn: Turn, isStored: Has, hash: string): boolean {
+function isOnDisk(turn: Turn, isStored: HasPayload, hash: string): boolean {
   return isStored(hash) && !isFreedIn(turn, hash);
 }
 

@@ -55,7 +55,7 @@ interface Flight {
   readonly since: number;
 }
 
-interface Resigning {
+interface PendingResignation {
   readonly to: string | null;
   readonly actor: Actor | undefined;
   readonly done: (resigned: boolean) => void;
@@ -72,7 +72,7 @@ export class LeaderTurns {
   #leads = false;
   #flight: Flight | null = null;
   /** A requested hand-over whose batch has not been made yet. */
-  #resigning: Resigning | null = null;
+  #resigning: PendingResignation | null = null;
   /** The journal's head is beyond this leader's last batch. The next append will show why. */
   #headIsAhead = false;
   /** When the last append began, and when the last successful one began. */
@@ -205,7 +205,7 @@ export class LeaderTurns {
   }
 
   /** Appends the last batch of this term. Waiting requests are held for the next leader. */
-  #resign(turn: Turn, { to, done, actor }: Resigning): void {
+  #resign(turn: Turn, { to, done, actor }: PendingResignation): void {
     const on = this.#state.leader?.id ?? "";
     this.#resigning = null;
     emit(turn, { kind: "resigned", v: 1, to, digest: this.#machine.digest() });

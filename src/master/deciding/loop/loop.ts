@@ -228,7 +228,7 @@ export class Loop {
     if (!this.#machine.isLedBy(this.#identity)) return;
     this.#turns.lead();
     this.#candidacy.withdraw();
-    this.#machine.goOn();
+    this.#machine.proceed();
     const { index, wall } = this.#state;
     this.#electedIndex = index;
     this.#ports.perform({ ...noBatch, index, wall, elected: true });

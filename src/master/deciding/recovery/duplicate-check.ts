@@ -69,7 +69,7 @@ async function checkAt(addresses: readonly string[], options: DuplicateCheckOpti
   const running = await whoAnswers(addresses, options);
   for (const found of running) {
     const position = (await positionAt(found.address, options)) ?? positionOfOlder(found, loop);
-    if (!(await isOurs(position, options))) throw goesOnElsewhere(found, position.index);
+    if (!(await isOurs(position, options))) throw clusterContinuesElsewhere(found, position.index);
     if (found.master.id === identity.id) throw sameId(found);
   }
   return running;
@@ -94,7 +94,7 @@ async function isOurs(position: JournalPosition, options: DuplicateCheckOptions)
   return loop.peek((state: State) => containsPosition(state, position));
 }
 
-function goesOnElsewhere({ master, address }: Answering, index: number): SkeinError {
+function clusterContinuesElsewhere({ master, address }: Answering, index: number): SkeinError {
   const what = `Master ${master.id} at ${address} (process ${master.pid}) is already serving this cluster`;
   const why = `its newest batch, ${index}, is not in the local journal`;
   const message = `${what}, and ${why}: this data directory is a copy of that master's or an older backup, or one of the two masters was presumed lost.`;

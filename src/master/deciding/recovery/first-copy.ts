@@ -12,7 +12,7 @@ import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
 import { catchUp, type CatchUpOptions } from "./catch-up.ts";
 
 /** A payload counts as lost after this many rounds without progress. */
-const vainRoundsMax = 5;
+const stalledRoundsMax = 5;
 const roundMs = 1_000;
 
 /** A URL with a loopback address or a local name may lead to another etcd from this machine. */
@@ -47,7 +47,7 @@ export async function copyPayloads(
   signal?.addEventListener("abort", () => copies.stop(), { once: true });
   const pull = async () => (await copies.pullNamed()) + (await copies.pullBlobs());
   let missing = await pull();
-  for (let vain = 0; missing > 0 && vain < vainRoundsMax;) {
+  for (let vain = 0; missing > 0 && vain < stalledRoundsMax;) {
     await delay(roundMs, signal);
     const before = missing;
     missing = await pull();

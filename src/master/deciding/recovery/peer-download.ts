@@ -44,16 +44,16 @@ export class PeerDownload {
     const range = have > 0 ? { start: have } : undefined;
     const answer = await getFromPeer(address, path, { ...get, range });
     const name = String(answer.headers[fileNameHeader] ?? "");
-    const goesOn = answer.status === 206 && name === before?.name;
-    if (answer.status !== 200 && !goesOn) {
+    const isOngoing = answer.status === 206 && name === before?.name;
+    if (answer.status !== 200 && !isOngoing) {
       drop(answer);
       await this.#forget(path);
       throw new Error(`${path} returned status ${answer.status}`);
     }
-    if (!goesOn) await this.#forget(path);
-    const file = before && goesOn ? before.file : join(this.#dir, String(++this.#count));
+    if (!isOngoing) await this.#forget(path);
+    const file = before && isOngoing ? before.file : join(this.#dir, String(++this.#count));
     this.#partials.set(path, { name, file });
-    await write(file, goesOn ? have : 0, answer);
+    await write(file, isOngoing ? have : 0, answer);
     this.#partials.delete(path);
     return file;
   }

@@ -54,7 +54,7 @@ export async function reconcileFolder(options: ReconcileOptions): Promise<Archiv
   return goBack(options, { history, common, had, archived: archive?.added ?? 0 });
 }
 
-interface Parting {
+interface Divergence {
   readonly history: OwnHistory;
   /** The last batch that journal and folder both have. */
   readonly common: number;
@@ -66,7 +66,7 @@ interface Parting {
 /** Rolls the folder back to the last common batch. */
 async function goBack(
   options: ReconcileOptions,
-  { history, common, had, archived }: Parting,
+  { history, common, had, archived }: Divergence,
 ): Promise<ArchiveFile | undefined> {
   const { dir, log } = options;
   const moment = new Date(systemClock.wall()).toISOString().replaceAll(/[:.]/g, "-");

@@ -2,7 +2,7 @@
 // from what their leader applied. This file keeps such texts from them, and recognizes the journals that they
 // have left behind (J9).
 
-import { checkLevel, safetyLevel } from "../../../core/masters/feature-level.ts";
+import { checkLevel, appsLevel } from "../../../core/masters/feature-level.ts";
 import type { Request } from "../../../core/machine.ts";
 import type { Refusal } from "../../../core/refusal.ts";
 import type { State } from "../../../core/state.ts";
@@ -18,9 +18,9 @@ const digested: ReadonlySet<Request["kind"]> = new Set([
 
 /** Refuses a request that an older master would store wrongly, until all masters are upgraded. */
 export function checkTexts(state: State, request: Request): Refusal | undefined {
-  if (state.featureLevel >= safetyLevel || !digested.has(request.kind)) return undefined;
+  if (state.featureLevel >= appsLevel || !digested.has(request.kind)) return undefined;
   if (!hasText(request, isFragile)) return undefined;
-  return checkLevel(state, safetyLevel, "a long string with a lone surrogate or a byte order mark");
+  return checkLevel(state, appsLevel, "a long string with a lone surrogate or a byte order mark");
 }
 
 /**
@@ -28,7 +28,7 @@ export function checkTexts(state: State, request: Request): Refusal | undefined 
  * original is lost, so the digest cannot be computed again. The hash chain still proves the batches.
  */
 export function mayHaveChangedText(state: State): boolean {
-  if (state.featureLevel >= safetyLevel) return false;
+  if (state.featureLevel >= appsLevel) return false;
   const services = [...state.services.values()].map(({ record }) => record);
   const classKeys = [...state.jobs.values()].map(({ classKey }) => classKey);
   const texts = [classKeys, services, [...state.userKeys.keys()], [...state.troubles.keys()]];

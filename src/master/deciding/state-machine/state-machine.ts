@@ -88,7 +88,7 @@ export class StateMachine {
     this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
     this.#differs = false;
-    this.goOn();
+    this.proceed();
   }
 
   /** Cluster time now, in ms. */
@@ -98,7 +98,7 @@ export class StateMachine {
   }
 
   /** Restarts cluster time from the last batch. The time since that batch does not count. */
-  goOn(): void {
+  proceed(): void {
     this.#timeBase = { time: this.#state.time, at: this.#clock.now() };
   }
 
@@ -114,7 +114,7 @@ export class StateMachine {
     this.#hash = batch.hash;
     this.#timers = dropStaleTimers(this.#state, this.#timers);
     this.digestAhead();
-    this.goOn();
+    this.proceed();
     return effects;
   }
 

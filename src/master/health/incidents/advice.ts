@@ -8,7 +8,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { listed, plural, shortId, sizeText } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
-import { factsOf, goesOn, hasNewCode, isLonely, type Finding } from "./finding.ts";
+import { factsOf, isOngoing, hasNewCode, isUncomparable, type Finding } from "./finding.ts";
 
 export type Advice = ReportView["todo"][number];
 
@@ -179,9 +179,9 @@ export function aboutFailing(
     ];
   }
   if (state === "lost") return [look];
-  if (!goesOn(finding))
+  if (!isOngoing(finding))
     return [say(`${look.text} The failures have stopped, so ${id} does not need to be cordoned.`)];
-  const text = isLonely(finding)
+  const text = isUncomparable(finding)
     ? `Cordon ${id}. If the task then succeeds, ${id} was the cause.`
     : `Stop assigning tasks to ${id}.`;
   return [say(text, `skein worker cordon ${id}`), look];
@@ -225,7 +225,7 @@ export function retries(
   const ended = ids.filter((id) => !now.jobs.has(id));
   const unfinished = ids.filter((id) => now.jobs.get(id) === "unfinished");
   const stillFails = findings.some(
-    (one) => goesOn(one) && one.kind.endsWith("Failing") && !hasNewCode(one),
+    (one) => isOngoing(one) && one.kind.endsWith("Failing") && !hasNewCode(one),
   );
   const retry = (start: string, some: readonly string[]) =>
     some.length === 0

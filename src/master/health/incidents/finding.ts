@@ -29,7 +29,7 @@ export interface Finding {
   /** What the journal has of a trouble's facts. Read them with `factsOf`. */
   readonly facts?: Facts | undefined;
   /** What became of a leader or a worker. */
-  readonly fate?: Fate;
+  readonly fate?: LeaderEnd;
   /** Another master took over from this leader. */
   readonly wasReplaced?: boolean;
   /** The standbys that went down with a leader. */
@@ -44,7 +44,7 @@ export interface Finding {
  * `died`: its process ended. `silent`: it gave no sign, and its process lives. `gone`: either of the two.
  * `all`: every master's process ended. `journal`: masters were alive, and none of them could write.
  */
-export type Fate = "died" | "silent" | "gone" | "all" | "journal";
+export type LeaderEnd = "died" | "silent" | "gone" | "all" | "journal";
 
 /** The facts of a trouble with this name. An old trouble has only some of them, and another finding has none. */
 export function factsOf<Name extends keyof FactsOf>(
@@ -62,7 +62,7 @@ export function hasNewCode(finding: Finding): boolean {
 }
 
 /** Whether the finding is about one failing worker that cannot be compared with another. */
-export function isLonely(finding: Finding): boolean {
+export function isUncomparable(finding: Finding): boolean {
   return finding.about.length === 1 && factsOf(finding, "WorkerFailing").isCompared === false;
 }
 
@@ -92,7 +92,7 @@ export function stopOf(findings: readonly Finding[]): number | undefined {
   return end === Infinity ? undefined : end;
 }
 
-export function goesOn({ until, stopped }: Finding): boolean {
+export function isOngoing({ until, stopped }: Finding): boolean {
   return until === null && stopped === undefined;
 }
 

@@ -28,7 +28,7 @@ const rootsOfEchoes = new Map([
   ["WorkerLost", ["WorkersSilent"]],
 ]);
 /** Masters notice one event at slightly different times. */
-const atOnceMs = 5_000;
+const simultaneousMs = 5_000;
 
 /** Returns the incidents, oldest first. */
 export function incidentsOf(findings: readonly Finding[]): Incident[] {
@@ -87,8 +87,8 @@ function withoutEchoes(findings: readonly Finding[]): Finding[] {
 function isEcho(root: Finding, other: Finding): boolean {
   if (!isLeader(root)) {
     return (
-      other.since <= (root.until ?? Infinity) + atOnceMs &&
-      root.since <= (other.until ?? Infinity) + atOnceMs
+      other.since <= (root.until ?? Infinity) + simultaneousMs &&
+      root.since <= (other.until ?? Infinity) + simultaneousMs
     );
   }
   // A process that stood still finds afterwards that everything took long.
@@ -96,7 +96,7 @@ function isEcho(root: Finding, other: Finding): boolean {
     other.kind === "MasterAway"
       ? (root.back ?? Infinity)
       : root.recorded + pastLimits.incidentJoinMs;
-  return other.since >= root.since - atOnceMs && other.since <= latest + atOnceMs;
+  return other.since >= root.since - simultaneousMs && other.since <= latest + simultaneousMs;
 }
 
 /** Findings of one kind become one if they began at once, or are about the same worker or master. */
@@ -106,7 +106,8 @@ function merged(group: readonly Finding[]): Finding[] {
     const { kind, about, since } = finding;
     const canMerge = kind === "WorkerLost" || ["worker", "master"].includes(subjectOf(kind) ?? "");
     const isLike = (one: Finding) =>
-      one.kind === kind && (Math.abs(one.since - since) <= atOnceMs || one.about[0] === about[0]);
+      one.kind === kind &&
+      (Math.abs(one.since - since) <= simultaneousMs || one.about[0] === about[0]);
     // The latest is the likeliest to match.
     const same = canMerge ? alike.find((ones) => ones.findLast(isLike)) : undefined;
     if (same) same.push(finding);

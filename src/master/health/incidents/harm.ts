@@ -1,8 +1,8 @@
 // Puts the counts of a span into words: the harm that was done, and the numbers that prove a finding.
 
 import { count, listed, plural, shortId, took } from "../../../protocol/text.ts";
-import type { Ends, Failures, SpanFacts, Suspects } from "../../past/incident-facts.ts";
-import { goesOn, type Finding } from "./finding.ts";
+import type { AttemptCounts, Failures, SpanFacts, Suspects } from "../../past/incident-facts.ts";
+import { isOngoing, type Finding } from "./finding.ts";
 import { kindOf } from "./kinds.ts";
 
 /** A shorter span says nothing about the pace. */
@@ -45,7 +45,7 @@ function withoutLeader({ kind, since, recorded, rows, began }: Finding): string[
 function withoutStandby(finding: Finding): string[] {
   if (finding.noStandby !== "meanwhile") return [];
   const away = listed(finding.about);
-  return goesOn(finding)
+  return isOngoing(finding)
     ? [`There has been no standby since ${away} went down.`]
     : [
         `There was no standby while ${away} was down. One more failure would have stopped the cluster.`,
@@ -79,7 +79,10 @@ function slowdown({ backlog: { ms, succeeded }, paceBefore }: SpanFacts): string
 }
 
 /** Compares each suspect with the rest of the cluster. */
-export function comparisons({ workers, tasks }: Suspects, ends: readonly Ends[]): string[] {
+export function comparisons(
+  { workers, tasks }: Suspects,
+  ends: readonly AttemptCounts[],
+): string[] {
   const ofWorkers = workers.flatMap((worker) => {
     const own = ends.filter((one) => one.worker === worker);
     const failing = new Set(own.filter(({ failed }) => failed > 0).map(({ task }) => task));
@@ -102,7 +105,7 @@ export function comparisons({ workers, tasks }: Suspects, ends: readonly Ends[])
   return [...ofWorkers, ...ofTasks];
 }
 
-function share(ends: readonly Ends[]): string {
+function share(ends: readonly AttemptCounts[]): string {
   const failed = ends.reduce((sum, one) => sum + one.failed, 0);
   const ended = ends.reduce((sum, one) => sum + one.ended, 0);
   return `${count(failed)} of ${plural(ended, "attempt")}`;

@@ -21,7 +21,7 @@ import {
   type Advice,
   type Now,
 } from "./advice.ts";
-import { goesOn, named, type Finding } from "./finding.ts";
+import { isOngoing, named, type Finding } from "./finding.ts";
 
 interface Kind {
   /**
@@ -280,7 +280,7 @@ export function rankOf({ kind }: Finding): number {
 
 export function adviceFor(finding: Finding, now: Now, counts: SpanFacts | undefined): Advice[] {
   const { advice, remedy = advice ? undefined : lookAgain } = kindOf(finding);
-  const remedies = goesOn(finding) ? remedy?.(finding, now) : undefined;
+  const remedies = isOngoing(finding) ? remedy?.(finding, now) : undefined;
   return [...(advice?.(finding, now, counts) ?? []), ...(remedies ?? [])];
 }
 

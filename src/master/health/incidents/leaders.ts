@@ -9,7 +9,7 @@ import { isStall } from "../../../protocol/past/troubles.ts";
 import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import type { Arrival } from "./arrivals.ts";
-import { absorb, stopOf, type Fate, type Finding } from "./finding.ts";
+import { absorb, stopOf, type LeaderEnd, type Finding } from "./finding.ts";
 
 /** An election that followed another one, with no resignation between the two. */
 export interface Takeover {
@@ -135,7 +135,7 @@ export function leaderFinding(takeover: Takeover, evidence: LeaderEvidence): Fin
 function wasStoppedLast(
   takeover: Takeover,
   evidence: LeaderEvidence,
-  fate: Fate,
+  fate: LeaderEnd,
   last: number,
 ): boolean {
   const { old, next, nextBefore, handedOver = -Infinity } = takeover;
@@ -162,7 +162,7 @@ function fateOf(
   takeover: Takeover,
   evidence: LeaderEvidence,
   gap: number | null,
-): { fate: Fate; back: number | null } {
+): { fate: LeaderEnd; back: number | null } {
   const { old, next, nextBefore, oldAfter, standbys } = takeover;
   const isNew = (before?: TimelineRow, after?: TimelineRow) => {
     const [was, is] = [incarnationOf(before, evidence), incarnationOf(after, evidence)];
@@ -180,8 +180,8 @@ function fateOf(
   if (areAllDown) return { fate: "all", back };
   // A standby takes over this soon only if it has found the leader's port closed.
   const hasExited = gap !== null && gap < limits.leaseMs;
-  const runsAnew = evidence.running.has(old.master);
-  return { fate: hasRestarted || hasExited || runsAnew ? "died" : "gone", back };
+  const isRunningAgain = evidence.running.has(old.master);
+  return { fate: hasRestarted || hasExited || isRunningAgain ? "died" : "gone", back };
 }
 
 function incarnationOf(row: TimelineRow | undefined, { arrivals, elected }: LeaderEvidence) {
@@ -254,7 +254,7 @@ function aloneText({ old, last, elected, gap }: Facts): string {
   return `Master ${old} died between ${between}. There was no standby.`;
 }
 
-function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
+function textOf(fate: LeaderEnd, { old, next, last, gap, back }: Facts): string {
   const at = sentenceTime(last);
   const after = gap === null ? "" : ` after ${took(gap)}`;
   const leads = old === next ? "It was re-elected" : `${next} took over`;
@@ -275,7 +275,7 @@ function textOf(fate: Fate, { old, next, last, gap, back }: Facts): string {
   }
 }
 
-function proofOf(fate: Fate, { old, next, elected, back }: Facts): string {
+function proofOf(fate: LeaderEnd, { old, next, elected, back }: Facts): string {
   const at = sentenceTime(elected);
   const election =
     old === next

@@ -4,7 +4,7 @@ import { isDrillWorker } from "../../../protocol/model/drills.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
-import { absorb, named, type Fate, type Finding } from "./finding.ts";
+import { absorb, named, type LeaderEnd, type Finding } from "./finding.ts";
 
 /** `rows` are those about workers and masters, oldest first. `leaders` are the findings about leaders. */
 export function lostWorkersIn(
@@ -94,7 +94,7 @@ function lossText(
   const times = losses > about.length ? ` ${losses} times, most recently` : "";
   const lost = `${named("Worker", about)} ${isOne ? "was" : "were"} lost${times}`;
   const [it, its] = isOne ? ["It", "its process"] : ["They", "their processes"];
-  const whys: Partial<Record<Fate, string>> = {
+  const whys: Partial<Record<LeaderEnd, string>> = {
     died: `${its} exited`,
     silent: `${it.toLowerCase()} stopped responding, but ${its} stayed alive`,
   };

@@ -8,7 +8,7 @@ import type { TimelineRow } from "../../storage/archive/archive.ts";
 import type { SpanFacts, Suspects } from "../../past/incident-facts.ts";
 import { retries, type Advice, type Now } from "./advice.ts";
 import { changesOf, type Change } from "./changes.ts";
-import { goesOn, stopOf, type Finding } from "./finding.ts";
+import { isOngoing, stopOf, type Finding } from "./finding.ts";
 import type { Incident } from "./group.ts";
 import { comparisons, harmOf, jobsNamed } from "./harm.ts";
 import { adviceFor } from "./kinds.ts";
@@ -90,7 +90,7 @@ export function reportOf(sources: ReportSources): ReportView {
 
 /** The counts show a worker's recovery sooner than its trouble does, if they reach up to the present. */
 function withRecovery(finding: Finding, facts: SpanFacts | undefined, { wall }: Now): Finding {
-  if (finding.kind !== "WorkerFailing" || !goesOn(finding) || !facts) return finding;
+  if (finding.kind !== "WorkerFailing" || !isOngoing(finding) || !facts) return finding;
   const failing = facts.ends.filter(
     ({ worker, failed }) => failed > 0 && finding.about.includes(worker),
   );

@@ -14,17 +14,17 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { decodeOutcomes, outcomeItem, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { scanBlock, stateBit } from "../../storage/archive/block-scan.ts";
-import type { Ends, SpanFacts, SpanQuestion } from "../../past/incident-facts.ts";
+import type { AttemptCounts, SpanFacts, SpanQuestion } from "../../past/incident-facts.ts";
 import type { Moment, Moments, Visitor } from "../../past/moments.ts";
 import { FailureCount, type Failure } from "./failure-count.ts";
-import { Novelties } from "./novelties.ts";
+import { ChangeDetector } from "./change-detector.ts";
 
 /** The pairs of a task and a worker that are told apart. */
 const endsMax = 10_000;
 /** Fewer successes say nothing about the usual pace. */
 const paceMin = 50;
 
-class OutOfTime extends Error {}
+class TallyTimeout extends Error {}
 
 export async function countSpan(
   moments: Moments,
@@ -44,7 +44,7 @@ export async function countSpan(
       return tally.facts(null);
     } catch (error) {
       const isGap = error instanceof SkeinError && error.code === "history_gone";
-      if (!isGap && !(error instanceof OutOfTime)) throw error;
+      if (!isGap && !(error instanceof TallyTimeout)) throw error;
       if (tally.hasBegun) return tally.facts(isGap ? "gap" : "time");
       if (mayRetry) return walk(question.since - earlyMs(question) - 1, false);
       throw error;
@@ -58,11 +58,11 @@ class Tally implements Visitor {
   readonly #question: SpanQuestion;
   readonly #from: number;
   readonly #countMs: number;
-  readonly #novelties = new Novelties();
+  readonly #novelties = new ChangeDetector();
   readonly #lost = new Map<string, number>();
   readonly #blamed = new FailureCount();
   readonly #others = new FailureCount();
-  readonly #ends = new Map<string, Ends>();
+  readonly #ends = new Map<string, AttemptCounts>();
   readonly #before = { succeeded: 0, first: 0 };
   readonly #counts = { submitted: 0, succeeded: 0, waitingMax: 0 };
   /** The classes of the tasks that succeeded before the span. A task that needs something else says nothing about their pace. */
@@ -103,7 +103,7 @@ class Tally implements Visitor {
     counts.waitingMax = Math.max(this.hasBegun ? counts.waitingMax : 0, this.#waiting(state));
     // The minutes before the span get only a part of the time.
     const allowedMs = this.hasBegun ? this.#countMs : this.#countMs / 3;
-    if (this.#spentMs() > allowedMs) throw new OutOfTime();
+    if (this.#spentMs() > allowedMs) throw new TallyTimeout();
   }
 
   facts(cut: SpanFacts["cut"]): SpanFacts {
@@ -202,7 +202,7 @@ class Tally implements Visitor {
     ends.failedAt = this.#wall;
   }
 
-  #endsOf({ spec: { task } }: Job, worker: string): Ends {
+  #endsOf({ spec: { task } }: Job, worker: string): AttemptCounts {
     const key = `${worker} ${task}`;
     const ends = this.#ends.get(key) ?? { task, worker, ended: 0, failed: 0, calm: 0, failedAt: 0 };
     if (this.#ends.size < endsMax) this.#ends.set(key, ends);

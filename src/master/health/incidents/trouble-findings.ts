@@ -9,7 +9,7 @@ import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { took } from "../../../protocol/text.ts";
 import type { TimelineRow } from "../../storage/archive/archive.ts";
 import { failingTaskText, lonelyWorkerText, pausedQueueText } from "../troubles/sentences.ts";
-import { absorb, factsOf, isLonely, named, type Finding } from "./finding.ts";
+import { absorb, factsOf, isUncomparable, named, type Finding } from "./finding.ts";
 import { kindOf } from "./kinds.ts";
 
 /** The leader looks for troubles once a second, so their times differ a little from those of other rows. */
@@ -94,13 +94,13 @@ function sentenceOf(finding: Finding): string {
   const isMany = about.length > 1;
   const lasted = until === null ? "" : ` for ${took(until - since)}`;
   // These say more than the sentence of a kind could: where the workers are, which job it was, and who paused.
-  if (kind === "WorkersSilent" || kind === "TaskFailing" || isLonely(finding)) {
+  if (kind === "WorkersSilent" || kind === "TaskFailing" || isUncomparable(finding)) {
     return lasted ? `${retold(finding, true)} This continued${lasted}.` : retold(finding, false);
   }
   if (kind === "QueuePaused" && lasted) return `${retold(finding, true)} Tasks waited${lasted}.`;
-  const hasOwnWords = until === null && !isMany && kind !== "WorkerFailing";
+  const hasSpecificText = until === null && !isMany && kind !== "WorkerFailing";
   const { sentence } = kindOf(finding);
-  if (!sentence || hasOwnWords) return said;
+  if (!sentence || hasSpecificText) return said;
   const [present, past] = isMany ? ["are", "were"] : ["is", "was"];
   const { reason } = factsOf(finding, "WorkerAiling");
   const reported = reason === undefined || isMany ? "" : `. It reported: ${reason}`;

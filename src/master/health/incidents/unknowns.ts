@@ -3,7 +3,7 @@
 import { listed } from "../../../protocol/text.ts";
 import type { SpanFacts } from "../../past/incident-facts.ts";
 import type { Now } from "./advice.ts";
-import { factsOf, goesOn, hasNewCode, type Finding } from "./finding.ts";
+import { factsOf, isOngoing, hasNewCode, type Finding } from "./finding.ts";
 import { kindOf } from "./kinds.ts";
 
 const unexplainedMax = 5;
@@ -27,7 +27,7 @@ export function unknownsOf(
       ? [`Only the errors can explain why ${what}.`]
       : [`Nothing in the history explains why ${what}.`];
   });
-  const isLate = now.own !== now.leader && findings.some(goesOn);
+  const isLate = now.own !== now.leader && findings.some(isOngoing);
   return [
     ...[...new Set(unexplained)].slice(0, unexplainedMax),
     ...unrecorded(findings),

@@ -18,7 +18,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Durable, LoopPorts } from "../../deciding/loop/loop-ports.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
-import { Slowness } from "./slowness.ts";
+import { LatencyWatch } from "./latency-watch.ts";
 import type { Histogram } from "./histogram.ts";
 
 /** Bucket bounds in seconds, from a millisecond to an hour. */
@@ -111,8 +111,8 @@ export class Metrics {
     shortBounds,
   );
   readonly #lagTimer: NodeJS.Timeout;
-  readonly slowAppends = new Slowness(pastLimits.journalSlowMs);
-  readonly slowLoop = new Slowness(pastLimits.eventLoopLagMs);
+  readonly slowAppends = new LatencyWatch(pastLimits.journalSlowMs);
+  readonly slowLoop = new LatencyWatch(pastLimits.eventLoopLagMs);
   #appendAt = 0;
   #isAppending = false;
   #snapshotIndex = 0;

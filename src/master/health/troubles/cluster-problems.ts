@@ -167,7 +167,7 @@ function ofResults({ sessions, copies }: Master, state: State): Problem[] {
     const text = `Task ${name} (${job.spec.task}) finished, but its result is waiting to be stored: ${why}.`;
     return [bad(text, `skein why ${name}`, `/jobs/${job.id}/${task}`)];
   });
-  const alone = copies.waitingInVain;
+  const alone = copies.unreplicatedCount;
   if (alone > 0) {
     const what = alone === 1 ? "1 large value is waiting" : `${alone} large values are waiting`;
     const text = `${what} to be replicated, but no standby is accepting copies. Check their disks.`;

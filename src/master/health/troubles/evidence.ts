@@ -10,7 +10,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { subjectOf } from "../../../protocol/past/troubles.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
-import type { Excuse } from "./of-standbys.ts";
+import type { AbsenceReason } from "./of-standbys.ts";
 import type { Pause } from "./of-tasks.ts";
 import { RecentAttempts } from "./recent-attempts.ts";
 
@@ -41,7 +41,7 @@ export class Evidence {
     this.#farewells.set(id, { awayAt: this.#clock.now(), endsAt: Infinity });
   }
 
-  excuseOf(id: string): Excuse | undefined {
+  excuseOf(id: string): AbsenceReason | undefined {
     if (this.#farewells.has(id)) return "stopped";
     return this.#unseen.has(id) ? "maybeStopped" : undefined;
   }

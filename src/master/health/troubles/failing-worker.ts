@@ -1,7 +1,7 @@
 // The one rule that says whether a worker is to blame for failures. of-failures.ts applies it to the streaks that
 // are in progress, which makes a trouble. worker-ends.ts applies it to the last hour, which makes a worker's `fault`.
 
-export interface Ends {
+export interface OutcomeCounts {
   succeeded: number;
   failed: number;
 }
@@ -12,7 +12,7 @@ export const workerFailuresMin = 5;
 const evidenceMin = Math.log(1e9);
 
 /** A likelihood-ratio test of a worker's rate of failures against that of the others on the same tasks. */
-export function failsMoreThanOthers(own: Ends, elsewhere: Ends): boolean {
+export function failsMoreThanOthers(own: OutcomeCounts, elsewhere: OutcomeCounts): boolean {
   const rate = shareOf(own);
   if (own.failed < workerFailuresMin || rate < 2 * shareOf(elsewhere)) return false;
   // One success and one failure are added, so that a few successes do not prove a rate of zero.
@@ -23,6 +23,6 @@ export function failsMoreThanOthers(own: Ends, elsewhere: Ends): boolean {
 }
 
 /** The share of the attempts that failed. */
-export function shareOf({ succeeded, failed }: Ends): number {
+export function shareOf({ succeeded, failed }: OutcomeCounts): number {
   return failed / (succeeded + failed);
 }

@@ -6,7 +6,7 @@ import { pastLevel } from "../../../core/masters/feature-level.ts";
 import { command, ServiceCluster } from "../../../core/services/services.fixture.ts";
 import { drillAmount, drillWorkers, drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
-import { Slowness } from "../metrics/slowness.ts";
+import { LatencyWatch } from "../metrics/latency-watch.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
 import { ofWorkers } from "./of-workers.ts";
 import { WatchedCluster } from "./watched-cluster.fixture.ts";
@@ -59,7 +59,7 @@ test.each([
 );
 
 test("neither the lag on waking nor a short burst of load is slowness, but half a minute is", () => {
-  const slowness = new Slowness(200);
+  const slowness = new LatencyWatch(200);
   let now = 0;
   const seconds = (count: number, lagMs: number) =>
     Array.from({ length: count }, () => {
@@ -173,7 +173,7 @@ test("all masters are stopped, and the second is started minutes after the first
 
 test("appends that are often a little slow count after minutes, and always or very slow ones soon", () => {
   const secondsUntilSlow = (...waits: number[]) => {
-    const slowness = new Slowness(50);
+    const slowness = new LatencyWatch(50);
     for (let second = 0; ; second++) {
       for (const ms of waits) slowness.waited(ms);
       slowness.look(second * 1_000);

@@ -8,10 +8,10 @@ import type { Blobs, BlobSummary } from "../../data/blobs/blobs.ts";
 import { anyOf } from "../../data/relay/words.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 
-type Known = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
+type BlobStatus = Pick<Blobs, "summary" | "whereabouts" | "canImprove" | "facts">;
 
 /** The problems that are no troubles. */
-export function blobProblems({ blobs }: { readonly blobs: Known }, state: State): Problem[] {
+export function blobProblems({ blobs }: { readonly blobs: BlobStatus }, state: State): Problem[] {
   const summary = blobs.summary();
   const problems = summary.missing > 0 && summary.isCurrent ? ofLost(blobs, summary, state) : [];
   if (summary.isFull) problems.push(ofFull(blobs, state));
@@ -32,7 +32,7 @@ function share(some: number, { blobs }: BlobSummary): string {
 }
 
 /** The watch for troubles calls this each second, so it visits no jobs. */
-export function unreadableBlobs({ blobs }: { readonly blobs: Known }): Problem[] {
+export function unreadableBlobs({ blobs }: { readonly blobs: BlobStatus }): Problem[] {
   const summary = blobs.summary();
   const { missing, missingHashes } = summary;
   if (missing === 0) return [];
@@ -50,7 +50,7 @@ export function unreadableBlobs({ blobs }: { readonly blobs: Known }): Problem[]
 }
 
 /** Skein speaks of `data rm` only if it knows of no worker that could bring any of the blobs back (B14). */
-function ofLost(blobs: Known, { missingHashes }: BlobSummary, state: State): Problem[] {
+function ofLost(blobs: BlobStatus, { missingHashes }: BlobSummary, state: State): Problem[] {
   if (missingHashes.some((hash) => blobs.whereabouts(hash).workers.length > 0)) return [];
   const lost = new Set(missingHashes);
   const name = [...state.names.values()].find((one) =>
@@ -64,7 +64,7 @@ function ofLost(blobs: Known, { missingHashes }: BlobSummary, state: State): Pro
   return [warn(text, null, "/data")];
 }
 
-function ofFull(blobs: Known, state: State): Problem {
+function ofFull(blobs: BlobStatus, state: State): Problem {
   const jobs = largestJobs(state, blobs.facts, 3);
   const named = jobs.map(({ id, bytes }) => `${shortId(id)} (${sizeText(bytes)})`).join(", ");
   const most = named === "" ? "" : ` Jobs using the most space: ${named}.`;
@@ -73,7 +73,7 @@ function ofFull(blobs: Known, state: State): Problem {
   return warn(`The workers are running out of space for data.${most}`, hint, "/data");
 }
 
-function ofSingle(blobs: Known, summary: BlobSummary): Problem {
+function ofSingle(blobs: BlobStatus, summary: BlobSummary): Problem {
   const isRepaired =
     summary.copying > 0 || summary.singleHashes.some((one) => blobs.canImprove(one));
   const hasTaker = summary.workers.some(({ standing }) => standing === "active");

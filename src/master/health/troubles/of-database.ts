@@ -3,7 +3,7 @@
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, sizeText } from "../../../protocol/text.ts";
-import type { RoomFacts } from "../../storage/disk/database-room.ts";
+import type { RoomFacts } from "../../storage/disk/database-quota.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 

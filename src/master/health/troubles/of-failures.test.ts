@@ -2,14 +2,14 @@
 
 import { beforeEach, describe, expect, test } from "vitest";
 import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { safetyLevel } from "../../../core/masters/feature-level.ts";
+import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { WatchedCluster, type Behaviour } from "./watched-cluster.fixture.ts";
 
 let cluster: WatchedCluster;
 beforeEach(() => {
   cluster = new WatchedCluster();
-  cluster.state.featureLevel = safetyLevel;
+  cluster.state.featureLevel = appsLevel;
 });
 
 const failsOn =

@@ -5,7 +5,12 @@ import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
-import { failsMoreThanOthers, shareOf, workerFailuresMin, type Ends } from "./failing-worker.ts";
+import {
+  failsMoreThanOthers,
+  shareOf,
+  workerFailuresMin,
+  type OutcomeCounts,
+} from "./failing-worker.ts";
 import { asTrouble, placeOf, warn, type Ages, type Problem } from "./problem.ts";
 import { tasksMin } from "./recent-attempts.ts";
 import type { Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
@@ -24,7 +29,7 @@ const alwaysShare = 0.9;
 interface Charge {
   readonly task: string;
   readonly streak: WorkerStreak;
-  readonly elsewhere: Ends;
+  readonly elsewhere: OutcomeCounts;
 }
 
 export function ofFailures(
@@ -196,15 +201,15 @@ function agesOf(streaks: readonly Streak[], now: number): Ages {
   return { firstMs, lastMs: now - Math.max(...streaks.map(({ lastAt }) => lastAt)) };
 }
 
-function untilLastFailure({ succeeded, failed, calm }: Streak): Ends {
+function untilLastFailure({ succeeded, failed, calm }: Streak): OutcomeCounts {
   return { succeeded: succeeded - calm, failed };
 }
 
-function sum(all: readonly Ends[]): Ends {
-  const total = (field: keyof Ends) => all.reduce((count, one) => count + one[field], 0);
+function sum(all: readonly OutcomeCounts[]): OutcomeCounts {
+  const total = (field: keyof OutcomeCounts) => all.reduce((count, one) => count + one[field], 0);
   return { succeeded: total("succeeded"), failed: total("failed") };
 }
 
-function ratioText({ succeeded, failed }: Ends): string {
+function ratioText({ succeeded, failed }: OutcomeCounts): string {
   return `${count(failed)} of ${count(succeeded + failed)}`;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { safetyLevel } from "../../../core/masters/feature-level.ts";
+import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { ofRetention } from "./of-retention.ts";
 
 const hour = 3_600_000;
@@ -8,7 +8,7 @@ const now = 1_700_000_000_000;
 
 test("a full archive is a trouble only for the queues that it keeps for less than a day and less than they ask", () => {
   const cluster = new Cluster();
-  cluster.state.featureLevel = safetyLevel;
+  cluster.state.featureLevel = appsLevel;
   const found = (hours: number, bytes = 1_000) =>
     ofRetention(cluster.state, { bytes, prunedUntil: now - hours * hour }, 1_000, now);
   cluster.setQueue({ keepMs: hour }, null, "pings");

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { systemClock } from "../../../lib/clock.ts";
 import { StoreError } from "../../storage/store-error.ts";
-import { Slowness } from "../metrics/slowness.ts";
+import { LatencyWatch } from "../metrics/latency-watch.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { ofSelf, type SelfFacts } from "./of-self.ts";
 
@@ -75,7 +75,7 @@ test("an archive that is broken or behind is not called a full disk", () => {
 });
 
 test("an append that never ends makes the journal slow, unless the master itself lags", () => {
-  const [appends, loop] = [new Slowness(50), new Slowness(200)];
+  const [appends, loop] = [new LatencyWatch(50), new LatencyWatch(200)];
   for (let now = 1_000; now <= 25_000; now += 1_000) {
     appends.look(now, now);
     loop.waited(400);

@@ -8,7 +8,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, sizeText } from "../../../protocol/text.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { archiveShare } from "../../storage/disk/usage-watch.ts";
-import type { SlowSpell } from "../metrics/slowness.ts";
+import type { SlowSpell } from "../metrics/latency-watch.ts";
 import type { Space } from "./disk-space.ts";
 import { asTrouble, bad, patient, warn, type Problem } from "./problem.ts";
 

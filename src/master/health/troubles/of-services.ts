@@ -73,8 +73,8 @@ function shortage(
   const all = replicasOf(state, service);
   // A start or a deploy needs attention only if no worker could ever run the version.
   const waits = all.findLast(needsRoom);
-  const isHopeless = waits && isStuck(state, waits.job, ailing);
-  if (word !== "failed" && word !== "short" && !isHopeless) return undefined;
+  const isUnrecoverable = waits && isStuck(state, waits.job, ailing);
+  if (word !== "failed" && word !== "short" && !isUnrecoverable) return undefined;
   // The verdict on a deploy begins with the version, and every other with the service's name.
   const text = `Service ${word === "deploying" ? `${name} ` : ""}${verdictOf()}`;
   const answers = all.some(isHealthy);

@@ -12,12 +12,12 @@ import { asTrouble, patient, warn, type Problem } from "./problem.ts";
 const link = "/masters";
 
 /** Why a master may be away for minutes: somebody stopped it, as for an upgrade, or may have done so. */
-export type Excuse = "stopped" | "maybeStopped";
+export type AbsenceReason = "stopped" | "maybeStopped";
 
 export function ofStandbys(
   { masters, leader }: State,
   live: readonly Standby[],
-  excuseOf: (id: string) => Excuse | undefined,
+  excuseOf: (id: string) => AbsenceReason | undefined,
 ): Problem[] {
   const here = new Set([leader?.id, ...live.map(({ id }) => id)]);
   const away = [...masters.keys()].filter((id) => !here.has(id));

@@ -15,7 +15,7 @@ import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { listed } from "../../../protocol/text.ts";
 import { inQueues } from "../metrics/series.ts";
 import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
-import type { Problem, Sighting } from "./problem.ts";
+import type { Problem, Observation } from "./problem.ts";
 
 /** `isScaled` says that an autoscaler may be starting machines. */
 export function ofWorkers(state: State, time: number, isScaled = false): Problem[] {
@@ -76,7 +76,7 @@ function needsWorker({ classes, queues }: State): boolean {
 }
 
 /** Many silent workers have one cause, so they are one trouble. */
-function silences(state: State, silent: readonly string[], isBraked: boolean): Sighting[] {
+function silences(state: State, silent: readonly string[], isBraked: boolean): Observation[] {
   const hint = "skein worker list";
   if (!isBraked && silent.length < limits.brakeWorkersMin) {
     return silent.map((about) => {
@@ -104,7 +104,7 @@ export function ofAiling(state: State, ailing: ReadonlyMap<number, string>): Pro
     const who =
       ids.length === 1 ? `Worker ${listed(ids)}` : `${ids.length} workers (${listed(ids)})`;
     const facts: FactsOf["WorkerAiling"] = { reason: withoutAdvice(why) };
-    const troubles = ids.map((about): Sighting => {
+    const troubles = ids.map((about): Observation => {
       // While a master of 0.6.0 is in the cluster, the reason is parsed from these words (old-messages.ts).
       const text = `Worker ${about} can start nothing now: ${why}.`;
       const hint = `skein worker get ${about}`;

@@ -4,7 +4,7 @@
 import type { Facts } from "../../../protocol/model/cluster.ts";
 import type { FactsOf, TroubleName } from "../../../protocol/past/troubles.ts";
 
-export interface Words {
+export interface ProblemText {
   readonly level: "warn" | "bad";
   /** One or more whole sentences. */
   readonly text: string;
@@ -12,17 +12,17 @@ export interface Words {
   readonly hint: string | null;
 }
 
-export interface Problem extends Words {
+export interface Problem extends ProblemText {
   /** The dashboard page with the details. */
   readonly link: string | null;
   /** Absent for a problem that is never journaled. */
-  readonly troubles?: readonly Sighting[];
+  readonly troubles?: readonly Observation[];
   /** It is normal for a moment, so `skein status` shows it only once its trouble has lasted. */
   readonly isPatient?: true;
 }
 
 /** A trouble as one look finds it. */
-export interface Sighting extends Words {
+export interface Observation extends ProblemText {
   readonly name: TroubleName;
   readonly about: string;
   readonly facts?: Facts;
@@ -61,7 +61,7 @@ type Named =
 /** Makes the problem stand for one trouble. The trouble has the problem's words, unless it brings its own. */
 export function asTrouble(
   problem: Problem,
-  trouble: Named & Pick<Sighting, "about"> & Partial<Sighting>,
+  trouble: Named & Pick<Observation, "about"> & Partial<Observation>,
 ): Problem {
   const { level, text, hint } = problem;
   return { ...problem, troubles: [{ level, text, hint, ...trouble }] };

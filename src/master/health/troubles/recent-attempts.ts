@@ -14,10 +14,10 @@ import { endReason, type Code } from "../../../protocol/model.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { countEnds, decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import type { Ends } from "./failing-worker.ts";
+import type { OutcomeCounts } from "./failing-worker.ts";
 import { tellsOfWorker } from "./worker-ends.ts";
 
-export interface Streak extends Ends {
+export interface Streak extends OutcomeCounts {
   readonly firstAt: number;
   lastAt: number;
   /** The successes since the last failure. */
@@ -33,7 +33,7 @@ export interface Streak extends Ends {
 
 export interface WorkerStreak extends Streak {
   /** The task's ends on all workers before this streak. */
-  readonly before: Readonly<Ends>;
+  readonly before: Readonly<OutcomeCounts>;
 }
 
 export interface TaskStreak extends Streak {
@@ -46,7 +46,7 @@ export interface TaskStreak extends Streak {
 }
 
 /** What is known about the tasks of one name. */
-export interface TaskRecord extends Ends {
+export interface TaskRecord extends OutcomeCounts {
   /** The code of the last job that succeeded. */
   worked: Code | undefined;
   /** For a named task: the version of its app with which it last succeeded. */

@@ -11,7 +11,7 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
-import type { Sighting } from "./problem.ts";
+import type { Observation } from "./problem.ts";
 
 export interface StallPorts {
   readonly clock: Clock;
@@ -100,7 +100,7 @@ export class Stalls {
   }
 
   /** The oldest stall that the journal lacks. One master can have only one open trouble of a name. */
-  found(state: State): Sighting[] {
+  found(state: State): Observation[] {
     const now = this.#now();
     this.#stalls = this.#stalls.filter((stall) => stall.isSure || stall.term === state.term);
     const [stall] = this.#stalls;
@@ -156,7 +156,7 @@ export class Stalls {
   }
 }
 
-function sightingOf({ since, until, stillMs }: Stall, about: string, now: number): Sighting {
+function sightingOf({ since, until, stillMs }: Stall, about: string, now: number): Observation {
   const stoodStill = stillMs > (until - since) / 2;
   const what = stoodStill ? "stalled" : "could not write to the journal";
   return {

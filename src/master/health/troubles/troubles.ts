@@ -6,7 +6,7 @@ import type { Metrics } from "../metrics/metrics.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { Evidence } from "./evidence.ts";
-import { HeldTasks } from "./held-tasks.ts";
+import { BlockedTasks } from "./blocked-tasks.ts";
 import type { Problem } from "./problem.ts";
 import { Stalls } from "./stalls.ts";
 import { TroubleWatch, type WatchPorts } from "./watch.ts";
@@ -16,7 +16,7 @@ export interface Troubles {
   readonly evidence: Evidence;
   readonly disk: DiskSpace;
   readonly stalls: Stalls;
-  readonly held: HeldTasks;
+  readonly held: BlockedTasks;
   stop(): void;
 }
 
@@ -51,5 +51,5 @@ export function watchTroubles(options: TroublesOptions): Troubles {
     stalls.stop();
     watch.stop();
   };
-  return { watch, evidence, disk, stalls, held: new HeldTasks(clock), stop };
+  return { watch, evidence, disk, stalls, held: new BlockedTasks(clock), stop };
 }

@@ -2,7 +2,7 @@
 
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
-import { safetyLevel } from "../../../core/masters/feature-level.ts";
+import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -105,7 +105,7 @@ describe("a trouble", () => {
 
   test("has its facts in the journal and in snapshots, once all masters can read them", () => {
     fullFor(20);
-    cluster.state.featureLevel = safetyLevel;
+    cluster.state.featureLevel = appsLevel;
     cluster.run(70);
     fullFor(20);
     const written = cluster.written.map((entry) => [entry.v, entry.facts]);

@@ -20,7 +20,7 @@ import { isStall, subjectOf } from "../../../protocol/past/troubles.ts";
 import type { PeerTrouble } from "../../../protocol/peer-messages.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { truncateText } from "../../access/sockets/message-fields.ts";
-import type { Sighting } from "./problem.ts";
+import type { Observation } from "./problem.ts";
 
 export interface WatchPorts {
   readonly clock: Clock;
@@ -28,12 +28,12 @@ export interface WatchPorts {
   readonly log: Log;
   readonly own: string;
   /** The troubles of this moment. A standby finds only its own. */
-  readonly find: (state: State) => readonly Sighting[];
+  readonly find: (state: State) => readonly Observation[];
   /** Whether this master knows too little to say that a trouble of an earlier leader is over. */
   readonly isUndecided: (state: State, trouble: Trouble) => boolean;
 }
 
-interface Seen {
+interface TrackedTrouble {
   trouble: Trouble;
   size: number;
   readonly firstAt: number;
@@ -60,7 +60,7 @@ const retryMs = 15_000;
 
 export class TroubleWatch {
   readonly #ports: WatchPorts;
-  readonly #seen = new Map<string, Seen>();
+  readonly #seen = new Map<string, TrackedTrouble>();
   #looked: { readonly at: number; readonly wall: number };
   /** The term in which this master leads, or 0. */
   #term = 0;
@@ -160,7 +160,7 @@ export class TroubleWatch {
     }
   }
 
-  #found(sighting: Sighting, now: number): void {
+  #found(sighting: Observation, now: number): void {
     const { name, about, level, facts, ages, size = 0 } = sighting;
     const { firstMs = 0, lastMs = 0 } = ages ?? {};
     const { wall } = this.#looked;
@@ -185,7 +185,7 @@ export class TroubleWatch {
     if (ages || (isSettled && now - seen.firstAt >= patienceMs)) seen.hasLasted = true;
   }
 
-  #record(state: State, key: string, seen: Seen, now: number): void {
+  #record(state: State, key: string, seen: TrackedTrouble, now: number): void {
     if (now < seen.askAt) return;
     const open = state.troubles.get(key);
     if (open) {
@@ -196,7 +196,7 @@ export class TroubleWatch {
     } else if (state.troubles.size < limits.troublesMax) this.#ask(key, seen, null);
   }
 
-  #isOver(state: State, seen: Seen, now: number): boolean {
+  #isOver(state: State, seen: TrackedTrouble, now: number): boolean {
     if (isStall(seen.trouble.name)) return seen.foundAt !== now;
     const goneMs = now - Math.max(seen.lastAt, this.#wokeAt);
     if (seen.foundAt === now || goneMs < pastLimits.troubleGoneMs) return false;
@@ -206,7 +206,7 @@ export class TroubleWatch {
     return false;
   }
 
-  #ask(key: string, seen: Seen, until: number | null): void {
+  #ask(key: string, seen: TrackedTrouble, until: number | null): void {
     const { clock, loop } = this.#ports;
     const { trouble } = seen;
     seen.askAt = Infinity;
@@ -218,7 +218,7 @@ export class TroubleWatch {
   }
 
   /** The leader sees for itself what is not about this master. */
-  #keepOffering(state: State, key: string, seen: Seen, now: number): void {
+  #keepOffering(state: State, key: string, seen: TrackedTrouble, now: number): void {
     seen.isRecorded ||= state.troubles.has(key);
     const isDone = seen.isRecorded || seen.isEnding || state.featureLevel < pastLevel;
     if (seen.foundAt !== now && (isDone || !this.#isOwn(seen.trouble))) this.#seen.delete(key);
@@ -229,7 +229,7 @@ export class TroubleWatch {
   }
 }
 
-function newSeen(trouble: Trouble, firstAt: number): Seen {
+function newSeen(trouble: Trouble, firstAt: number): TrackedTrouble {
   const times = { firstAt, lastAt: firstAt, lastWall: trouble.since, foundAt: null, askAt: 0 };
   return { trouble, size: 0, ...times, hasLasted: false, isRecorded: false, isEnding: false };
 }

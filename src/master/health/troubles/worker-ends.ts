@@ -13,18 +13,18 @@ import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 import { BoundedNames } from "../metrics/bounded-names.ts";
 import { failsMoreThanOthers } from "./failing-worker.ts";
 
-interface Ends {
+interface FailureCounts {
   ended: number;
   failed: number;
 }
 
 export interface WorkerHour {
-  readonly lastHour: Readonly<Ends>;
+  readonly lastHour: Readonly<FailureCounts>;
   /** A description of the worker's fault, worded to follow its name. Null if none is known. */
   readonly fault: string | null;
 }
 
-type EndsByTask = Map<string, Map<WorkerNumber, Ends>>;
+type EndsByTask = Map<string, Map<WorkerNumber, FailureCounts>>;
 
 interface Slice {
   readonly begun: number;
@@ -85,7 +85,7 @@ export class WorkerEnds {
     return this.#judged.get(worker) ?? nothing;
   }
 
-  #endsOf(state: State, job: JobNumber, worker: WorkerNumber): Ends {
+  #endsOf(state: State, job: JobNumber, worker: WorkerNumber): FailureCounts {
     const { names, ends } = this.#slice();
     return endsIn(ends, names.of(state.jobs.get(job)?.spec.task ?? ""), worker);
   }
@@ -100,7 +100,7 @@ export class WorkerEnds {
   }
 }
 
-function endsIn(all: EndsByTask, task: string, worker: WorkerNumber): Ends {
+function endsIn(all: EndsByTask, task: string, worker: WorkerNumber): FailureCounts {
   let workers = all.get(task);
   if (!workers) all.set(task, (workers = new Map()));
   let ends = workers.get(worker);
@@ -118,16 +118,16 @@ function sum(slices: readonly Slice[]): EndsByTask {
   return all;
 }
 
-function add(to: Ends, { ended, failed }: Readonly<Ends>): void {
+function add(to: FailureCounts, { ended, failed }: Readonly<FailureCounts>): void {
   to.ended += ended;
   to.failed += failed;
 }
 
 interface Compared {
   /** `all` counts every end on the worker, and `own` only those of tasks that others ran too. */
-  readonly all: Ends;
-  readonly own: Ends;
-  readonly elsewhere: Ends;
+  readonly all: FailureCounts;
+  readonly own: FailureCounts;
+  readonly elsewhere: FailureCounts;
   /** The failures that the worker would have at the others' failure rate for each task. */
   expected: number;
 }
@@ -167,7 +167,7 @@ function faultOf({ own, elsewhere, expected }: Compared): string | null {
   return `${here}; on other workers, ${elsewhere.failed} of ${elsewhere.ended} of the same tasks failed`;
 }
 
-function split({ ended, failed }: Ends) {
+function split({ ended, failed }: FailureCounts) {
   return { succeeded: ended - failed, failed };
 }
 

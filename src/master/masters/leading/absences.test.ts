@@ -3,7 +3,7 @@ import { Cluster } from "../../../core/cluster.fixture.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Standby } from "../peers/peers.ts";
-import { Absences, type AbsencesOptions } from "./absences.ts";
+import { AbsentMasters, type AbsencesOptions } from "./absences.ts";
 
 const masterOf = (id: string) => ({ id, incarnation: "1", addresses: [], levels: [1, 7] as const });
 
@@ -17,7 +17,7 @@ function leaderOf(ids: readonly string[], excuseOf?: AbsencesOptions["excuseOf"]
     time: () => cluster.time,
   };
   const live: Standby[] = [];
-  void new Absences({ clock, loop, own: "own", live: () => live, excuseOf });
+  void new AbsentMasters({ clock, loop, own: "own", live: () => live, excuseOf });
   const mastersAfter = (ms: number) => {
     cluster.time += ms;
     clock.pass(ms);

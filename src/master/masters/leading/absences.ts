@@ -26,7 +26,7 @@ const quickLookMs = 250;
 const awayMax = 8;
 const workersPerLook = 1_000;
 
-export class Absences {
+export class AbsentMasters {
   readonly #options: AbsencesOptions;
   /** When the leader first found each master absent. */
   readonly #since = new Map<string, number>();

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from "vitest";
 import { createLog } from "../../../lib/log.ts";
-import { Disputes, type Refolded } from "./disputes.ts";
+import { DigestDisputes, type Refolded } from "./disputes.ts";
 
 const electedAt = 10;
 
@@ -10,11 +10,11 @@ let asked: number[];
 let answer: (found: Refolded | Error) => void;
 let halted: string;
 let logged: string[];
-let disputes: Disputes;
+let disputes: DigestDisputes;
 
 beforeEach(() => {
   [leads, live, asked, halted, logged] = [true, [], [], "", []];
-  disputes = new Disputes({
+  disputes = new DigestDisputes({
     log: createLog({ level: "info", write: (line) => void logged.push(line) }),
     loop: () => ({ leads, electedIndex: electedAt }),
     live: () => live,

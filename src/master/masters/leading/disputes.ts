@@ -26,7 +26,7 @@ export interface DisputesPorts {
   readonly halt: (why: Error) => void;
 }
 
-export class Disputes {
+export class DigestDisputes {
   readonly #ports: DisputesPorts;
   #folding = false;
   /** Index of the last batch whose digest this leader has reproduced. */

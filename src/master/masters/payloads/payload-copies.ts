@@ -84,8 +84,8 @@ export class PayloadCopies {
   }
 
   /** The number of payloads that recently timed out waiting for a second copy. */
-  get waitingInVain(): number {
-    return this.#spread.waitingInVain;
+  get unreplicatedCount(): number {
+    return this.#spread.unreplicatedCount;
   }
 
   /** Whether `secure` would have nothing to do. */

@@ -65,13 +65,13 @@ test("a standby that says nothing is asked again, and in the end the request is 
   clock.pass(limits.payloadSpreadMs - 100);
   expect(await outcome(spreading)).toBe("waits");
   expect(asked.length).toBeGreaterThan(3);
-  expect(spread.waitingInVain).toBe(0);
+  expect(spread.unreplicatedCount).toBe(0);
   clock.pass(200);
   expect(await outcome(spreading)).toBe("stalled");
   // The count stays visible for as long as callers retry.
-  expect(spread.waitingInVain).toBe(1);
+  expect(spread.unreplicatedCount).toBe(1);
   clock.pass(3 * limits.payloadSpreadMs);
-  expect(spread.waitingInVain).toBe(0);
+  expect(spread.unreplicatedCount).toBe(0);
 });
 
 test("when the last standby ceases to live one copy is enough", async () => {

@@ -27,7 +27,7 @@ interface Waiting {
 const lookMs = 100;
 const askAgainMs = 1_000;
 /** A caller that times out retries at once, so no timeout for this long means that nobody is waiting. */
-const vainMs = 3 * limits.payloadSpreadMs;
+const noWaiterMs = 3 * limits.payloadSpreadMs;
 
 export class PayloadSpread {
   readonly #options: PayloadSpreadOptions;
@@ -60,8 +60,8 @@ export class PayloadSpread {
   }
 
   /** The number of payloads that recently timed out because no standby took them. Normally 0. */
-  get waitingInVain(): number {
-    return this.#options.clock.now() - this.#vain.at < vainMs ? this.#vain.hashes : 0;
+  get unreplicatedCount(): number {
+    return this.#options.clock.now() - this.#vain.at < noWaiterMs ? this.#vain.hashes : 0;
   }
 
   /** Checks only the standbys' copies, not this master's. */

@@ -11,7 +11,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Store } from "../../storage/store/store.ts";
-import { isDamage } from "../../storage/store/watched-place.ts";
+import { isDamage } from "../../storage/store/monitored-store.ts";
 
 export interface StoredPayloadsOptions {
   readonly loop: Loop;

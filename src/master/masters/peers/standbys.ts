@@ -27,7 +27,7 @@ interface Session {
   clocks: readonly number[];
 }
 
-interface Ask {
+interface PendingQuery {
   readonly answers: Map<string, readonly number[]>;
   readonly asked: Set<string>;
   readonly finish: () => void;
@@ -43,7 +43,7 @@ export class Standbys {
   readonly #ports: PeersPorts;
   readonly #sessions = new Map<PeerConnection<ToStandby>, Session>();
   readonly #byId = new Map<string, Session>();
-  readonly #asks = new Map<number, Ask>();
+  readonly #asks = new Map<number, PendingQuery>();
   #lastAsk = 0;
   /** The value of `leads()` that the standbys were last sent. */
   #leads = 0;

@@ -13,7 +13,7 @@ interface Planned {
   readonly act: Act;
 }
 
-export class Agenda {
+export class ReplayScheduler {
   readonly #planned = new Heap<Planned>([], (a, b) =>
     a.time === b.time ? a.order < b.order : a.time < b.time,
   );

@@ -8,7 +8,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { WhatIfQuestion } from "../../../protocol/past/what-if-routes.ts";
 import { listed, plural } from "../../../protocol/text.ts";
 import type { Measured } from "./meter.ts";
-import type { Recorder, Stays } from "./recorder.ts";
+import type { Recorder, WorkerPresence } from "./recorder.ts";
 
 export interface Change {
   /** Such as "with 4 more workers like w1". It is empty if nothing changes. */
@@ -28,13 +28,13 @@ export const noChange: Change = {
   queues: new Map(),
 };
 
-interface Seen {
+interface Baseline {
   readonly recorder: Recorder;
   readonly really: Measured;
 }
 
 /** `state` is the one at the end of the span, which has all queues. */
-export function changeOf(wish: WhatIfQuestion, seen: Seen, state: State): Change {
+export function changeOf(wish: WhatIfQuestion, seen: Baseline, state: State): Change {
   const { text, ...workers } = workerChange(wish.workers ?? 0, seen);
   const queues = new Map<string, Partial<QueueSettings>>();
   const texts = text === "" ? [] : [text];
@@ -54,7 +54,7 @@ export function changeOf(wish: WhatIfQuestion, seen: Seen, state: State): Change
   return { ...workers, queues, text: texts.length === 0 ? "" : `with ${texts.join(", and ")}` };
 }
 
-function workerChange(count: number, { recorder, really }: Seen): Omit<Change, "queues"> {
+function workerChange(count: number, { recorder, really }: Baseline): Omit<Change, "queues"> {
   const workOf = ({ id }: WorkerInfo) => recorder.runTimes.work.get(id) ?? 0;
   const workers = [...recorder.workers.values()].filter((one) => presentMs(one, really) > 0);
   const busiestFirst = workers.map(({ info }) => info).toSorted((a, b) => workOf(b) - workOf(a));
@@ -85,7 +85,7 @@ function workerChange(count: number, { recorder, really }: Seen): Omit<Change, "
 }
 
 /** How long the worker was there while the work continued. */
-function presentMs({ stays }: Stays, { beganTime, endedTime }: Measured): number {
+function presentMs({ stays }: WorkerPresence, { beganTime, endedTime }: Measured): number {
   const parts = stays.map(({ from, to }) => Math.min(to, endedTime) - Math.max(from, beganTime));
   return parts.reduce((sum, ms) => sum + Math.max(0, ms), 0);
 }

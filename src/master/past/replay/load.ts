@@ -84,7 +84,7 @@ export interface JobLoad {
   /** A job that it needs had failed before it came. */
   isDoomed: boolean;
   /** Set if its program waited for other jobs before it sent this one (X22). */
-  follows?: Following | undefined;
+  follows?: SubmitTrigger | undefined;
   /** Its parts, its close and its cancels. */
   readonly changes: JobChange[];
   /** Task → the times at which a person let it try again. */
@@ -95,7 +95,7 @@ export interface JobLoad {
   averageMs?: number;
 }
 
-export interface Following {
+export interface SubmitTrigger {
   /** The job comes `pauseMs` after all of these jobs have done that. */
   readonly what: "submitted" | "ended";
   readonly jobs: readonly JobId[];
@@ -114,7 +114,7 @@ export interface Delay {
   readonly ms: number;
 }
 
-export interface Step extends Delay {
+export interface ChildAction extends Delay {
   readonly kind: "submit" | "wait";
   readonly child: JobId;
 }
@@ -126,12 +126,12 @@ export interface Run extends Delay {
   overheadMs: number;
   /** Its end reason. */
   readonly code: number;
-  readonly steps: readonly Step[];
+  readonly steps: readonly ChildAction[];
   /** The task's next run. */
   next: Run | undefined;
 }
 
-export const noSteps: readonly Step[] = [];
+export const noSteps: readonly ChildAction[] = [];
 
 /** A job's own average is the best guess. A task that never succeeded gets that of all tasks. */
 export function averageMs({ averages, jobs }: Load, id: JobId, name: string): number {

@@ -6,7 +6,7 @@ import type { RequestKey } from "../../../core/entry.ts";
 import type { Job, State } from "../../../core/state.ts";
 import type { JobId } from "../../../protocol/ids.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
-import type { Following } from "./load.ts";
+import type { SubmitTrigger } from "./load.ts";
 
 interface Program {
   /** The jobs that it has sent since it last had no unfinished one. */
@@ -37,7 +37,7 @@ export class Programs {
   }
 
   /** Notes a job that is no child, and says what it has waited for. */
-  sent(id: JobId, by: string, key: RequestKey | null, time: number): Following | undefined {
+  sent(id: JobId, by: string, key: RequestKey | null, time: number): SubmitTrigger | undefined {
     // The rows of the outbox come from any number of programs, none of which waits for a result.
     const isOfClient = key?.kind === "client" && key.client !== outboxClient;
     const program = isOfClient ? this.#programOf(key.client) : undefined;
@@ -75,7 +75,7 @@ export class Programs {
   }
 }
 
-function followingOf(program: Program, time: number): Following | undefined {
+function followingOf(program: Program, time: number): SubmitTrigger | undefined {
   const { sent, sentTime, endedTime } = program;
   if (program.unfinished === 0) {
     const pauseMs = time - endedTime;

@@ -33,7 +33,7 @@ export interface Size {
 }
 
 /** A worker, and when it was there. */
-export interface Stays {
+export interface WorkerPresence {
   readonly info: WorkerInfo;
   readonly stays: { readonly from: number; to: number }[];
 }
@@ -47,7 +47,7 @@ export class Recorder {
   readonly runTimes: RunTimes;
   readonly programs: Programs;
   /** The workers that were there at any time, without those of drills. */
-  readonly workers = new Map<string, Stays>();
+  readonly workers = new Map<string, WorkerPresence>();
   /** The size of the load. */
   tasks = 0;
   /** What a replay cannot follow exactly. */

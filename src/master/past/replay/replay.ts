@@ -10,7 +10,7 @@ import { expire } from "../../../core/timeouts.ts";
 import { nextTimerAt } from "../../../core/timers.ts";
 import { emitAtAnyLevel, type Turn } from "../../../core/turn.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
-import { Agenda } from "./agenda.ts";
+import { ReplayScheduler } from "./agenda.ts";
 import type { Change } from "./change.ts";
 import type { Arrival, EntryOf, Load, WorkerEntry } from "./load.ts";
 import { Meter, type Counted, type Measured } from "./meter.ts";
@@ -43,7 +43,7 @@ export class Replay {
   readonly state: State;
   readonly #plan: ReplayPlan;
   readonly #change: Change;
-  readonly #agenda = new Agenda();
+  readonly #agenda = new ReplayScheduler();
   readonly #meter: Meter;
   readonly #clients: VirtualClients;
   readonly #workers: VirtualWorkers;

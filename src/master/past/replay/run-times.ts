@@ -13,7 +13,7 @@ import { present } from "../../../core/invariants.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { endReason, endReasons } from "../../../protocol/model.ts";
 import { decodeOutcomes, storedBit } from "../../../protocol/outcome-block.ts";
-import { averageMs, noSteps, type JobLoad, type Load, type Run, type Step } from "./load.ts";
+import { averageMs, noSteps, type JobLoad, type Load, type Run, type ChildAction } from "./load.ts";
 import { Slots, type Attempt } from "./slots.ts";
 import { Trace } from "./traces.ts";
 
@@ -144,7 +144,11 @@ export class RunTimes {
     if (!open.traces.has(task)) this.#addWork(worker, time - Math.max(startedTime, this.#since));
   }
 
-  #step(kind: Step["kind"], at: { job: number; task: number; child: number }, time: number): void {
+  #step(
+    kind: ChildAction["kind"],
+    at: { job: number; task: number; child: number },
+    time: number,
+  ): void {
     const attempt = this.#slots.find({ ...at, worker: this.#workerOf(at) });
     const child = this.#state.jobs.get(at.child);
     const traces = attempt && this.#openOf(attempt.job)?.traces;

@@ -22,7 +22,7 @@ interface Line {
   readonly started: Map<number, Attempt>;
 }
 
-type Place = Pick<Attempt, "worker" | "task"> & { readonly job: number };
+type AttemptLocation = Pick<Attempt, "worker" | "task"> & { readonly job: number };
 
 export class Slots {
   readonly #state: State;
@@ -54,7 +54,9 @@ export class Slots {
     return started;
   }
 
-  assigned(range: Omit<Place, "task"> & { first: number; count: number; attempt: number }): void {
+  assigned(
+    range: Omit<AttemptLocation, "task"> & { first: number; count: number; attempt: number },
+  ): void {
     const job = this.#state.jobs.get(range.job);
     if (!job || job.spec.serves) return;
     const { worker, attempt: number } = range;
@@ -96,7 +98,7 @@ export class Slots {
     return attempt;
   }
 
-  find({ worker, job, task }: Place): Attempt | undefined {
+  find({ worker, job, task }: AttemptLocation): Attempt | undefined {
     const line = this.#lineOf(worker, job);
     return line?.started.get(task) ?? line?.waiting.get(task);
   }

@@ -2,11 +2,11 @@
 // a child is left out, because in a replay it waits for that child again (X21).
 
 import type { JobId } from "../../../protocol/ids.ts";
-import type { Delay, Step } from "./load.ts";
+import type { Delay, ChildAction } from "./load.ts";
 
 /** It lasts through attempts that are interrupted, because the next one finds their children (F2). */
 export class Trace {
-  readonly steps: Step[] = [];
+  readonly steps: ChildAction[] = [];
   readonly #awaited = new Set<JobId>();
   #ended = 0;
   /** The time of the last step, or of the end of the last child that it waited for. */
@@ -26,7 +26,7 @@ export class Trace {
     return { awaits: this.#ended, ms: time - Math.max(this.#time, startedTime) };
   }
 
-  step(kind: Step["kind"], child: JobId, startedTime: number, time: number): void {
+  step(kind: ChildAction["kind"], child: JobId, startedTime: number, time: number): void {
     if (kind === "wait" && this.#awaited.has(child)) return;
     this.steps.push({ kind, child, ...this.delay(startedTime, time) });
     this.#time = time;

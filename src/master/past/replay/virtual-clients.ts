@@ -6,7 +6,7 @@ import type { Job, State } from "../../../core/state.ts";
 import type { Turn } from "../../../core/turn.ts";
 import type { AttemptName } from "../../../core/flows/flow.ts";
 import type { JobId } from "../../../protocol/ids.ts";
-import { Milestones, type Agenda } from "./agenda.ts";
+import { Milestones, type ReplayScheduler } from "./agenda.ts";
 import type { Arrival, JobChange, JobLoad, Load } from "./load.ts";
 
 export class VirtualClients {
@@ -14,13 +14,13 @@ export class VirtualClients {
   readonly ended = new Milestones();
   readonly #state: State;
   readonly #load: Load;
-  readonly #agenda: Agenda;
+  readonly #agenda: ReplayScheduler;
   /** How jobs have ended. A job may have left the state before another one comes after it. */
   readonly #ends = new Map<JobId, string>();
   /** "job/task" → the answers that the task has had. */
   readonly #answered = new Map<string, number>();
 
-  constructor(state: State, load: Load, agenda: Agenda) {
+  constructor(state: State, load: Load, agenda: ReplayScheduler) {
     this.#state = state;
     this.#load = load;
     this.#agenda = agenda;

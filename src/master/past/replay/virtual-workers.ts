@@ -9,8 +9,8 @@ import type { Recall } from "../../../core/placement/recall.ts";
 import type { State } from "../../../core/state.ts";
 import type { Turn } from "../../../core/turn.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Agenda } from "./agenda.ts";
-import { averageMs, noSteps, type Load, type Run, type Step } from "./load.ts";
+import type { ReplayScheduler } from "./agenda.ts";
+import { averageMs, noSteps, type Load, type Run, type ChildAction } from "./load.ts";
 import { Slots, type Attempt } from "./slots.ts";
 import type { VirtualClients } from "./virtual-clients.ts";
 import { report, type VirtualEnd } from "./virtual-report.ts";
@@ -32,7 +32,7 @@ export class VirtualWorkers {
   readonly recalling = new Set<number>();
   readonly #state: State;
   readonly #load: Load;
-  readonly #agenda: Agenda;
+  readonly #agenda: ReplayScheduler;
   readonly #clients: VirtualClients;
   readonly #slots: Slots;
   /** The first run of a task that has used it up → the run that its next attempt repeats. */
@@ -40,7 +40,7 @@ export class VirtualWorkers {
   /** Worker → what its next report says. */
   readonly #ends = new Map<number, VirtualEnd[]>();
 
-  constructor(state: State, load: Load, agenda: Agenda, clients: VirtualClients) {
+  constructor(state: State, load: Load, agenda: ReplayScheduler, clients: VirtualClients) {
     this.#state = state;
     this.#load = load;
     this.#agenda = agenda;
@@ -147,7 +147,7 @@ export class VirtualWorkers {
     });
   }
 
-  #perform(turn: Turn, progress: Progress, { kind, child }: Step): void {
+  #perform(turn: Turn, progress: Progress, { kind, child }: ChildAction): void {
     const { job, task, number: attempt } = progress.attempt;
     const from = { job: job.number, task, attempt };
     const load = this.#load.jobs.get(child);

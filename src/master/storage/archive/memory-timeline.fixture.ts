@@ -11,7 +11,7 @@ import type {
   TimelineRow,
 } from "./archive.ts";
 import type { TimelineSpan } from "./archive.ts";
-import { TimelineMaker, type KnownJob } from "./timeline/timeline-maker.ts";
+import { TimelineBuilder, type KnownJob } from "./timeline/timeline-builder.ts";
 import { afterIndex, higher, isBefore } from "./timeline/timeline-order.ts";
 
 /** Rows are rebuilt from the added batches, so the disk only remembers which ones were pruned. */
@@ -22,13 +22,13 @@ export class MemoryTimelineDisk {
 
 export class MemoryTimeline {
   readonly #disk: MemoryTimelineDisk;
-  readonly #maker: TimelineMaker;
+  readonly #maker: TimelineBuilder;
   readonly #failures = new Map<number, number>();
   #rows: TimelineRow[] = [];
 
   constructor(disk: MemoryTimelineDisk, job: (number: number) => KnownJob | undefined) {
     this.#disk = disk;
-    this.#maker = new TimelineMaker({
+    this.#maker = new TimelineBuilder({
       job,
       failedBefore: (number) => {
         const before = this.#failures.get(number) ?? 0;

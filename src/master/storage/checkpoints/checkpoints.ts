@@ -19,11 +19,11 @@ import { propose } from "../../deciding/loop/propose.ts";
 import { bytesOf } from "../history/reach.ts";
 import type { SnapshotKeeper } from "../snapshots/snapshot-keeper.ts";
 import type { Store } from "../store/store.ts";
-import { makeCheckpoint, type Making } from "./make.ts";
+import { makeCheckpoint, type CheckpointSources } from "./make.ts";
 import { filesOf, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
 
 export interface CheckpointsOptions extends Pick<
-  Making,
+  CheckpointSources,
   "dir" | "database" | "journal" | "archive" | "history" | "retain" | "bucket" | "log"
 > {
   readonly snapshots: Pick<SnapshotKeeper, "take" | "newest" | "lastBatch">;

@@ -24,7 +24,7 @@ import type { History } from "../history/history.ts";
 import { snapshotName } from "../snapshots/snapshots.ts";
 import { diskError, StoreError } from "../store-error.ts";
 import { checkBucket } from "../store/store.ts";
-import { checked, isDamage } from "../store/watched-place.ts";
+import { checked, isDamage } from "../store/monitored-store.ts";
 import { checkRoom, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
 
 export interface DownloadOptions {

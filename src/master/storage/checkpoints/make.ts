@@ -17,7 +17,7 @@ import { rangesText, StoreError } from "../store-error.ts";
 import { checkRoom, filesOf, type Checkpoint, type StoredFile } from "./manifest.ts";
 import { historyUpTo, type HistorySources } from "./stored-history.ts";
 
-export interface Making extends HistorySources {
+export interface CheckpointSources extends HistorySources {
   readonly database: Database;
   readonly archive: ArchiveFile;
   /** The address of the bucket, if the cluster has one. */
@@ -31,7 +31,7 @@ export interface Making extends HistorySources {
 const roomPerArchiveByte = 1.5;
 
 /** Stores the newest snapshot, with the archive and the history. */
-export async function makeCheckpoint(making: Making): Promise<void> {
+export async function makeCheckpoint(making: CheckpointSources): Promise<void> {
   const { outgoing, database, previous, log } = making;
   await checkGaps(making);
   await mkdir(outgoing, { recursive: true, mode: 0o700 });
@@ -56,7 +56,7 @@ export async function makeCheckpoint(making: Making): Promise<void> {
 }
 
 /** The trims that follow would make a new gap permanent. */
-async function checkGaps({ archive, previous, journal }: Making): Promise<void> {
+async function checkGaps({ archive, previous, journal }: CheckpointSources): Promise<void> {
   const lost = previous?.lacks ?? [{ first: 1, last: await journal.trimmed() }];
   const gaps = archive.lacks.filter(
     (gap) => !lost.some(({ first, last }) => first <= gap.first && gap.last <= last),
@@ -69,7 +69,7 @@ async function checkGaps({ archive, previous, journal }: Making): Promise<void> 
   });
 }
 
-async function storeAll(making: Making): Promise<Checkpoint> {
+async function storeAll(making: CheckpointSources): Promise<Checkpoint> {
   const { dir, outgoing, archive, journal } = making;
   const wall = systemClock.wall();
   await checkRoom(dir, (await archive.usage()).fileBytes * roomPerArchiveByte);
@@ -94,7 +94,7 @@ async function storeAll(making: Making): Promise<Checkpoint> {
   };
 }
 
-async function zipped({ outgoing, signal }: Making, plain: string) {
+async function zipped({ outgoing, signal }: CheckpointSources, plain: string) {
   const { size } = await stat(plain);
   const file = join(outgoing, `${basename(plain)}.gz`);
   await writeFile(file, zipInSlices({ file: plain, bytes: size }), { signal });
@@ -102,7 +102,7 @@ async function zipped({ outgoing, signal }: Making, plain: string) {
 }
 
 async function storeNew<File extends { readonly file: string }>(
-  making: Making,
+  making: CheckpointSources,
   files: readonly File[],
 ): Promise<(File & StoredFile)[]> {
   const isStored = (each: File): each is File & StoredFile => "key" in each;
@@ -113,7 +113,10 @@ async function storeNew<File extends { readonly file: string }>(
   return stored;
 }
 
-async function store({ upload, signal, fence }: Making, file: string): Promise<StoredFile> {
+async function store(
+  { upload, signal, fence }: CheckpointSources,
+  file: string,
+): Promise<StoredFile> {
   async function* read(): AsyncIterable<Uint8Array> {
     yield* createReadStream(file, { highWaterMark: 1024 * 1024, signal });
   }

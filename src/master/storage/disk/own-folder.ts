@@ -31,7 +31,7 @@ export class OwnFolder {
   readonly #options: OwnFolderOptions;
   readonly #timer: NodeJS.Timeout;
   #lock: FileLock | undefined;
-  #mending: Promise<void> | undefined;
+  #repairing: Promise<void> | undefined;
   /** A description of the problem, or undefined if there is none. */
   trouble: string | undefined;
 
@@ -45,19 +45,19 @@ export class OwnFolder {
     // A failed archive makes the master refuse submits, so no append would find out that the disk is read-only.
     if (archive.trouble && isReadOnly(dir)) return halt(archive.trouble);
     // The lock file always exists. Inode numbers are no help, because some file systems change them.
-    if (this.#mending || existsSync(join(dir, "lock.db"))) return;
+    if (this.#repairing || existsSync(join(dir, "lock.db"))) return;
     this.trouble =
       `The directory ${dir} was deleted while this master was running: payloads and logs stored only there are lost. ` +
       "Restart this master soon: until then it writes to deleted files.";
     log.error("master directory was deleted; recreating it from memory and open files", {
       dir,
     });
-    this.#mending = this.#mend()
+    this.#repairing = this.#repair()
       .catch((error: unknown) => log.error("failed to recreate the master directory", { error }))
-      .finally(() => (this.#mending = undefined));
+      .finally(() => (this.#repairing = undefined));
   }
 
-  async #mend(): Promise<void> {
+  async #repair(): Promise<void> {
     const { dir, snapshots, publish, halt } = this.#options;
     makeDir(dir, 0o700);
     const lock = takeFileLock(join(dir, "lock"));
@@ -84,7 +84,7 @@ export class OwnFolder {
   /** Must be called before the archive is closed. */
   async stop(): Promise<void> {
     clearInterval(this.#timer);
-    await this.#mending;
+    await this.#repairing;
     if (this.trouble !== undefined) await this.#saveArchive();
     this.#lock?.release();
   }

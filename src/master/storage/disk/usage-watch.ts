@@ -6,7 +6,7 @@ import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
-import type { DatabaseRoom } from "./database-room.ts";
+import type { DatabaseQuota } from "./database-quota.ts";
 
 /** An archive backlog of this size counts as a full disk. */
 const archiveQueueMax = 256 * 1024 * 1024;
@@ -51,7 +51,7 @@ export class UsageWatch {
   /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
-  #database: DatabaseRoom | undefined;
+  #database: DatabaseQuota | undefined;
 
   constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
     this.#journal = journal;
@@ -69,7 +69,7 @@ export class UsageWatch {
   }
 
   /** Lets the room in the database hold work back too. */
-  include(database: DatabaseRoom | undefined): void {
+  include(database: DatabaseQuota | undefined): void {
     this.#database = database;
   }
 

@@ -15,7 +15,7 @@ let dir: string;
 let keeper: SnapshotKeeper;
 const logged: string[] = [];
 const waits = "journal trim is waiting for the history";
-const goesOn = "trimming the journal although the history is missing batches";
+const isOngoing = "trimming the journal although the history is missing batches";
 const pruned = async () => ({ segments: 0, bytes: 0 });
 const history = { durable: 0, trouble: undefined, wantsSnapshot: false, prune: pruned };
 
@@ -87,7 +87,7 @@ test("a history that cannot write holds up no snapshot, and trims only while the
   expect(await world.journal.trimmed()).toBe(0);
   fill(0.6);
   await snapshot();
-  await expect.poll(() => logged).toContain(goesOn);
+  await expect.poll(() => logged).toContain(isOngoing);
   await expect.poll(() => world.journal.trimmed()).toBeGreaterThan(0);
 });
 

@@ -240,27 +240,27 @@ async function peekHeader(file: string): Promise<SnapshotHeader> {
   return parse(file, buffer.subarray(0, bytesRead));
 }
 
-interface Wanted {
+interface SnapshotFilter {
   readonly journalId?: string;
   readonly indexMax?: number;
 }
 
 /** Reads this journal's newest snapshot up to `indexMax` that verifies. */
-export function latestUsable(dir: string, wanted: Wanted = {}): Promise<Usable<Snapshot>> {
+export function latestUsable(dir: string, wanted: SnapshotFilter = {}): Promise<Usable<Snapshot>> {
   return latest(dir, wanted, readSnapshot);
 }
 
 /** Finds the file that `latestUsable` would read. */
 export async function latestUsableFile(
   dir: string,
-  wanted: Wanted,
+  wanted: SnapshotFilter,
 ): Promise<SnapshotFile | undefined> {
   return (await latest(dir, wanted, checkSnapshot)).found?.file;
 }
 
 async function latest<Read extends SnapshotHeader>(
   dir: string,
-  { journalId, indexMax = Infinity }: Wanted,
+  { journalId, indexMax = Infinity }: SnapshotFilter,
   read: (file: string) => Promise<Read>,
 ): Promise<Usable<Read>> {
   const problems: StoreError[] = [];

@@ -2,7 +2,7 @@
 // run the real code. store.ts makes them from an `ObjectStore`.
 
 import type { StoreChange } from "../../../core/store/change.ts";
-import type { Place } from "../../../core/store/list.ts";
+import type { StoreLocation } from "../../../core/store/list.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -25,7 +25,7 @@ export interface StorePorts {
   readonly retentionClock: Pick<Clock, "wall">;
   readonly log: Log;
   readonly loop: Pick<Loop, "peek" | "read" | "request">;
-  readonly places: { readonly [Name in Place]?: PlaceCalls };
+  readonly places: { readonly [Name in StoreLocation]?: PlaceCalls };
   /** Returns hex digits that never repeat. */
   random(): string;
   /** Reads the keys that the rows of checkpoints name now. */

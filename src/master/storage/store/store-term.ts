@@ -1,18 +1,18 @@
 // The leader's work on the store during one term. It uploads an object and then journals it (O2), and it stores
-// again what the store lacks (O6). upkeep.ts lists and deletes.
+// again what the store lacks (O6). store-reconciler.ts lists and deletes.
 
 import { present } from "../../../core/invariants.ts";
 import type { State } from "../../../core/state.ts";
 import { checkStoreLevel, type StoreChange } from "../../../core/store/change.ts";
-import { hashOfKey, objectKey, places, type Place } from "../../../core/store/list.ts";
+import { hashOfKey, objectKey, places, type StoreLocation } from "../../../core/store/list.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { call, repeat, type Steps } from "./rounds.ts";
 import type { Done, StorePorts, UpkeepOwner } from "./store-ports.ts";
-import { Upkeep } from "./upkeep.ts";
+import { StoreReconciler } from "./store-reconciler.ts";
 
 export interface Upload {
   readonly hash: string;
-  readonly place: Place;
+  readonly place: StoreLocation;
   readonly size: number;
   put(key: string, done: Done): void;
 }
@@ -26,7 +26,7 @@ const keyBytes = 128;
 
 export class StoreTerm implements UpkeepOwner {
   readonly working = new Set<string>();
-  readonly upkeep = new Map<Place, Upkeep>();
+  readonly upkeep = new Map<StoreLocation, StoreReconciler>();
   readonly #ports: StorePorts;
   readonly #term: number;
   readonly #securing = new Map<string, Done[]>();
@@ -39,7 +39,7 @@ export class StoreTerm implements UpkeepOwner {
     this.#term = ports.loop.peek(({ term }) => term);
     for (const place of places) {
       const calls = ports.places[place];
-      if (calls) this.upkeep.set(place, new Upkeep(ports, place, calls, this));
+      if (calls) this.upkeep.set(place, new StoreReconciler(ports, place, calls, this));
     }
     if (!ports.places.database) return;
     ports.loop.peek(({ payloads }) => this.#noteLacking(payloads.keys()));

@@ -7,14 +7,19 @@
 import { randomBytes } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { present } from "../../../core/invariants.ts";
-import { isListed, places, type Place, type StoredObject } from "../../../core/store/list.ts";
+import {
+  isListed,
+  places,
+  type StoreLocation,
+  type StoredObject,
+} from "../../../core/store/list.ts";
 import type { GetOptions, ObjectBody, ObjectStores } from "../../../lib/objects/object-store.ts";
 import type { StoreUnavailable } from "../../../lib/objects/object-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Done, StorePorts } from "./store-ports.ts";
 import { StoreTerm } from "./store-term.ts";
-import { checked, isDamage, onError, settle, WatchedPlace } from "./watched-place.ts";
+import { checked, isDamage, onError, settle, MonitoredStore } from "./monitored-store.ts";
 
 export interface StoreOptions extends Omit<
   StorePorts,
@@ -27,7 +32,7 @@ export interface StoreOptions extends Omit<
 }
 
 /** How long a key stays in the trash of each place. */
-export type Graces = { readonly [Name in Place]?: number | undefined };
+export type Graces = { readonly [Name in StoreLocation]?: number | undefined };
 
 export interface StoreFacts {
   readonly places: readonly PlaceFacts[];
@@ -39,7 +44,7 @@ export interface StoreFacts {
 }
 
 export interface PlaceFacts {
-  readonly place: Place;
+  readonly place: StoreLocation;
   readonly address: string;
   readonly graceMs: number;
   /** The size of the payloads, without checkpoints and trash. */
@@ -55,7 +60,7 @@ const usualGraceMs = { database: limits.databaseTrashMs, bucket: limits.bucketTr
 
 export class Store {
   readonly #options: StoreOptions;
-  readonly #places: { [Name in Place]?: WatchedPlace } = {};
+  readonly #places: { [Name in StoreLocation]?: MonitoredStore } = {};
   readonly #stop = new AbortController();
   #term: StoreTerm | undefined;
 
@@ -66,7 +71,7 @@ export class Store {
     for (const place of places) {
       const store = options.objects[place];
       const graceMs = options.graceMs?.[place] ?? usualGraceMs[place];
-      if (store) this.#places[place] = new WatchedPlace(store, graceMs, options.clock, signal);
+      if (store) this.#places[place] = new MonitoredStore(store, graceMs, options.clock, signal);
     }
   }
 
@@ -181,7 +186,12 @@ export class Store {
    * Stores an object that the journal does not list, and returns its new key. `name` is its hash or any word. The
    * key counts as work in progress until `release`, `discard` or the end of the term.
    */
-  upload(place: Place, name: string, body: ObjectBody, signal?: AbortSignal): Promise<string> {
+  upload(
+    place: StoreLocation,
+    name: string,
+    body: ObjectBody,
+    signal?: AbortSignal,
+  ): Promise<string> {
     const put = (key: string, done: Done) =>
       settle(this.#place(place).put(key, body, signal), done);
     return this.#ask((term, done) =>
@@ -195,7 +205,7 @@ export class Store {
   }
 
   /** Moves keys to the trash. If that fails, the next listing does it. */
-  discard(place: Place, keys: readonly string[]): Promise<void> {
+  discard(place: StoreLocation, keys: readonly string[]): Promise<void> {
     this.release(keys);
     return this.#ask((term, done) => term.change({ kind: "discarded", place, keys }, done));
   }
@@ -207,7 +217,7 @@ export class Store {
     });
   }
 
-  #place(place: Place): WatchedPlace {
+  #place(place: StoreLocation): MonitoredStore {
     return present(this.#places[place], `the ${place}`);
   }
 }

@@ -13,11 +13,11 @@ import { callHeaders } from "../../../protocol/services/calls.ts";
 import { slotEnd, taskLog } from "../../slots/child/slot-context.ts";
 import { ModuleProblem, type TaskDefinition, taskNamed } from "../../slots/child/slot-module.ts";
 import { serialise } from "../../slots/child/slot-result.ts";
-import { toTaskError } from "../../slots/shared/task-errors.ts";
+import { toTaskError } from "../../slots/common/task-errors.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
-import { issuesText } from "../../slots/shared/input-issues.ts";
+import { issuesText } from "../../slots/common/input-issues.ts";
 
 interface Prepared {
   readonly task: TaskDefinition;

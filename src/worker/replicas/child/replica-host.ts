@@ -6,8 +6,8 @@ import { Worker } from "node:worker_threads";
 import type { EndReason, TaskError } from "../../../protocol/model.ts";
 import { killSlot } from "../../slots/child/kill-slot.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
-import { encodeSlotFrame, SlotFrameReader } from "../../slots/shared/frames.ts";
-import { cell, cellBytes } from "../../slots/shared/rows.ts";
+import { encodeSlotFrame, SlotFrameReader } from "../../slots/common/frames.ts";
+import { cell, cellBytes } from "../../slots/common/rows.ts";
 import type { FromReplica, ReplicaOrder, ToReplica } from "../wire.ts";
 
 export class ReplicaHost {

@@ -10,9 +10,9 @@ import { statFields } from "../../../lib/proc.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { commandEnvironment, startFailure } from "../../slots/child/command-start.ts";
 import { slotFolder } from "../../slots/child/own-folder.ts";
-import { cookieName, killGroup, listPids, processesOf } from "../../slots/shared/process-tree.ts";
-import { tryKill } from "../../slots/shared/process-tree.ts";
-import type { SlotCode } from "../../slots/shared/wire.ts";
+import { cookieName, killGroup, listPids, processesOf } from "../../slots/common/process-tree.ts";
+import { tryKill } from "../../slots/common/process-tree.ts";
+import type { SlotCode } from "../../slots/common/wire.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 

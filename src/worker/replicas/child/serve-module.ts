@@ -12,8 +12,8 @@ import {
   tasksAmong,
 } from "../../slots/child/slot-module.ts";
 import { makeBlocking } from "../../slots/child/slot-print.ts";
-import { cookieName } from "../../slots/shared/process-tree.ts";
-import { toTaskError } from "../../slots/shared/task-errors.ts";
+import { cookieName } from "../../slots/common/process-tree.ts";
+import { toTaskError } from "../../slots/common/task-errors.ts";
 import type { ReplicaOrder } from "../wire.ts";
 import type { ReplicaAccess } from "./call-context.ts";
 import type { Fetch } from "./fetch-handler.ts";

@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { SlotFollowUps } from "../shared/wire.ts";
+import type { SlotFollowUps } from "../common/wire.ts";
 import { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 
 function watching() {

@@ -7,9 +7,9 @@
 import { setImmediate } from "node:timers";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { SlotFollowUps } from "../shared/wire.ts";
+import type { SlotFollowUps } from "../common/wire.ts";
 import { lateError } from "../steps/step-texts.ts";
-import { collectGarbage } from "./memory-room.ts";
+import { collectGarbage } from "./memory-headroom.ts";
 
 const tickMs = 1_000;
 

@@ -10,7 +10,7 @@ import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
 import { isNoSpace } from "../../../lib/files/no-space.ts";
-import { ageAmong, backFromNow, type Dating, setAges } from "../../../lib/tar/ages.ts";
+import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
 import { keptMode, partsOf, quoted } from "../../../lib/tar/format.ts";
 import { unpackFolder } from "../../../lib/tar/unpack.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
@@ -18,15 +18,15 @@ import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/l
 import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { eachLimited } from "../shared/each-limited.ts";
+import { eachLimited } from "../common/each-limited.ts";
 import type { SlotFiles } from "./slot-files.ts";
 
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
 const copyBytesMax = 16 * 1_024 * 1_024;
 
-interface Wanted extends FileRef, Pick<CommandFile, "shared"> {
+interface RequestedFile extends FileRef, Pick<CommandFile, "shared"> {
   /** Puts the file in order with the job's other files. */
-  readonly dating?: Dating;
+  readonly dating?: MtimeOfAge;
 }
 
 export type PlacedInput =
@@ -42,12 +42,13 @@ export async function placeFiles(
 ): Promise<PlacedInput> {
   const keyOf = ({ hash, encoding, name }: FileRef) => `${hash} ${encoding} ${name}`;
   const isWorkFolder = (file: FileRef) => file.name === "." && file.encoding === "tar";
-  const wanted = new Map<string, Wanted>();
-  const want = (file: Wanted) => void (wanted.has(keyOf(file)) || wanted.set(keyOf(file), file));
+  const wanted = new Map<string, RequestedFile>();
+  const want = (file: RequestedFile) =>
+    void (wanted.has(keyOf(file)) || wanted.set(keyOf(file), file));
   const names = new FreeNames(work);
   const paths = new Map<string, { readonly name: string; readonly forCommand: string }>();
   let failed: FileRef | undefined;
-  const place = async (file: Wanted, nameOf: (wanted: string) => string) => {
+  const place = async (file: RequestedFile, nameOf: (wanted: string) => string) => {
     try {
       const name = nameOf(file.name);
       const forCommand = await (isShared(file) ? share : copy)(files, file, join(work, name));
@@ -78,7 +79,10 @@ export async function placeFiles(
   }
 }
 
-async function withLayout(files: SlotFiles, ofJob: readonly CommandFile[]): Promise<Wanted[]> {
+async function withLayout(
+  files: SlotFiles,
+  ofJob: readonly CommandFile[],
+): Promise<RequestedFile[]> {
   const layout = ofJob.find(isSentLayout);
   // A layout that is broken fails the attempts of its own job.
   const described: SentFile[] = layout
@@ -93,12 +97,12 @@ async function withLayout(files: SlotFiles, ofJob: readonly CommandFile[]): Prom
     });
 }
 
-function isShared({ shared = false, encoding, size }: Wanted): boolean {
+function isShared({ shared = false, encoding, size }: RequestedFile): boolean {
   return shared && (encoding === "tar" || size > copyBytesMax);
 }
 
 /** Returns the path for the command. It is never a symbolic link, which `find` and `cp -r` do not follow. */
-async function share(files: SlotFiles, file: Wanted, path: string): Promise<string> {
+async function share(files: SlotFiles, file: RequestedFile, path: string): Promise<string> {
   const shared = await files.path(file);
   try {
     await link(shared, path);
@@ -110,7 +114,7 @@ async function share(files: SlotFiles, file: Wanted, path: string): Promise<stri
   }
 }
 
-async function copy(files: SlotFiles, wanted: Wanted, path: string): Promise<string> {
+async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Promise<string> {
   const { mode = usualFileMode, dating, shared, ...file } = wanted;
   if (file.encoding === "tar") {
     await unpackFolder(files.read(file, 0, file.size), path, { dating });

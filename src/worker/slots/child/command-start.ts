@@ -4,10 +4,10 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { passUrlName } from "../../../protocol/access/token.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import { assignedVariables } from "../shared/device-variables.ts";
-import { defaultPath, keptEnvironment, namesCluster } from "../shared/kept-environment.ts";
-import { cookieName } from "../shared/process-tree.ts";
-import { shortPathTo } from "../shared/short-folder.ts";
+import { assignedVariables } from "../common/device-variables.ts";
+import { defaultPath, keptEnvironment, namesCluster } from "../common/kept-environment.ts";
+import { cookieName } from "../common/process-tree.ts";
+import { shortPathTo } from "../common/short-folder.ts";
 import type { RunnerAttempt } from "./slot-attempt.ts";
 
 /**

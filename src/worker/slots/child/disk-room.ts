@@ -2,7 +2,7 @@
 // computed for hours. The worker decides how long a wait lasts, and refuses one that cannot succeed.
 
 import { systemCode } from "../../../lib/files/no-space.ts";
-import type { Question } from "../shared/file-questions.ts";
+import type { Question } from "../common/file-questions.ts";
 
 interface Asker {
   ask(question: Question): Promise<unknown>;

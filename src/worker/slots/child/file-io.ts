@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { openSource, refOf, sourceChanged } from "../../../files/source.ts";
 import type { PutSource, Source, SourceOptions } from "../../../files/source.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
-import type { Answers, Question } from "../shared/file-questions.ts";
+import type { Answers, Question } from "../common/file-questions.ts";
 import { whenRoom } from "./disk-room.ts";
 import { slotFolder } from "./own-folder.ts";
 

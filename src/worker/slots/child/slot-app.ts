@@ -1,10 +1,10 @@
 // Loads an app's module in a slot, unbundled, and describes it to the worker.
 
 import { pathToFileURL } from "node:url";
-import { appEnvName, functionText, hashOfNames } from "../shared/app-launch.ts";
-import type { AppExports, AppOrder } from "../shared/app-launch.ts";
-import { toTaskError } from "../shared/task-errors.ts";
-import type { SlotDescribed, SlotLeaving, SlotReady } from "../shared/wire.ts";
+import { appEnvName, functionText, hashOfNames } from "../common/app-launch.ts";
+import type { AppExports, AppOrder } from "../common/app-launch.ts";
+import { toTaskError } from "../common/task-errors.ts";
+import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
 import { adoptApp, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import type { Wrap } from "./slot-wrap.ts";

@@ -2,10 +2,10 @@
 // slot-runner.ts runs one attempt at a time, and slot-sharing.ts runs many.
 
 import type { Member } from "../gang/member.ts";
-import type { AttemptPass } from "../shared/file-questions.ts";
-import { errorJson } from "../shared/task-errors.ts";
-import type { SlotAbort, SlotGive, SlotJob, SlotRound, SlotValue } from "../shared/wire.ts";
-import { jobsOf } from "../shared/wire.ts";
+import type { AttemptPass } from "../common/file-questions.ts";
+import { errorJson } from "../common/task-errors.ts";
+import type { SlotAbort, SlotGive, SlotJob, SlotRound, SlotValue } from "../common/wire.ts";
+import { jobsOf } from "../common/wire.ts";
 import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { SlotSkein } from "./slot-skein.ts";

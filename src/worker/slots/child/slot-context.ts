@@ -21,7 +21,7 @@ import {
 } from "./slot-attempt.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { stepKeyOf } from "./slot-keys.ts";
-import type { SlotJob } from "../shared/wire.ts";
+import type { SlotJob } from "../common/wire.ts";
 import type { TaskDefinition } from "./slot-module.ts";
 import { encodeSave } from "./slot-result.ts";
 import type { SlotSkein } from "./slot-skein.ts";

@@ -6,11 +6,11 @@ import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import { type FileAccess, StoredFile } from "../../../files/stored-file.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
-import type { Answers, Question, Refusal, SlotAnswer } from "../shared/file-questions.ts";
-import type { FromSlot, SlotAbort } from "../shared/wire.ts";
+import type { Answers, Question, Refusal, SlotAnswer } from "../common/file-questions.ts";
+import type { FromSlot, SlotAbort } from "../common/wire.ts";
 import type { Asker } from "./file-io.ts";
 
-interface Asking {
+interface AskingAttempt {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
   readonly steps?: { readonly isHalted: boolean };
@@ -27,11 +27,11 @@ export type AttemptFiles = Pick<
 export interface FilesHost {
   readonly outbox: { send(message: FromSlot): void };
   /** The attempt whose code is being executed. */
-  readonly running: Asking | undefined;
-  isRunning(attempt: Asking): boolean;
+  readonly running: AskingAttempt | undefined;
+  isRunning(attempt: AskingAttempt): boolean;
   readonly isInSetup: boolean;
   /** The suspended attempt that has left behind the code that is being executed. */
-  readonly halted?: Asking | undefined;
+  readonly halted?: AskingAttempt | undefined;
   /** Called when a question has failed for a reason that later attempts do not share. */
   spoil(): void;
 }
@@ -48,7 +48,7 @@ export class Unanswered extends Error {
 }
 
 interface Pending {
-  readonly by: Asking;
+  readonly by: AskingAttempt;
   readonly outlastsAbort: boolean;
   readonly resolve: (value: unknown) => void;
   readonly reject: (error: Error) => void;

@@ -6,7 +6,7 @@ import { codecMark } from "../../../protocol/data/codec.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
-import { phase } from "../shared/rows.ts";
+import { phase } from "../common/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import {
   loadTask,
@@ -21,10 +21,10 @@ import { endTooLarge, endWithText, type Failure, failureOf, serialise } from "./
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
-import { errorJson, toTaskError } from "../shared/task-errors.ts";
-import type { SlotJob } from "../shared/wire.ts";
+import { errorJson, toTaskError } from "../common/task-errors.ts";
+import type { SlotJob } from "../common/wire.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { issuesText } from "../shared/input-issues.ts";
+import { issuesText } from "../common/input-issues.ts";
 import { defaultsIn, restoreDefaults } from "../steps/input-defaults.ts";
 import { Halt } from "../steps/step-halts.ts";
 import type { FunctionEnd } from "../steps/step-run.ts";

@@ -14,7 +14,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model/hooks.ts";
-import type { InputIssue } from "../shared/input-issues.ts";
+import type { InputIssue } from "../common/input-issues.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import type { ErrorClass } from "../steps/error-shape.ts";
 

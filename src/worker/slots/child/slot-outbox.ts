@@ -3,9 +3,9 @@
 // Writes are synchronous while the pipe has room, so they work even while a task blocks the thread.
 
 import type { Socket } from "node:net";
-import { encodeSlotFrame } from "../shared/frames.ts";
-import { printCode, type RowBuffer } from "../shared/rows.ts";
-import type { FromSlot, SharedNews, SlotDescribed } from "../shared/wire.ts";
+import { encodeSlotFrame } from "../common/frames.ts";
+import { printCode, type RowBuffer } from "../common/rows.ts";
+import type { FromSlot, SharedNews, SlotDescribed } from "../common/wire.ts";
 import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 
 type Message = FromSlot | SharedNews | SlotDescribed;

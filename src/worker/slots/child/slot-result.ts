@@ -14,10 +14,10 @@ import { mayPass, whenRoom } from "./disk-room.ts";
 import { slotFolder } from "./own-folder.ts";
 import { hintForTask, type TaskDefinition } from "./slot-module.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
-import { errorFields } from "../shared/error-fields.ts";
-import { errorJson, isFinalError, toTaskError } from "../shared/task-errors.ts";
-import type { SlotJob } from "../shared/wire.ts";
-import { pipeBytesMax, type SlotValue } from "../shared/wire.ts";
+import { errorFields } from "../common/error-fields.ts";
+import { errorJson, isFinalError, toTaskError } from "../common/task-errors.ts";
+import type { SlotJob } from "../common/wire.ts";
+import { pipeBytesMax, type SlotValue } from "../common/wire.ts";
 
 /** No File tag is shorter, so most results need no search. */
 const fileTagChars = 100;

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
-import { SlotFrameReader } from "../shared/frames.ts";
-import { cell, phase, decodeRows, RowBuffer } from "../shared/rows.ts";
+import { SlotFrameReader } from "../common/frames.ts";
+import { cell, phase, decodeRows, RowBuffer } from "../common/rows.ts";
 import { FunctionPerformer, type PreparedTasks } from "./slot-function.ts";
 import { SlotOutbox } from "./slot-outbox.ts";
 import { Runner } from "./slot-runner.ts";
-import type { FromSlot, SlotJob } from "../shared/wire.ts";
+import type { FromSlot, SlotJob } from "../common/wire.ts";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "skein-runner-"))));

@@ -15,8 +15,8 @@ import { abortRunning, attemptsIn, unstartedJson } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
-import { cell, claim, phase, type RowBuffer } from "../shared/rows.ts";
-import { errorJson } from "../shared/task-errors.ts";
+import { cell, claim, phase, type RowBuffer } from "../common/rows.ts";
+import { errorJson } from "../common/task-errors.ts";
 import type {
   SlotAbort,
   SlotGive,
@@ -24,7 +24,7 @@ import type {
   SlotOutputs,
   SlotRound,
   SlotValue,
-} from "../shared/wire.ts";
+} from "../common/wire.ts";
 import { UseMeter } from "./use-meter.ts";
 import { AbandonedFunctions } from "./abandoned-functions.ts";
 import { drainSteps } from "./slot-steps.ts";

@@ -6,7 +6,7 @@
 import { performance } from "node:perf_hooks";
 import { clearTimeout, setTimeout } from "node:timers";
 import { waitsRetryMs } from "../../../protocol/errors.ts";
-import { stallNoticeMs, type Stall } from "../shared/file-questions.ts";
+import { stallNoticeMs, type Stall } from "../common/file-questions.ts";
 
 export interface StallsPorts {
   /** Returns false if the attempt has ended. */

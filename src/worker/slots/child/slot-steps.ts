@@ -4,7 +4,7 @@ import { basename } from "node:path";
 import { systemClock } from "../../../lib/clock.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { errorJson } from "../shared/task-errors.ts";
+import { errorJson } from "../common/task-errors.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 import { Halt } from "../steps/step-halts.ts";
 import { Suspended, type Drain } from "../steps/step-port.ts";

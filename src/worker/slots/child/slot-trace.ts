@@ -7,7 +7,7 @@
 import { remoteContext, startSpan, parentOf, tracing } from "../../../lib/tracing.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { formatTraceparent, parseTraceparent } from "../../../protocol/headers/traceparent.ts";
-import type { SlotJob } from "../shared/wire.ts";
+import type { SlotJob } from "../common/wire.ts";
 
 export interface AttemptTrace {
   /** The context for the task's code to propagate. */

@@ -8,9 +8,9 @@
 import { writeFileSync } from "node:fs";
 import { mayHaveChildren } from "../../../lib/proc.ts";
 import { measuredFromMs } from "../../../protocol/compute/advice.ts";
-import { childrenCpuMs, peakKiBOf } from "../shared/process-use.ts";
-import { cell } from "../shared/rows.ts";
-import type { SlotUsed } from "../shared/wire.ts";
+import { childrenCpuMs, peakKiBOf } from "../common/process-use.ts";
+import { cell } from "../common/rows.ts";
+import type { SlotUsed } from "../common/wire.ts";
 
 const readingMs = 20;
 

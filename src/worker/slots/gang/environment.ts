@@ -1,7 +1,7 @@
 // The variables of a command in a gang. They have the names and meanings that torchrun gives them (R4).
 
 import type { Labels } from "../../../protocol/model.ts";
-import type { SlotRound } from "../shared/wire.ts";
+import type { SlotRound } from "../common/wire.ts";
 import { isOnOneMachine } from "./addresses.ts";
 import { loopback } from "./gang.ts";
 

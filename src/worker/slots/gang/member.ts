@@ -8,7 +8,7 @@ import {
   type Labels,
   type TaskError,
 } from "../../../protocol/model.ts";
-import type { SlotRound } from "../shared/wire.ts";
+import type { SlotRound } from "../common/wire.ts";
 import { checkPort, listenAs } from "./addresses.ts";
 import { gangEnvironment, type MemberIdentity } from "./environment.ts";
 import { SlotGang } from "./gang.ts";

@@ -10,7 +10,7 @@ import { asError } from "../../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Round } from "../../../protocol/messages.ts";
-import type { SlotRound } from "../shared/wire.ts";
+import type { SlotRound } from "../common/wire.ts";
 import { GangError, type GangNetwork, loopback, type Message } from "./gang.ts";
 import { encryptAsCaller, encryptAsListener, greet, identify, isPlain, take } from "./handshake.ts";
 import { Link } from "./link.ts";

@@ -2,7 +2,7 @@
 
 import { randomBytes, randomInt } from "node:crypto";
 import type { Clock } from "../../../lib/clock.ts";
-import type { SlotRound } from "../shared/wire.ts";
+import type { SlotRound } from "../common/wire.ts";
 import { checkPort } from "./addresses.ts";
 import { joinRound, type Member } from "./member.ts";
 

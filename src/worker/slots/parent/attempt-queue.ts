@@ -6,7 +6,7 @@ import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason, endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { AttemptLog } from "../../logs/attempt-log.ts";
 import type { SlotAttempt } from "../executor.ts";
-import type { SlotUsed } from "../shared/wire.ts";
+import type { SlotUsed } from "../common/wire.ts";
 
 /** Enough work to keep a slot busy until the worker's next turn. */
 const windowMicros = 20_000;

@@ -3,8 +3,8 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { jobOf } from "../../agent/agent.fixture.ts";
-import { stallNoticeMs } from "../shared/file-questions.ts";
-import { phase } from "../shared/rows.ts";
+import { stallNoticeMs } from "../common/file-questions.ts";
+import { phase } from "../common/rows.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import { AttemptTimers } from "./attempt-timers.ts";
 

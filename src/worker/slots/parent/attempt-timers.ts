@@ -4,8 +4,8 @@
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { stallNoticeMs } from "../shared/file-questions.ts";
-import { phase } from "../shared/rows.ts";
+import { stallNoticeMs } from "../common/file-questions.ts";
+import { phase } from "../common/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 
 const loadMs = 120_000;

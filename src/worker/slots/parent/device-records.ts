@@ -8,18 +8,18 @@ import { join } from "node:path";
 import { devicesSchema } from "../../../protocol/fields.ts";
 import type { Devices } from "../../../protocol/model/workers.ts";
 import type { DeviceLease } from "../executor.ts";
-import { killStraysGently } from "../shared/process-tree.ts";
+import { killStraysGently } from "../common/process-tree.ts";
 import type { SlotChild } from "./slot-child.ts";
 import { removeFiles } from "./slot-folder.ts";
 import type { SlotSupport } from "./slot-support.ts";
 
-type Place = Pick<SlotSupport, "dataDir" | "clock" | "log">;
+type RecordContext = Pick<SlotSupport, "dataDir" | "clock" | "log">;
 
 const lookMs = { first: 10, max: 1_000 };
 
 /** Call it before the slot runs anything. */
 export function recordDevices(
-  { dataDir }: Place,
+  { dataDir }: RecordContext,
   cookie: string,
   child: Pick<SlotChild, "onKill">,
   lease: DeviceLease,
@@ -30,7 +30,11 @@ export function recordDevices(
 }
 
 /** Kills what is left of a slot. With a lease, it resolves only when all of that has exited. */
-export async function vacate(place: Place, cookie: string, lease?: DeviceLease): Promise<void> {
+export async function vacate(
+  place: RecordContext,
+  cookie: string,
+  lease?: DeviceLease,
+): Promise<void> {
   lease?.ending();
   for (let ms = lookMs.first; (await killStraysGently(cookie)) && lease; ms *= 2) {
     await new Promise<void>((resolve) => place.clock.after(Math.min(ms, lookMs.max), resolve));
@@ -42,7 +46,7 @@ export async function vacate(place: Place, cookie: string, lease?: DeviceLease):
 
 /** Call it before the first slot starts. The record of a device that is not offered now stays for a later worker. */
 export function vacateLeftovers(
-  place: Place,
+  place: RecordContext,
   pool: { inherit(names: Devices | undefined): DeviceLease | undefined },
 ): void {
   const folder = join(place.dataDir, "devices");

@@ -11,9 +11,9 @@ import { endReasons } from "../../../protocol/model.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { GoneError } from "../../payloads/master-http.ts";
 import { NoInputError, type TaskFiles } from "../../payloads/task-files.ts";
-import type { Answers, Question, Questions } from "../shared/file-questions.ts";
-import type { Refusal, SlotAnswer, SlotQuestion, Stall } from "../shared/file-questions.ts";
-import { toTaskError } from "../shared/task-errors.ts";
+import type { Answers, Question, Questions } from "../common/file-questions.ts";
+import type { Refusal, SlotAnswer, SlotQuestion, Stall } from "../common/file-questions.ts";
+import { toTaskError } from "../common/task-errors.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { inputKey, type LocalInput } from "./local-inputs.ts";
 import { removeFiles, withSlotFile } from "./slot-folder.ts";
@@ -32,7 +32,7 @@ export interface AnswerHandlers {
 
 type HeldInputs = Map<string, Promise<LocalInput>>;
 
-interface Held {
+interface AttemptFileState {
   readonly files: TaskFiles;
   readonly inputs: HeldInputs;
   questions: number;
@@ -45,7 +45,7 @@ export class FileAnswers {
   readonly #folder: string;
   readonly #support: SlotSupport;
   readonly #handlers: AnswerHandlers;
-  readonly #held = new Map<SentAttempt, Held>();
+  readonly #held = new Map<SentAttempt, AttemptFileState>();
   /** What `setup` asked for. */
   readonly #ofSlot: HeldInputs = new Map();
   /** The paths that `need` gave, and that the slot has not opened yet. */
@@ -97,7 +97,7 @@ export class FileAnswers {
     releaseAll(this.#ofSlot);
   }
 
-  #hold(entry: SentAttempt): Held {
+  #hold(entry: SentAttempt): AttemptFileState {
     let held = this.#held.get(entry);
     if (!held) {
       const files = this.#support.openFiles(entry.job, entry.given.task, entry.given.attempt);
@@ -107,7 +107,7 @@ export class FileAnswers {
     return held;
   }
 
-  #release(entry: SentAttempt, held: Held): void {
+  #release(entry: SentAttempt, held: AttemptFileState): void {
     if (!this.#held.delete(entry)) return;
     held.files.release();
     releaseAll(held.inputs);
@@ -147,7 +147,11 @@ export class FileAnswers {
     }
   }
 
-  async #need(entry: SentAttempt, held: Held, asked: Questions["need"]): Promise<Answers["need"]> {
+  async #need(
+    entry: SentAttempt,
+    held: AttemptFileState,
+    asked: Questions["need"],
+  ): Promise<Answers["need"]> {
     const file = checkedFile(asked.file);
     const { from, to } = asked;
     if (![from, to].every(Number.isSafeInteger) || from < 0 || from > to || to > file.size) {
@@ -166,7 +170,7 @@ export class FileAnswers {
     }
   }
 
-  async #put(held: Held, asked: Questions["put"]): Promise<Answers["put"]> {
+  async #put(held: AttemptFileState, asked: Questions["put"]): Promise<Answers["put"]> {
     const slot = { folder: this.#folder, log: this.#support.log };
     const put = await withSlotFile(slot, asked.path, (path) => held.files.put(path));
     held.putBytes += put.size;
@@ -174,7 +178,11 @@ export class FileAnswers {
   }
 
   /** A task that takes most of the disk is what fills it. If it waited, nothing would ever make room. */
-  async #wait(entry: SentAttempt, held: Held, { bytes = 0 }: Questions["wait"]): Promise<null> {
+  async #wait(
+    entry: SentAttempt,
+    held: AttemptFileState,
+    { bytes = 0 }: Questions["wait"],
+  ): Promise<null> {
     const { clock, onUnstored } = this.#support;
     const at = { job: entry.job.number, task: entry.given.task, attempt: entry.given.attempt };
     const { blocks, bsize } = await statfs(dirname(this.#folder));
@@ -202,7 +210,7 @@ export class FileAnswers {
     });
   }
 
-  async #path(held: Held, asked: Questions["path"]): Promise<string> {
+  async #path(held: AttemptFileState, asked: Questions["path"]): Promise<string> {
     const file = checkedFile({ ...asked.file, mode: asked.mode });
     const key = inputKey(file);
     const inputs = asked.until === "slot" ? this.#ofSlot : held.inputs;

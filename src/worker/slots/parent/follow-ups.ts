@@ -5,8 +5,8 @@ import { isStepName } from "../../../protocol/apps/step-name.ts";
 import { suspensionIn } from "../../../protocol/apps/suspension.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { FollowUp } from "../../../protocol/model/steps.ts";
-import type { Row } from "../shared/rows.ts";
-import type { SlotFollowUps } from "../shared/wire.ts";
+import type { Row } from "../common/rows.ts";
+import type { SlotFollowUps } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 
 export type OnFollowUps = (followUps: readonly FollowUp[]) => void;

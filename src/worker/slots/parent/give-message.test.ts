@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { jobOf } from "../../agent/agent.fixture.ts";
-import { jobsOf, type SlotJob } from "../shared/wire.ts";
+import { jobsOf, type SlotJob } from "../common/wire.ts";
 import { AttemptQueue } from "./attempt-queue.ts";
 import { giveMessage } from "./give-message.ts";
 

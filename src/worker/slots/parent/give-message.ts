@@ -2,7 +2,7 @@
 
 import { limits } from "../../../protocol/limits.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../shared/wire.ts";
+import type { GivenJob, SlotCode, SlotGive, SlotJob } from "../common/wire.ts";
 import type { SentAttempt } from "./attempt-queue.ts";
 import type { Passes, SlotSupport } from "./slot-support.ts";
 

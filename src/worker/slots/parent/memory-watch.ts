@@ -6,7 +6,7 @@ import { readFileSync } from "node:fs";
 import type { Clock } from "../../../lib/clock.ts";
 import { pageBytes, statFields } from "../../../lib/proc.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { listPids, sliceSize } from "../shared/process-tree.ts";
+import { listPids, sliceSize } from "../common/process-tree.ts";
 
 const lookMs = 500;
 const page = pageBytes();
@@ -92,10 +92,10 @@ export function usageOf(pid: number | string): { own: number; shared: number } |
 }
 
 /** An idle slot has up to 100 MiB resident, nearly half of it Node's own binary. */
-const functionMiBLeast = 150;
+const functionMiBMin = 150;
 
 export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {
   const { memory } = needs.amounts;
-  const least = code.kind === "command" ? 1 : functionMiBLeast;
+  const least = code.kind === "command" ? 1 : functionMiBMin;
   return memory === undefined ? undefined : Math.max(least, Math.floor(memory / 1_000));
 }

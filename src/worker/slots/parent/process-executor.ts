@@ -16,14 +16,14 @@ import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { ProcessSlot } from "./process-slot.ts";
-import { lowerPriority } from "../shared/priority.ts";
-import { RealPipes } from "../shared/real-pipes.ts";
+import { lowerPriority } from "../common/priority.ts";
+import { RealPipes } from "../common/real-pipes.ts";
 import type { SandboxOptions } from "./sandbox.ts";
 import { SharedSlot } from "./shared-slot.ts";
 import { killLeftovers } from "./slot-folder.ts";
 import type { ForgetResults, IssuePass, OnUnstored } from "./slot-support.ts";
 import type { SlotSupport, StoreResult } from "./slot-support.ts";
-import type { SlotCode } from "../shared/wire.ts";
+import type { SlotCode } from "../common/wire.ts";
 import { UseWatch } from "./use-watch.ts";
 import type { SteppingSlots } from "../executor.ts";
 

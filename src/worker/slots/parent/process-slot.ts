@@ -11,8 +11,8 @@
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import { uploadsMax } from "../executor.ts";
-import type { Row } from "../shared/rows.ts";
-import type { FromSlot, SlotCode } from "../shared/wire.ts";
+import type { Row } from "../common/rows.ts";
+import type { FromSlot, SlotCode } from "../common/wire.ts";
 import { AttemptQueue, cancelVerdict, type SentAttempt } from "./attempt-queue.ts";
 import { AttemptTimers, StartedNotices } from "./attempt-timers.ts";
 import { exitItem, exitText } from "./exit-cause.ts";

@@ -7,7 +7,7 @@ import type { SentAttempt } from "./attempt-queue.ts";
 import type { FileAnswers } from "./file-answers.ts";
 import { outputsItem, storedItem } from "./outcome-items.ts";
 import type { SlotSupport } from "./slot-support.ts";
-import type { SlotOutputs, SlotValue } from "../shared/wire.ts";
+import type { SlotOutputs, SlotValue } from "../common/wire.ts";
 
 export interface UploadHandlers {
   /** The slot's folder. */
@@ -32,7 +32,7 @@ interface Stored {
 }
 
 /** The minimum retry period, even if the run timeout has almost expired. */
-const patienceLeastMs = 10_000;
+const patienceMinMs = 10_000;
 
 export class ResultUploads {
   readonly #support: SlotSupport;
@@ -113,5 +113,5 @@ export class ResultUploads {
 /** The run timeout limits retries after storage failures. It does not limit an upload in progress. */
 function patienceOf({ job }: SentAttempt, micros: number): number {
   const { runMs } = job.timeouts;
-  return runMs === 0 ? Infinity : Math.max(patienceLeastMs, runMs - micros / 1_000);
+  return runMs === 0 ? Infinity : Math.max(patienceMinMs, runMs - micros / 1_000);
 }

@@ -13,7 +13,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { statFields } from "../../../lib/proc.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { listPids } from "../shared/process-tree.ts";
+import { listPids } from "../common/process-tree.ts";
 import { environmentsFolder, inputsFolder } from "./slot-folder.ts";
 
 export interface SandboxOptions {

@@ -1,9 +1,9 @@
-// The file in which a slot saves the rows that it has not sent yet (../shared/rows.ts). It has no name, so only
+// The file in which a slot saves the rows that it has not sent yet (../common/rows.ts). It has no name, so only
 // the worker and the slot can reach it, and it vanishes with them.
 
 import { closeSync, fstatSync, openSync, readSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
-import { rowsFile } from "../shared/rows.ts";
+import { rowsFile } from "../common/rows.ts";
 
 /** Creates the file and passes it to `start`, which starts the slot's process. */
 export function withRowsFile<Child>(folder: string, start: (fd: number) => Child): [Child, number] {

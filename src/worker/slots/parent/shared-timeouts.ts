@@ -2,7 +2,7 @@
 // module and `setup` have limits of their own. Most attempts have no timeout, and then no timer.
 
 import type { Clock } from "../../../lib/clock.ts";
-import { phase } from "../shared/rows.ts";
+import { phase } from "../common/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { AttemptTimers, type Wait } from "./attempt-timers.ts";
 
@@ -15,7 +15,7 @@ export interface SharedTimeoutsOptions {
   readonly onHung: (verdict: Verdict) => void;
 }
 
-interface Preparing {
+interface PreparingAttempt {
   readonly timers: AttemptTimers;
   /** It stands for all attempts that wait, because any of them may be cancelled. */
   readonly entry: SentAttempt;
@@ -27,7 +27,7 @@ export class SharedTimeouts {
   readonly #timers = new Map<SentAttempt, AttemptTimers>();
   /** Both by task name. */
   readonly #prepared = new Set<string>();
-  readonly #preparing = new Map<string, Preparing>();
+  readonly #preparing = new Map<string, PreparingAttempt>();
 
   constructor(options: SharedTimeoutsOptions) {
     this.#o = options;
@@ -56,7 +56,7 @@ export class SharedTimeouts {
     preparing.timers.running(preparing.entry, at, 0);
   }
 
-  #begin(name: string): Preparing | undefined {
+  #begin(name: string): PreparingAttempt | undefined {
     const { clock, onExpired, onHung } = this.#o;
     const [first] = this.#attemptsOf(name);
     if (!first) return undefined;

@@ -5,12 +5,12 @@ import type { ChildProcess } from "node:child_process";
 import type { Duplex, Readable } from "node:stream";
 import { runnableFile } from "../../../lib/thread.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { appEnvName, type AppLaunch, folderEnvName } from "../shared/app-launch.ts";
-import { encodeSlotFrame, SlotFrameReader } from "../shared/frames.ts";
-import { buildOnlyNames, passEnvName } from "../shared/kept-environment.ts";
-import { cookieName, killGroup, tryKill } from "../shared/process-tree.ts";
-import type { Piped, RealPipes } from "../shared/real-pipes.ts";
-import type { FromSlot, SlotWithdraw, ToSlot } from "../shared/wire.ts";
+import { appEnvName, type AppLaunch, folderEnvName } from "../common/app-launch.ts";
+import { encodeSlotFrame, SlotFrameReader } from "../common/frames.ts";
+import { buildOnlyNames, passEnvName } from "../common/kept-environment.ts";
+import { cookieName, killGroup, tryKill } from "../common/process-tree.ts";
+import type { Piped, RealPipes } from "../common/real-pipes.ts";
+import type { FromSlot, SlotWithdraw, ToSlot } from "../common/wire.ts";
 import { outerPid, signalOfCode } from "./sandbox.ts";
 
 export interface ChildExit {

@@ -14,9 +14,9 @@ import { lstat, rename, unlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import type { Log } from "../../../lib/log.ts";
 import { bootId, startTime } from "../../../lib/proc.ts";
-import { killGroup, killStrays } from "../shared/process-tree.ts";
-import { removeTree, removeTreeSync } from "../shared/remove-tree.ts";
-import { shortFolder } from "../shared/short-folder.ts";
+import { killGroup, killStrays } from "../common/process-tree.ts";
+import { removeTree, removeTreeSync } from "../common/remove-tree.ts";
+import { shortFolder } from "../common/short-folder.ts";
 
 interface GroupRecord {
   readonly group: number;

@@ -5,7 +5,7 @@
 import type { CancelTimer } from "../../../lib/clock.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { killGroup } from "../shared/process-tree.ts";
+import { killGroup } from "../common/process-tree.ts";
 import type { AttemptQueue, SentAttempt, Verdict } from "./attempt-queue.ts";
 import type { WatchedSlot } from "./memory-watch.ts";
 import type { SlotChild } from "./slot-child.ts";

@@ -4,7 +4,7 @@
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import type { Stall } from "../shared/file-questions.ts";
+import type { Stall } from "../common/file-questions.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import type { SlotSupport } from "./slot-support.ts";
 

@@ -6,8 +6,8 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { type Measured, mergeSamples, samplesMax } from "../../../protocol/compute/slot-samples.ts";
 import type { SlotSample } from "../../../protocol/compute/slot-samples.ts";
 import type { WorkerLoad } from "../../../protocol/messages.ts";
-import { readProc, treeOf } from "../shared/process-tree.ts";
-import { childrenCpuMs, cpuMsOf, peakKiBOf } from "../shared/process-use.ts";
+import { readProc, treeOf } from "../common/process-tree.ts";
+import { childrenCpuMs, cpuMsOf, peakKiBOf } from "../common/process-use.ts";
 import { usageOf } from "./memory-watch.ts";
 
 /** A look takes up to half a millisecond for each slot, so many slots are looked at less often. */
@@ -19,7 +19,7 @@ interface Reading {
   readonly cpuMs: number;
 }
 
-interface Shared {
+interface SharedSlotUse {
   readonly key: string;
   readonly count: () => number;
   before?: Reading & { readonly attempts: number };
@@ -27,7 +27,7 @@ interface Shared {
 
 export class UseWatch {
   readonly #clock: Clock;
-  readonly #shared = new Map<number, Shared>();
+  readonly #shared = new Map<number, SharedSlotUse>();
   readonly #samples = new Map<string, SlotSample>();
   #before: Reading | undefined;
   #measured: Measured | undefined;
@@ -80,7 +80,7 @@ export class UseWatch {
     };
   }
 
-  #sample(pid: number, slot: Shared): void {
+  #sample(pid: number, slot: SharedSlotUse): void {
     const { key, before } = slot;
     const now = { at: this.#clock.now(), cpuMs: cpuMsOf(pid) ?? 0, attempts: slot.count() };
     slot.before = now;

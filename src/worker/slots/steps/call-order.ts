@@ -40,7 +40,7 @@ export interface RequiredCall extends RecordedCall {
 }
 
 /** The names of calls. */
-export type Rivals = Record<"awaited" | "passed", string[]>;
+export type RacingCalls = Record<"awaited" | "passed", string[]>;
 
 /** A `stopWaiting` has the name of its wait. No name has a line break. */
 export function keyOf(type: CallType, name: string): string {
@@ -125,8 +125,8 @@ export class CallOrder {
    * The unreached calls that ended before the outcome at record `n`, and may have raced with it. The function must
    * reach the `awaited` ones first. The others must be skipped, or a replay that reaches them sooner would let them win.
    */
-  rivalsOf(type: CallType, name: string, n: number): Rivals {
-    const rivals: Rivals = { awaited: [], passed: [] };
+  rivalsOf(type: CallType, name: string, n: number): RacingCalls {
+    const rivals: RacingCalls = { awaited: [], passed: [] };
     const record = this.#log.find(type, name) ?? this.#log.endOf(type, name);
     const other = this.#recorded.get(keyOf(type, name))?.facts ?? record?.call;
     const expected = this.#expected(n);

@@ -4,7 +4,7 @@
 // into a gap may take another branch than the first run did, so the rebuilt error reports that.
 
 import { SkeinError } from "../../../protocol/errors.ts";
-import { isSecretName } from "../shared/error-fields.ts";
+import { isSecretName } from "../common/error-fields.ts";
 
 export type Shape =
   | string
@@ -64,12 +64,12 @@ export function shapeOf(thrown: unknown): Shape | undefined {
   return undefined;
 }
 
-interface Room {
+interface ByteBudget {
   bytes: number;
 }
 
 /** Returns undefined for what cannot be kept. */
-function copy(value: unknown, depth: number, room: Room): Shape | undefined {
+function copy(value: unknown, depth: number, room: ByteBudget): Shape | undefined {
   room.bytes -= 16;
   if (typeof value === "string") {
     if (value.length > textCharsMax) return undefined;
@@ -89,7 +89,7 @@ function copy(value: unknown, depth: number, room: Room): Shape | undefined {
   return items.every((item) => item !== undefined) ? { is: "array", items } : undefined;
 }
 
-function copyObject(value: object, depth: number, room: Room): ObjectShape | undefined {
+function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape | undefined {
   const isError = value instanceof Error;
   const classes = classesOf(value);
   const inherited = isError ? ["name", "message"] : value instanceof Response ? statusFields : [];
@@ -160,13 +160,13 @@ function lostClass(
   return [...declared, ...builtIn].some(({ name }) => name === own) ? undefined : own;
 }
 
-export interface Rebuilding {
+export interface RebuildOptions {
   readonly declared: readonly ErrorClass[];
   /** Called with what the function has looked for, such as "the class CardError". Without it, gaps are not watched. */
   readonly onGap?: ((what: string) => void) | undefined;
 }
 
-export function rebuild(shape: Shape, how: Rebuilding): unknown {
+export function rebuild(shape: Shape, how: RebuildOptions): unknown {
   if (typeof shape !== "object" || shape === null) return shape;
   switch (shape.is) {
     case "undefined":
@@ -185,7 +185,7 @@ export function rebuild(shape: Shape, how: Rebuilding): unknown {
   }
 }
 
-function rebuildObject(shape: ObjectShape, how: Rebuilding): object {
+function rebuildObject(shape: ObjectShape, how: RebuildOptions): object {
   const fields = new Map(shape.own.map(([name, value]) => [name, rebuild(value, how)]));
   const known = [...how.declared, ...builtIn];
   const [nearest] = shape.classes.flatMap((name) => known.find((one) => one.name === name) ?? []);

@@ -4,14 +4,14 @@
 
 import { types } from "node:util";
 import type { TaskError } from "../../../protocol/model.ts";
-import { errorFields } from "../shared/error-fields.ts";
-import { errorJson, toTaskError } from "../shared/task-errors.ts";
+import { errorFields } from "../common/error-fields.ts";
+import { errorJson, toTaskError } from "../common/task-errors.ts";
 import {
   hasGaps,
   rebuild,
   shapeOf,
   type ErrorClass,
-  type Rebuilding,
+  type RebuildOptions,
   type Shape,
 } from "./error-shape.ts";
 
@@ -130,7 +130,7 @@ function errorLine(thrown: unknown, wasLive: boolean): string {
   });
 }
 
-export function thrownOfLine(line: string, how: Rebuilding): unknown {
+export function thrownOfLine(line: string, how: RebuildOptions): unknown {
   const recorded = recordedIn(line);
   if (recorded.thrown === undefined) return finalErrorOf(recorded);
   const thrown = rebuild(recorded.thrown, how);

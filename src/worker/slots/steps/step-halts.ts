@@ -3,7 +3,7 @@
 import type { SkeinError } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Suspension } from "../../../protocol/model/steps.ts";
-import { errorJson } from "../shared/task-errors.ts";
+import { errorJson } from "../common/task-errors.ts";
 
 export class Halt {
   /** An end reason's code, and the JSON that goes with it. */

@@ -16,7 +16,7 @@ import type { StepAnswer, StepPort, StepRequest } from "./step-port.ts";
 /** `wait` is a `waitFor`, `child` an `invoke`, and `stop` a `stopWaiting`. */
 export type CallType = "step" | "stop" | WaitType;
 
-export interface Known extends StepRecord {
+export interface NumberedRecord extends StepRecord {
   readonly n: number;
 }
 
@@ -32,13 +32,13 @@ const pollMs = 20_000;
 export class StepLog {
   readonly #port: StepPort;
   readonly #version: Pick<StepRequest, "version">;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, NumberedRecord>();
   /** How often each step has thrown since the task was last retried by hand. */
   readonly #tries = new Map<string, number>();
   /** The new positions of skipped calls. */
   readonly #moved = new Map<string, number>();
   readonly #queue: Queued[] = [];
-  readonly #records: Known[] = [];
+  readonly #records: NumberedRecord[] = [];
   #requests = 0;
   #isSending = false;
   #opening: Promise<unknown> | undefined;
@@ -53,7 +53,7 @@ export class StepLog {
     this.#version = isCurrent ? { version: 2 } : {};
   }
 
-  get records(): readonly Known[] {
+  get records(): readonly NumberedRecord[] {
     return this.#records;
   }
 
@@ -72,12 +72,12 @@ export class StepLog {
   }
 
   /** The end of a wait is found as `over sleep`, `over wait` or `over child`, and a skip as `skipped missed`. */
-  find(type: string, name: string): Known | undefined {
+  find(type: string, name: string): NumberedRecord | undefined {
     return this.#known.get(`${type}\n${name}`);
   }
 
   /** The value or the last error of a step or an `invoke`. */
-  finished(name: string): Known | undefined {
+  finished(name: string): NumberedRecord | undefined {
     return this.find("value", name) ?? this.find("exhausted", name) ?? this.find("error", name);
   }
 
@@ -88,7 +88,7 @@ export class StepLog {
   }
 
   /** The record that ends a call. */
-  endOf(type: CallType, name: string): Known | undefined {
+  endOf(type: CallType, name: string): NumberedRecord | undefined {
     switch (type) {
       case "step":
         return this.finished(name);

@@ -14,7 +14,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SkipCause } from "../../../protocol/model/steps.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
-import { isBlocked, Patience } from "./patience.ts";
+import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
 import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
@@ -31,7 +31,7 @@ export class StepRun {
   readonly #timers: StepTimers;
   readonly #log: StepLog;
   readonly #order: CallOrder;
-  readonly #patience: Patience;
+  readonly #patience: SuspensionDelay;
   readonly #errors: StepErrors;
   readonly #work: StepWork;
   /** The calls that are not settled, and have no step's function running. */
@@ -64,7 +64,7 @@ export class StepRun {
     this.#timers = host.timers ?? nodeTimers;
     const log = (this.#log = new StepLog(host.port, host.code !== undefined));
     const order = (this.#order = new CallOrder(log, host.code ?? ""));
-    this.#patience = new Patience(log, (name) => order.hasReached(name));
+    this.#patience = new SuspensionDelay(log, (name) => order.hasReached(name));
     const errors = (this.#errors = new StepErrors(host.errors, (gap) => this.#onGap(gap)));
     const doom = { error: () => this.#doom, condemn: (error: unknown) => this.#condemn(error) };
     const state = { isAborted: () => this.#isAborted, openCalls: () => this.#openCalls() };

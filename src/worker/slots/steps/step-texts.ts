@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { toTaskError } from "../shared/task-errors.ts";
+import { toTaskError } from "../common/task-errors.ts";
 import type { Gap } from "./step-errors.ts";
 
 /** The name of the record that has the input's defaults. */

@@ -3,7 +3,7 @@
 import { parseDuration, type Duration } from "../../../protocol/data/duration.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { toTaskError } from "../shared/task-errors.ts";
+import { toTaskError } from "../common/task-errors.ts";
 import type { StepHost } from "./step-port.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { invalid, unusable } from "./step-texts.ts";

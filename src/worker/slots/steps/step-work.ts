@@ -6,7 +6,7 @@ import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CallFacts, StepAsk } from "../../../protocol/model/steps.ts";
-import { isFinalError } from "../shared/task-errors.ts";
+import { isFinalError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";

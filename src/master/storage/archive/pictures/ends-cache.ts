@@ -38,7 +38,7 @@ const keptRowsMax = 2 * 2 ** 20;
 const readAtOnce = 8_192;
 const shownAtOnce = 65_536;
 
-interface Kept {
+interface CacheEntry {
   readonly columns: EndColumns;
   /** Where the next read continues. */
   readonly place: EndsPlace;
@@ -48,7 +48,7 @@ export class EndsCache {
   readonly #reader: EndsReader;
   readonly #pause: () => Promise<void>;
   /** Ordered from least to most recently used. */
-  readonly #kept = new Map<number, Kept>();
+  readonly #kept = new Map<number, CacheEntry>();
   readonly #drawing = new Map<number, Promise<unknown>>();
 
   /** `pause` yields to other work. It rejects if the archive can no longer be read. */
@@ -91,22 +91,22 @@ export class EndsCache {
     this.#kept.delete(job);
     this.#kept.set(job, kept);
     const { columns } = kept;
-    const goesOn = async () => {
+    const isOngoing = async () => {
       await this.#pause();
       return this.#kept.get(job) === kept;
     };
     kept.place.isEnd = false;
     while (!kept.place.isEnd && columns.count < rowsMax) {
       this.#reader.endsAfter(job, kept.place, readAtOnce).each(columns.add);
-      if (!kept.place.isEnd && !(await goesOn())) return false;
+      if (!kept.place.isEnd && !(await isOngoing())) return false;
     }
     for (let at = 0; at < columns.count; at += shownAtOnce) {
-      if (at > 0 && !(await goesOn())) return false;
+      if (at > 0 && !(await isOngoing())) return false;
       columns.each(take, at, Math.min(at + shownAtOnce, columns.count));
     }
     const place = { ...kept.place };
     while (!place.isEnd) {
-      if (!(await goesOn())) return false;
+      if (!(await isOngoing())) return false;
       this.#reader.endsAfter(job, place, readAtOnce, wants).each(take);
     }
     return true;

@@ -101,8 +101,8 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     return { bytes: encodeOutcomes(items), missing, next };
   },
   task: (job, task) => readable().reads.task(job, task),
-  steps: (job, task, after) => readable().store.records.after(job, task, after),
-  steppedTasks: (job) => readable().store.records.tasks(job),
+  steps: (job, task, after) => readable().store.steps.after(job, task, after),
+  steppedTasks: (job) => readable().store.steps.tasks(job),
   neededChildren(jobs) {
     const { store } = withJobsWritten();
     return jobs.filter((job) => isNeeded(store, job));
@@ -155,7 +155,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   },
   async queueActivity(query) {
     const { lists, store } = await withAllJobs();
-    return store.steps.activity(query, lists.countsByQueue());
+    return store.activity.activity(query, lists.countsByQueue());
   },
   async usage() {
     const { lists, store } = await withAllJobs();
@@ -327,7 +327,7 @@ function withJobsWritten(): Database {
   const { store } = readable();
   mustWrite(() => {
     store.jobs.flush();
-    store.steps.flush();
+    store.activity.flush();
   });
   return opened();
 }

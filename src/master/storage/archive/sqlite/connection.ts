@@ -17,7 +17,7 @@ import {
   auditColumn,
   jsonColumns,
   layouts,
-  narrowAnew,
+  narrowAgain,
   narrowLayout,
   narrowTables,
   stepRecords,
@@ -141,7 +141,7 @@ function prepareNarrow(db: DatabaseSyncInstance): void {
   if (!single(db, "SELECT 1 FROM sqlite_schema WHERE name = 'job_rows'")) db.exec(narrowTables);
   const meta = (key: string) => single(db, `SELECT value FROM meta WHERE key = '${key}'`);
   // Old versions move only the watermark.
-  if (meta("narrow_at") !== meta("watermark")) db.exec(narrowAnew);
+  if (meta("narrow_at") !== meta("watermark")) db.exec(narrowAgain);
 }
 
 function initialize(db: DatabaseSyncInstance, journalId: string): void {

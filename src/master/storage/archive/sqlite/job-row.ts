@@ -1,5 +1,5 @@
 // A job's row in the table `job_rows`. For most small jobs it is all that the archive has: what many jobs have in
-// common is stored once (shared-texts.ts), and a short first part and first block are in the row itself.
+// common is stored once (interned-texts.ts), and a short first part and first block are in the row itself.
 
 import { bytesOfJob, type JobFacts } from "../job-json.ts";
 

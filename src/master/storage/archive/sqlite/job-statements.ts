@@ -8,7 +8,7 @@ import { columnCount } from "./job-row.ts";
 
 /** What deleting a job needs to know. Rows come as arrays, because the driver builds those much faster. */
 // oxfmt-ignore
-export type Doomed = [
+export type ExpiredJobRow = [
   number: number, group: number, kind: number | null, state: number, ended: number, bytes: number,
   spilled: number, retired: number, mayBeInvoked?: number,
 ];

@@ -12,13 +12,13 @@ import type { OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
 import { bytesOfOldJob, encodeJob, ownAsRetried, type JobFacts } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
-import type { JobsKnown, KnownJob } from "../timeline/timeline-maker.ts";
+import type { JobsKnown, KnownJob } from "../timeline/timeline-builder.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { hashOfId, JobHashes, spanJobs } from "./job-hashes.ts";
-import { prepareAll, type Doomed } from "./job-statements.ts";
+import { prepareAll, type ExpiredJobRow } from "./job-statements.ts";
 import { newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
 import { OldJobs, type OldRow } from "./old-jobs.ts";
-import { SharedTexts } from "./shared-texts.ts";
+import { InternedTexts } from "./interned-texts.ts";
 import { endStateAt } from "./wire.ts";
 
 export interface JobTablePorts {
@@ -51,8 +51,8 @@ export class JobTable implements JobsKnown {
   readonly #ports: JobTablePorts;
   readonly #statements: ReturnType<typeof prepareAll>;
   readonly #old: OldJobs;
-  readonly #kinds: SharedTexts<GroupsOfKind>;
-  readonly #groups: SharedTexts<Group>;
+  readonly #kinds: InternedTexts<GroupsOfKind>;
+  readonly #groups: InternedTexts<Group>;
   /** The rows that differ from the table. */
   readonly #changed = new Map<number, Row>();
   /** Rows that were written in this commit and in the one before it. Most change again, and need no read then. */
@@ -76,8 +76,8 @@ export class JobTable implements JobsKnown {
     this.#statements = prepareAll(connection);
     this.hashes = new JobHashes(connection);
     this.#old = new OldJobs(connection);
-    this.#kinds = new SharedTexts(connection, "kinds", groupsOfKind);
-    this.#groups = new SharedTexts(connection, "job_groups", (text) => JSON.parse(text) as Group);
+    this.#kinds = new InternedTexts(connection, "kinds", groupsOfKind);
+    this.#groups = new InternedTexts(connection, "job_groups", (text) => JSON.parse(text) as Group);
     this.drop();
   }
 
@@ -153,7 +153,7 @@ export class JobTable implements JobsKnown {
     const row = job > this.#old.highest ? this.#changed.get(job) : this.#change(job);
     if (row) this.#setRetired(row, 1);
     else {
-      const found = this.#statements.unretired.get(job) as Doomed | undefined;
+      const found = this.#statements.unretired.get(job) as ExpiredJobRow | undefined;
       this.#unretiredBytes -= found?.[5] ?? 0;
       this.#forget(job);
       this.#statements.retire.run(job);
@@ -393,7 +393,7 @@ export class JobTable implements JobsKnown {
     const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
     const gone: number[] = [];
     let last: Pruning["after"] | undefined;
-    for (const job of this.#statements.oldest.all(before, ...after, count) as Doomed[]) {
+    for (const job of this.#statements.oldest.all(before, ...after, count) as ExpiredJobRow[]) {
       const [number, , , , ended, , , , mayBeInvoked] = job;
       if (ended >= endedBefore && this.bytes <= bytesMax) break;
       last = [ended, number];
@@ -422,11 +422,13 @@ export class JobTable implements JobsKnown {
     const { from, remove } = this.#statements;
     for (const old of this.#old.from(number, -1)) this.#change(old.number);
     this.flush();
-    remove.run(JSON.stringify((from.all(number) as Doomed[]).map((job) => this.#release(job))));
+    remove.run(
+      JSON.stringify((from.all(number) as ExpiredJobRow[]).map((job) => this.#release(job))),
+    );
   }
 
   /** Takes a job out of everything but the table of jobs. Its rows in other tables are left to `deleted`. */
-  #release([number, group, kindId, state, , bytes, spilled, retired]: Doomed): number {
+  #release([number, group, kindId, state, , bytes, spilled, retired]: ExpiredJobRow): number {
     this.#groups.count(this.#groups.get(group), state, -1);
     this.#dropKind(kindId);
     this.bytes -= bytes;

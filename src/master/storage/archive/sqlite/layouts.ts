@@ -141,7 +141,7 @@ export const narrowLayout = layouts.length + 1;
  * Runs if an old version has written to the archive last. The narrow rows are then out of date, and are made again
  * from the old ones, in slices. `old_from` is the number at which that continues.
  */
-export const narrowAnew = `
+export const narrowAgain = `
   INSERT OR IGNORE INTO deleted SELECT number FROM jobs WHERE retired = 2;
   UPDATE meta SET value = value - (SELECT total(bytes) FROM jobs WHERE retired = 2)
     - (SELECT total(length(text)) FROM kinds) WHERE key = 'bytes';

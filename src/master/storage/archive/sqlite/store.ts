@@ -6,11 +6,11 @@
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { JobTable } from "./job-table.ts";
-import { QueueSteps } from "./queue-steps.ts";
+import { QueueActivityTable } from "./queue-activity-table.ts";
 import { blockAt, inputAt, TaskReads } from "./task-reads.ts";
 import type { AddedBatch, ArchiveEvent, ArchiveExtent, IndexRange } from "../archive.ts";
 import { binOf } from "./bins.ts";
-import { TimelineMaker } from "../timeline/timeline-maker.ts";
+import { TimelineBuilder } from "../timeline/timeline-builder.ts";
 import { TimelineTable } from "./timeline-table.ts";
 import { scanBlock } from "../block-scan.ts";
 import { firstFailure } from "../job-summaries.ts";
@@ -24,29 +24,29 @@ export class ArchiveStore {
   readonly connection: ArchiveConnection;
   readonly jobs: JobTable;
   readonly reads: TaskReads;
-  readonly steps: QueueSteps;
+  readonly activity: QueueActivityTable;
   readonly timeline: TimelineTable;
-  readonly records: StepTable;
+  readonly steps: StepTable;
   readonly facts: FactTables;
   readonly eraser: Eraser;
-  readonly #maker: TimelineMaker;
+  readonly #maker: TimelineBuilder;
   readonly #statements: ReturnType<typeof prepareAll>;
   #added: number;
   #committed: number;
 
   constructor(connection: ArchiveConnection) {
     this.connection = connection;
-    this.steps = new QueueSteps(connection);
+    this.activity = new QueueActivityTable(connection);
     this.jobs = new JobTable(connection, {
       errorOf: (job) => firstFailure(this.reads.failures(job).blocks())?.group ?? null,
-      onState: (queue, state, wall) => this.steps.count(queue, state, wall),
+      onState: (queue, state, wall) => this.activity.count(queue, state, wall),
     });
     this.reads = new TaskReads(connection, (job) => this.jobs.row(job));
     this.timeline = new TimelineTable(connection);
-    this.records = new StepTable(connection);
+    this.steps = new StepTable(connection);
     this.facts = new FactTables(connection, (job) => this.jobs.row(job)?.id);
     this.eraser = new Eraser(connection);
-    this.#maker = new TimelineMaker(this.jobs);
+    this.#maker = new TimelineBuilder(this.jobs);
     this.#maker.recall(this.timeline.memory);
     this.#statements = prepareAll(connection);
     this.#added = this.#committed = this.watermark();
@@ -121,7 +121,7 @@ export class ArchiveStore {
     if (this.idle && this.#added === this.#committed) return;
     this.begin();
     this.jobs.commit();
-    this.steps.flush();
+    this.activity.flush();
     this.#statements.setMeta.run(this.#added, "watermark");
     this.#statements.setMeta.run(this.#added, "narrow_at");
     this.timeline.commit(this.#maker.memory());
@@ -133,7 +133,7 @@ export class ArchiveStore {
     // SQLite ends the transaction by itself on some errors.
     if (this.connection.db.isTransaction) this.connection.db.exec("ROLLBACK");
     this.jobs.drop();
-    this.steps.drop();
+    this.activity.drop();
     this.timeline.drop();
     this.eraser.drop();
     this.#maker.recall(this.timeline.memory);
@@ -167,7 +167,7 @@ export class ArchiveStore {
         return this.jobs.spill(job, attemptBytes + (error?.length ?? 0));
       }
       case "steps":
-        this.records.insert(event, index, wall);
+        this.steps.insert(event, index, wall);
         return this.jobs.spill(event.job, bytesOfRecords(event));
       case "facts":
         this.facts.insert(event, index, wall);
@@ -203,7 +203,7 @@ export class ArchiveStore {
       removeBlocks.run(job, rows),
       removeInputs.run(inputAt(job, 0), inputAt(job + 1, 0), rows),
       removeAttempts.run(job, rows),
-      this.records.remove(job, rows),
+      this.steps.remove(job, rows),
       ...this.facts.remove(job, rows),
     ];
     if (gone.every(({ changes }) => Number(changes) < rows)) forgetDeleted.run(job);

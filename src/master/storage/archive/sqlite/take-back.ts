@@ -21,7 +21,7 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM attempts WHERE ended > ?", to.wall);
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
-  store.steps.takeBack(to.wall);
+  store.activity.takeBack(to.wall);
   run(
     "UPDATE job_rows SET own = json_remove(own, '$.retriedBy') " +
       "WHERE own ->> '$.retriedBy' IN (SELECT id FROM job_rows WHERE number >= ?)",

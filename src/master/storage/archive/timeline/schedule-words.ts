@@ -4,13 +4,13 @@ import type { ScheduleChange, ScheduleNote } from "../../../../core/schedules/sc
 import { whom } from "../../../../protocol/access/whom.ts";
 import type { EventLevel } from "../../../../protocol/event.ts";
 
-interface Words {
+interface EventText {
   readonly text: string;
   readonly level: EventLevel;
   readonly by?: string;
 }
 
-export function scheduleWords(note: ScheduleNote): Words {
+export function scheduleWords(note: ScheduleNote): EventText {
   const subject = `Schedule ${note.name}`;
   if (note.about === "schedule.missed") {
     const times = `from ${timeOf(note.fromWall)} up to but not including ${timeOf(note.wall)}`;

@@ -4,18 +4,18 @@ import type { ServiceNote } from "../../../../core/note.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
 import type { EventLevel } from "../../../../protocol/event.ts";
 
-interface Words {
+interface EventText {
   readonly text: string;
   readonly level: EventLevel;
   readonly by?: string;
 }
 
-export function serviceWords(note: ServiceNote): Words {
+export function serviceWords(note: ServiceNote): EventText {
   const { record, change, audited } = note;
   const by = audited && "by" in change ? change.by : "";
   const text = `Service ${record.name} ${whatHappened(note)}${by && `, requested by ${whom(by)}`}`;
-  const isWorrying = change.kind === "rolledBack" || change.kind === "replacing";
-  const level = change.kind === "failed" ? "bad" : isWorrying ? "warn" : "info";
+  const isWarning = change.kind === "rolledBack" || change.kind === "replacing";
+  const level = change.kind === "failed" ? "bad" : isWarning ? "warn" : "info";
   return { text, level, ...(by && { by }) };
 }
 

@@ -5,9 +5,9 @@ import { subjectOf } from "../../../../protocol/past/troubles.ts";
 import { took } from "../../../../protocol/text.ts";
 import type { TimelineEvent } from "../archive.ts";
 
-type Words = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
+type EventText = Partial<TimelineEvent> & Pick<TimelineEvent, "level" | "text">;
 
-export function troubleWords({ trouble, until }: TroubleNote): Words {
+export function troubleWords({ trouble, until }: TroubleNote): EventText {
   const { name, about, level, text, hint, facts, since } = trouble;
   const subject = subjectOf(name);
   const times = { since: isoOf(since), until: until === null ? null : isoOf(until) };

@@ -1,0 +1,131 @@
+// Tells the leader what the gateway does, and gets its tables. Calls never wait for any of this (P10).
+//
+// One beat is always under way. The leader holds it for a second, or until it has a newer table, and the next
+// beat confirms that table at once. News goes in a beat of its own beside it. Each beat is complete and
+// numbered, so their order does not matter.
+
+import type { Client } from "../client/client.ts";
+import { delay } from "../lib/abort.ts";
+import { asError } from "../lib/as-error.ts";
+import type { Log } from "../lib/log.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { limits } from "../protocol/limits.ts";
+import type { Beat, Table } from "../protocol/services/gateway-views.ts";
+
+export type BeatClient = Pick<Client, "gatewayBeat" | "masters">;
+
+export interface BeatsOptions {
+  readonly id: string;
+  readonly client: BeatClient;
+  readonly log: Log;
+  readonly describe: () => Omit<Beat, "n">;
+  readonly onTable: (table: Table) => void;
+  /** The gateway's token has ended, so it will never get a table again. */
+  readonly onShutOut: (error: SkeinError) => void;
+}
+
+/** The least time between two beats that bring nothing new, in case a master answers at once. */
+const pauseMs = 100;
+/** How often the gateway asks which masters there are, so that it can find the next leader. */
+const mastersMs = 30_000;
+const lastBeatMs = 1_000;
+
+export class Heartbeats {
+  readonly #options: BeatsOptions;
+  readonly #stop = new AbortController();
+  readonly #loop: Promise<void>;
+  #n = 0;
+  #news: Promise<void> | undefined;
+  #hasNews = false;
+  #learning: Promise<unknown> | undefined;
+  #learnedAt = -Infinity;
+  /** The code of the error that was last logged, while beats fail. */
+  #trouble: string | undefined;
+
+  constructor(options: BeatsOptions) {
+    this.#options = options;
+    this.#loop = this.#run();
+  }
+
+  /** Sends a beat now. News that comes meanwhile shares the next one. */
+  hurry(): void {
+    this.#hasNews = true;
+    this.#news ??= this.#tellNews();
+  }
+
+  /** Sends a last beat, so that the leader need not wait for this gateway's confirmations. */
+  async close(): Promise<void> {
+    this.#stop.abort();
+    await Promise.all([this.#loop, this.#news, this.#learning]);
+    // If it is lost, the leader forgets the gateway after a minute.
+    await this.#send(0, AbortSignal.timeout(lastBeatMs)).catch(() => {});
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stop;
+    while (!signal.aborted) {
+      const begin = performance.now();
+      const hasNewTable = await this.#beat(limits.gatewayBeatMs);
+      const leftMs = hasNewTable ? 0 : begin + pauseMs - performance.now();
+      // Only the abort rejects, and it ends the loop.
+      if (leftMs > 0) await delay(leftMs, signal).catch(() => {});
+    }
+  }
+
+  async #tellNews(): Promise<void> {
+    // The balancer is in the middle of a change when it has news.
+    await Promise.resolve();
+    while (this.#hasNews && !this.#stop.signal.aborted) {
+      this.#hasNews = false;
+      if (await this.#beat(0)) this.#hasNews = true;
+    }
+    this.#news = undefined;
+  }
+
+  /** Returns whether a table came that has to be confirmed. */
+  async #beat(waitMs: number): Promise<boolean> {
+    const { signal } = this.#stop;
+    let answer;
+    try {
+      answer = await this.#send(waitMs, signal);
+    } catch (error) {
+      if (!signal.aborted) this.#noteFailure(asError(error));
+      return false;
+    }
+    if (signal.aborted) return false;
+    if (this.#trouble !== undefined) this.#options.log.info("connection to the leader restored");
+    this.#trouble = undefined;
+    this.#learnMasters();
+    const { beat, table } = answer;
+    if (!table) return false;
+    this.#options.onTable(table);
+    return table.journalId !== beat.journalId || table.index > beat.have;
+  }
+
+  async #send(waitMs: number, signal: AbortSignal) {
+    const { client, id, describe } = this.#options;
+    const beat = { ...describe(), n: ++this.#n };
+    // The client repeats the same words, so it may do so only while they are fresh.
+    const retryMs = limits.gatewayBeatMs;
+    const { table } = await client.gatewayBeat(id, beat, { waitMs, retryMs, signal });
+    return { beat, table };
+  }
+
+  #noteFailure(error: Error): void {
+    const known = error instanceof SkeinError ? error : undefined;
+    if (known?.details.ended) return this.#options.onShutOut(known);
+    const trouble = known?.code ?? error.name;
+    if (trouble === this.#trouble) return;
+    this.#trouble = trouble;
+    const fields = { reason: error.message, ...(known && { hint: known.hint }) };
+    this.#options.log.warn("failed to fetch the routing table; retrying", fields);
+  }
+
+  #learnMasters(): void {
+    if (performance.now() - this.#learnedAt < mastersMs) return;
+    this.#learnedAt = performance.now();
+    const options = { retryMs: 0, signal: this.#stop.signal };
+    // The client notes the addresses by itself. After a failure it keeps those that it has.
+    this.#learning = this.#options.client.masters(options).catch(() => {});
+  }
+}

@@ -1,0 +1,116 @@
+// Puts blobs into the store, a few at a time (O15). Those that somebody waits for go first.
+//
+// Nothing is retried from here. replication.ts and scan.ts ask again, and a blob that has failed rests for a while.
+
+import type { LocationIndex } from "./location-index.ts";
+
+/** The backlog leaves most turns free for new results. */
+const atOnce = { awaited: 16, backlog: 4 };
+const restMs = { first: 250, most: 10_000 };
+/** A large blob may fail at its last byte, so it rests longer. */
+const restBytesPerMs = 100_000;
+const forgottenMs = 60_000;
+const trustedMs = 24 * 3_600_000;
+
+interface Failure {
+  readonly error: Error;
+  readonly times: number;
+  readonly until: number;
+}
+
+export class BlobUploader {
+  readonly #locations: LocationIndex;
+  readonly #onEnd: (hash: string) => void;
+  readonly #queues = { awaited: new Set<string>(), backlog: new Set<string>() };
+  readonly #failures = new Map<string, Failure>();
+  readonly #doubted = new Set<string>();
+  #turns = 0;
+
+  constructor(locations: LocationIndex, onEnd: (hash: string) => void) {
+    this.#locations = locations;
+    this.#onEnd = onEnd;
+  }
+
+  /** Somebody waits for the blob. Returns its failure, while it rests after one. */
+  demand(hash: string): Failure | undefined {
+    this.#queues.awaited.add(hash);
+    this.#begin();
+    return this.#resting(hash);
+  }
+
+  get isFailing(): boolean {
+    return this.#failures.size > 0;
+  }
+
+  errorOf(hash: string): Error | undefined {
+    return this.#failures.get(hash)?.error;
+  }
+
+  /** Stores a blob that was scratch data, is older than the store, or has lost its object. */
+  offer(hash: string): void {
+    if (!this.#locations.isDueInStore(hash) || this.#locations.usedCopies(hash) < 2) return;
+    this.#queues.backlog.add(hash);
+    this.#begin();
+  }
+
+  /** Workers read ranges, which have no hash. So the leader checks an object that a worker could not get. */
+  doubt(hash: string): void {
+    if (!this.#locations.isStored(hash) || this.#doubted.has(hash)) return;
+    this.#doubted.add(hash);
+    this.#locations.ports.store?.verify(hash, (isIntact) => {
+      this.#locations.after(isIntact ? trustedMs : 0, () => this.#doubted.delete(hash));
+    });
+  }
+
+  forgetOld(): void {
+    const before = this.#locations.ports.clock.now() - forgottenMs;
+    for (const [hash, { until }] of this.#failures) if (until < before) this.#failures.delete(hash);
+  }
+
+  #resting(hash: string): Failure | undefined {
+    const failure = this.#failures.get(hash);
+    return failure && this.#locations.ports.clock.now() < failure.until ? failure : undefined;
+  }
+
+  #begin(): void {
+    const locations = this.#locations;
+    for (const name of ["awaited", "backlog"] as const) {
+      for (const hash of this.#queues[name]) {
+        if (this.#turns >= atOnce[name]) return;
+        this.#queues[name].delete(hash);
+        if (locations.uploading.has(hash) || this.#resting(hash)) continue;
+        const isDue = locations.isDueInStore(hash) && locations.wanted(hash) > 0;
+        if (isDue && locations.isReachable(hash)) this.#upload(hash);
+      }
+    }
+  }
+
+  #upload(hash: string): void {
+    const locations = this.#locations;
+    const { clock, store, log } = locations.ports;
+    const size = locations.sizeOf(hash) ?? 0;
+    const next = () => {
+      this.#turns--;
+      this.#begin();
+    };
+    this.#turns++;
+    locations.uploading.add(hash);
+    store?.take(hash, size, (error) => {
+      if (locations.isOver) return;
+      locations.uploading.delete(hash);
+      if (error) {
+        if (this.#failures.size === 0)
+          log.warn("blob is waiting for the store", { hash, why: error.message });
+        const times = (this.#failures.get(hash)?.times ?? 0) + 1;
+        const ms = Math.min(restMs.first * 2 ** (times - 1), restMs.most + size / restBytesPerMs);
+        this.#failures.set(hash, { error, times, until: clock.now() + ms });
+        // The turn rests too, or a long backlog would hammer a store that refuses at once.
+        locations.after(Math.min(ms, restMs.most), next);
+      } else {
+        this.#failures.delete(hash);
+        next();
+      }
+      this.#onEnd(hash);
+    });
+  }
+}

@@ -1,0 +1,171 @@
+// Finds a payload wherever it is: on this master, on workers, in the store, in the folder of a stopped worker, or on
+// another master. Only the leader knows the workers' copies, so a standby reads those through the leader.
+
+import { createReadStream } from "node:fs";
+import { addAbortSignal, type Readable } from "node:stream";
+import { json } from "node:stream/consumers";
+import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
+import type { PayloadRange, PayloadRead } from "../../../payloads/payload-store.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { PullOptions } from "../../masters/payloads/payload-pull.ts";
+import { openFromPeer } from "../../masters/peers/peer-http.ts";
+import { download, type Source } from "./download.ts";
+import type { OfflineBlobs } from "./offline-blobs.ts";
+import { listsKnown, type RelayParts } from "./relay-parts.ts";
+import { whereText } from "./words.ts";
+
+const pieceBytes = 256 * 1024;
+
+export class PayloadLocator {
+  readonly #parts: RelayParts;
+  readonly #leftovers: OfflineBlobs;
+
+  constructor(parts: RelayParts, leftovers: OfflineBlobs) {
+    this.#parts = parts;
+    this.#leftovers = leftovers;
+  }
+
+  /** The size of a payload that can be read now. */
+  async size(hash: string, options?: PullOptions): Promise<number | undefined> {
+    const { payloads, copies, blobs, loop } = this.#parts;
+    const onWorkers = () => (blobs.readers(hash).length > 0 ? blobs.sizeOf(hash) : undefined);
+    if (payloads.has(hash) || !blobs.isBlob(hash)) {
+      const size = await copies.size(hash, options);
+      if (size !== undefined) return size;
+    }
+    const stored = this.#parts.store()?.find(hash)?.size;
+    const near = stored ?? onWorkers() ?? (await this.#leftovers.find(hash))?.size;
+    if (near !== undefined) return near;
+    if (!loop.leads) return this.#sizeAtLeader(hash);
+    if (options?.patienceMs !== 0) await listsKnown(this.#parts);
+    // An earlier leader may have taken a copy.
+    const patienceMs = options?.patienceMs ?? limits.suspectAfterMs;
+    return onWorkers() ?? (blobs.isBlob(hash) ? copies.size(hash, { patienceMs }) : undefined);
+  }
+
+  async #sizeAtLeader(hash: string): Promise<number | undefined> {
+    const { token, dialer, leader } = this.#parts;
+    const address = leader();
+    if (address === undefined) return undefined;
+    try {
+      const body = await openFromPeer(address, `/v1/payloads/${hash}/copies`, { token, dialer });
+      // The leader's responses are trusted.
+      return ((await json(body)) as { size: number | null }).size ?? undefined;
+    } catch {
+      // The client is sent to the leader, which says what is wrong.
+      return undefined;
+    }
+  }
+
+  /** For a payload that `size` did not find: the error to answer with, unless no worker can bring it back. */
+  mayReturn(hash: string): SkeinError | undefined {
+    const { blobs, loop } = this.#parts;
+    const use = loop.peek(({ payloads }) => payloads.get(hash));
+    if (use && use.copies === undefined) return undefined;
+    if (!blobs.isReady) return notListedYet();
+    const isAway = blobs.isNeeded(hash) && blobs.whereabouts(hash).workers.length > 0;
+    return isAway ? this.#away(hash) : undefined;
+  }
+
+  #away(hash: string): SkeinError {
+    const { blobs, loop } = this.#parts;
+    if (!loop.leads) return new SkeinError("not_leading", "This master is not the leader.");
+    const where = this.storeFault(hash) ?? whereText(blobs.whereabouts(hash));
+    return new SkeinError("worker_away", `Payload ${hash} is currently unavailable. ${where}`);
+  }
+
+  /** Says why the store does not send a payload that it has, and what to do. */
+  storeFault(hash: string): string | undefined {
+    const store = this.#parts.store();
+    const place = store?.find(hash)?.place;
+    const failure = store?.facts().places.find((one) => one.place === place)?.failure;
+    return failure && `${failure.message} ${failure.todo}`;
+  }
+
+  /** Opens a payload that `size` has found. */
+  async open(
+    blob: BlobId,
+    signal: AbortSignal,
+    range: PayloadRange = { start: 0, end: blob.size },
+  ): Promise<AsyncIterable<Uint8Array> | undefined> {
+    const { hash, size } = blob;
+    const { payloads, blobs, copies } = this.#parts;
+    if (payloads.has(hash) && !blobs.isBlob(hash)) {
+      return until(signal, await copies.read(hash, range));
+    }
+    const sources = () => this.#sources(hash, range.end - range.start === size);
+    const away = () => this.#away(hash);
+    return download(blob, { range, signal, sources, away, patienceMs: limits.heldMs });
+  }
+
+  /** Opens a payload on this master's own disk, for a reader that checks the hash itself. */
+  async openOwn(
+    hash: string,
+    signal: AbortSignal,
+    range?: PayloadRange,
+  ): Promise<AsyncIterable<Uint8Array> | undefined> {
+    return until(signal, await this.#parts.payloads.read(hash, range));
+  }
+
+  #sources(hash: string, isWhole: boolean): Source[] {
+    const { payloads, blobs, client, leader, token, dialer } = this.#parts;
+    const own: Source = {
+      id: "this master",
+      open: async (range) => (await payloads.read(hash, range))?.stream,
+      damaged: () => payloads.verify(hash),
+    };
+    const workers = blobs.readers(hash).map((peer): Source => ({
+      id: peer.id,
+      open: async (range, signal) => (await client()).read(peer, hash, { range, signal }),
+      damaged: () => blobs.damaged(peer.id, hash),
+    }));
+    const viaLeader: Source = {
+      id: "the leader",
+      open: async (range, signal) => {
+        const address = leader();
+        const get = { token, dialer, range, signal, relayed: true };
+        return address === undefined
+          ? undefined
+          : openFromPeer(address, `/v1/payloads/${hash}`, get);
+      },
+    };
+    // A standby asks the leader first, because only the leader can strike out a damaged object.
+    const stored: Source = {
+      id: "the store",
+      open: async (range, signal) => this.#parts.store()?.read(hash, { range, signal }),
+    };
+    const leftover = this.#leftover(hash);
+    if (isWhole) return [own, ...workers, viaLeader, stored, leftover];
+    // A file here may be a link to the very copy that a worker has just refused to send.
+    const checked: Source = {
+      id: own.id,
+      open: async (range, signal) =>
+        (await payloads.verify(hash)) === "intact" ? own.open(range, signal) : undefined,
+    };
+    return workers.length > 0 ? [...workers, checked, stored] : [viaLeader, own, stored, leftover];
+  }
+
+  #leftover(hash: string): Source {
+    let path: string | undefined;
+    return {
+      id: "a stopped worker",
+      open: async ({ start, end }) => {
+        path = (await this.#leftovers.find(hash))?.path;
+        if (path === undefined) return undefined;
+        return createReadStream(path, { start, end: end - 1, highWaterMark: pieceBytes });
+      },
+      damaged: () => this.#leftovers.damaged(path ?? ""),
+    };
+  }
+}
+
+function until(signal: AbortSignal, read: PayloadRead | undefined): Readable | undefined {
+  return read && addAbortSignal(signal, read.stream);
+}
+
+export function notListedYet(): SkeinError {
+  const message =
+    "The leader was just elected, and a worker has not yet reported which data it has.";
+  return new SkeinError("worker_away", message, { retryAfter: 1 });
+}

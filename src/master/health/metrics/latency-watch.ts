@@ -1,0 +1,88 @@
+// Tells from single waits, such as those for appends, whether something has been slow for a while. One long wait, as
+// after a laptop's sleep, and a burst of a few seconds are not enough. A busy machine often waits a little too long,
+// so that must continue for minutes.
+
+import { pastLimits } from "../../../protocol/limits/past.ts";
+
+/** A time in which most seconds were slow. */
+export interface SlowSpell {
+  readonly firstAt: number;
+  lastAt: number;
+  slowLooks: number;
+  fastLooks: number;
+  /** The waits that were over the limit. */
+  count: number;
+  totalMs: number;
+  longestMs: number;
+  /** The number of the other waits. */
+  fastCount: number;
+  hasLasted: boolean;
+}
+
+const slowLooksMin = 5;
+/** Slowness is plain if the slow waits take this many times the limit, or if at most this share of all is fast. */
+const plainFactor = 3;
+const plainFastShare = 0.1;
+
+export class LatencyWatch {
+  readonly #limitMs: number;
+  /** The waits since the last look. */
+  #fast = { count: 0, totalMs: 0 };
+  #slow = { count: 0, totalMs: 0, longestMs: 0 };
+  #spell: SlowSpell | undefined;
+
+  constructor(limitMs: number) {
+    this.#limitMs = limitMs;
+  }
+
+  waited(ms: number): void {
+    const waits = ms <= this.#limitMs ? this.#fast : this.#slow;
+    waits.count++;
+    waits.totalMs += ms;
+    if (ms > this.#limitMs) this.#slow.longestMs = Math.max(this.#slow.longestMs, ms);
+  }
+
+  /**
+   * Call this once a second. The second was slow if most of its waiting was in waits over the limit. `waitingMs` is
+   * the age of a wait that has not ended, and perhaps never will.
+   */
+  look(now: number, waitingMs = 0): void {
+    const [slow, { count: fastCount, totalMs: fastMs }] = [this.#slow, this.#fast];
+    this.#slow = { count: 0, totalMs: 0, longestMs: 0 };
+    this.#fast = { count: 0, totalMs: 0 };
+    // The second in which a spell begins is not counted, because a part of it came before.
+    if (this.#spell) this.#spell.fastCount += fastCount;
+    if (now - (this.#spell?.lastAt ?? now) > pastLimits.troubleAfterMs) this.#spell = undefined;
+    const hangsMs = waitingMs > this.#limitMs ? waitingMs : 0;
+    if (slow.totalMs + hangsMs > fastMs) {
+      const nothing = { slowLooks: 0, fastLooks: 0, count: 0, totalMs: 0, longestMs: 0 };
+      const spell = (this.#spell ??= {
+        firstAt: now,
+        lastAt: now,
+        fastCount: 0,
+        hasLasted: false,
+        ...nothing,
+      });
+      spell.lastAt = now;
+      spell.slowLooks++;
+      spell.count += slow.count;
+      spell.totalMs += slow.totalMs;
+      spell.longestMs = Math.max(spell.longestMs, slow.longestMs, hangsMs);
+      spell.hasLasted ||=
+        spell.slowLooks >= slowLooksMin && now - spell.firstAt >= this.#patienceMs(spell);
+    } else if (this.#spell && fastMs > 0 && ++this.#spell.fastLooks >= this.#spell.slowLooks) {
+      this.#spell = undefined;
+    }
+  }
+
+  /** The spell that is in progress, once it has lasted long enough to matter. */
+  get spell(): Readonly<SlowSpell> | undefined {
+    return this.#spell?.hasLasted ? this.#spell : undefined;
+  }
+
+  #patienceMs({ count, totalMs, fastCount }: SlowSpell): number {
+    const isFarOver = totalMs >= count * this.#limitMs * plainFactor;
+    const isAlways = fastCount <= (count + fastCount) * plainFastShare;
+    return isFarOver || isAlways ? pastLimits.troubleReturnMs : pastLimits.troublePlannedMs;
+  }
+}

@@ -1,0 +1,67 @@
+// Lets the calls of running tasks wait for what an operator can fix: a full disk, or an owner without a token
+// (D12). Such a refusal is not the task's fault, and a task that failed of it would lose its saves.
+//
+// - The refusal stays what it is, and only gains `waits`. So an older client fails as it always has.
+// - A replica does not wait, because the callers of its service would pile up behind it.
+// - Only this master knows who waits. A task asks again within seconds, so a new leader soon knows too.
+
+import { workerOf } from "../../../core/columns.ts";
+import type { State } from "../../../core/state.ts";
+import { isCurrent } from "../../../core/tasks.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import type { PassAttempt } from "../../../protocol/access/token.ts";
+import { asWaiting, waitsRetryMs, type SkeinError } from "../../../protocol/errors.ts";
+import { shortId } from "../../../protocol/text.ts";
+import { asTrouble, bad, type Problem } from "./problem.ts";
+
+interface BlockedTask extends PassAttempt {
+  readonly why: string;
+  readonly at: number;
+}
+
+/** A task that has not asked again after this long has got its answer. */
+const askedAgainMs = 3 * waitsRetryMs;
+
+export class BlockedTasks {
+  readonly #clock: Clock;
+  /** By job and task, the least recent first. */
+  readonly #held = new Map<string, BlockedTask>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Returns the refusal that the bearer of the pass gets. */
+  hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError {
+    if (state.jobs.get(pass.job)?.spec.serves) return error;
+    const key = `${pass.job}/${pass.task}`;
+    this.#held.delete(key);
+    this.#held.set(key, { ...pass, why: `${error.message} ${error.hint}`, at: this.#clock.now() });
+    return asWaiting(error);
+  }
+
+  /** Why a task's call waits, if one does. */
+  reason(state: State, job: number, task: number): string | undefined {
+    const held = this.#held.get(`${job}/${task}`);
+    if (!held || !this.#waits(state, held)) return undefined;
+    return `It is running, but its call to the cluster is blocked. ${held.why}`;
+  }
+
+  problems(state: State): Problem[] {
+    for (const [key, held] of this.#held) if (!this.#waits(state, held)) this.#held.delete(key);
+    const [first] = this.#held.values();
+    const job = first && state.jobs.get(first.job);
+    if (!job) return [];
+    const name = `${shortId(job.id)}/${first.task}`;
+    const more = this.#held.size > 1 ? ` and ${this.#held.size - 1} more` : "";
+    const text = `The cluster is temporarily rejecting calls from task ${name} (${job.spec.task})${more}. ${first.why}`;
+    const problem = bad(text, `skein why ${name}`, `/jobs/${job.id}/${first.task}`);
+    return [asTrouble(problem, { name: "TasksHeld", about: "" })];
+  }
+
+  #waits({ jobs }: State, { job: number, task, attempt, at }: BlockedTask): boolean {
+    const job = jobs.get(number);
+    if (!job || this.#clock.now() - at > askedAgainMs) return false;
+    return isCurrent(job, task, attempt, workerOf(job.tasks, task));
+  }
+}

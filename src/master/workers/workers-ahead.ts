@@ -1,0 +1,61 @@
+// Turns away "strangers": workers that have seen more than the journal contains, because an older copy of the
+// data was restored. Their job numbers may now belong to other jobs, so their attempts and reports are
+// useless.
+//
+// - The journal must first confirm that this master still leads, because a leader that was deposed without
+//   noticing also lacks batches.
+// - A refused worker starts a new incarnation by itself. A worker of an older version cannot, so it gets a
+//   refusal that makes it exit with a message for its operator.
+
+import { containsPosition } from "../../core/masters/elections.ts";
+import { isUnknownToJournal } from "../../core/workers/unheard-of.ts";
+import type { WorkerRegister } from "../../protocol/messages.ts";
+import { ReadGate } from "../deciding/loop/read-gate.ts";
+import type { WorkerSession, SessionsPorts } from "./session-ports.ts";
+
+export class WorkersAhead {
+  readonly #ports: SessionsPorts;
+  readonly #gate: ReadGate;
+
+  constructor(ports: SessionsPorts) {
+    this.#ports = ports;
+    this.#gate = new ReadGate(ports);
+  }
+
+  /** Tells a worker to register. A stranger is refused now, because it may ignore this term as too low. */
+  lead(session: WorkerSession, term: number): void {
+    const { position, term: taken = 0 } = session.hello ?? {};
+    const { loop } = this.#ports;
+    const isKnown = !position || loop.peek((state) => containsPosition(state, position));
+    if (!isKnown || taken > term) return this.#turnAway(session);
+    session.connection.send([{ kind: "lead", term }]);
+  }
+
+  /** Refuses a stranger's registration before any of it is decided. Returns true if it did. */
+  registers(session: WorkerSession, said: WorkerRegister): boolean {
+    const { position } = said;
+    const isAheadOfJournal = this.#ports.loop.peek((state) =>
+      position ? !containsPosition(state, position) : isUnknownToJournal(state, said),
+    );
+    if (isAheadOfJournal) this.#turnAway(session);
+    return isAheadOfJournal;
+  }
+
+  #turnAway(session: WorkerSession): void {
+    const { connection, hello } = session;
+    this.#gate.ready({ strong: true }, (not) => {
+      if (session.phase === "closed") return;
+      // The worker reconnects, and the actual leader decides.
+      if (not) return connection.close("this master cannot confirm that it is the leader");
+      const worker = hello?.id ?? "";
+      const what = "This cluster was restored from an older copy of its data";
+      this.#ports.log.warn(`${what}; resetting a worker that has seen newer data`, { worker });
+      const isOld = hello?.position === undefined;
+      const code = isOld ? "worker_id_in_use" : "older_copy";
+      const rest = isOld ? "restart this worker" : "its work since then is unknown to the cluster";
+      const message = `${what}, and worker ${worker} has seen newer data: ${rest}.`;
+      connection.send([{ kind: "refuse", code, message }]);
+      connection.close(message);
+    });
+  }
+}

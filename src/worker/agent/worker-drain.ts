@@ -1,0 +1,200 @@
+// Drains the worker and decides when it may exit.
+//
+// A drain returns unstarted attempts, and lets the rest finish or hands them over between two steps.
+// The leader can start a drain and cancel it. A drain that the worker starts itself (on a signal) cannot be
+// cancelled. An ailing worker also returns unstarted attempts until it recovers, but it does not exit.
+//
+// Running replicas stay until the leader has started others and cancels them, or until the deadline.
+
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+
+/** The unfinished work that delays an exit. */
+export interface UnfinishedWork {
+  /** Attempts that have not ended. */
+  readonly held: number;
+  /** Some outcomes are not in a numbered report yet. */
+  readonly pending: boolean;
+  /** Reports that no leader has recorded. */
+  readonly unrecorded: number;
+  /** Some unrecorded reports refer to stored results that may exist only here. */
+  readonly keepsResults: boolean;
+  /** The leader has not said yet that the blobs here have enough copies elsewhere. */
+  readonly keepsBlobs: boolean;
+  readonly hasLeader: boolean;
+  readonly hasReplicas: boolean;
+  /** A slot has yet to say what became of a suspended function. */
+  readonly owesFollowUps: boolean;
+}
+
+export interface LeavingOptions {
+  readonly clock: Clock;
+  readonly leftovers: () => UnfinishedWork;
+  /** Starts or stops returning unstarted attempts. */
+  readonly giveBack: (on: boolean) => void;
+  /** Starts or stops ending attempts between two steps. */
+  readonly handOver: (on: boolean) => void;
+  /** Cancels the running attempts. */
+  readonly kill: () => void;
+  /** Cancels the running replicas. */
+  readonly stopReplicas: () => void;
+  readonly end: (reason: string) => void;
+}
+
+export interface DrainRequest {
+  readonly exit: boolean;
+  /** The worker started this drain, not the leader. */
+  readonly own: boolean;
+  /** Running attempts are killed after this time. 0 means never. */
+  readonly deadlineMs: number;
+  readonly reason: string;
+}
+
+/** How long a leaving worker waits for a leader to record its last reports. */
+const leaveMs = 5_000;
+/** How many times it waits that long while a leader is connected. */
+const waitsMax = 6;
+/** A slot answers at once unless a task blocks it. Without its answer, the leader wakes the suspended tasks later. */
+const followUpsMs = 3_000;
+
+export class WorkerDrain {
+  readonly #o: LeavingOptions;
+  #wish: DrainRequest | undefined;
+  #deadline: CancelTimer | undefined;
+  #until = 0;
+  #waiting: CancelTimer | undefined;
+  #alone: CancelTimer | undefined;
+  #followUpTimer: CancelTimer | undefined;
+  #waits = 0;
+  #ended = false;
+  #ails = false;
+  #isOverdue = false;
+
+  constructor(options: LeavingOptions) {
+    this.#o = options;
+  }
+
+  get draining(): boolean {
+    return this.#wish !== undefined;
+  }
+
+  /** Whether the worker has stopped accepting and starting attempts. */
+  get rests(): boolean {
+    return this.draining || this.#ails;
+  }
+
+  /** Sets whether the worker is unable to start slots. */
+  ails(on: boolean): void {
+    this.#ails = on;
+    this.#o.giveBack(this.rests);
+  }
+
+  /** The worker's own drain with its remaining time, as reported to the leader. */
+  get own(): { readonly deadlineMs: number } | undefined {
+    if (this.#wish?.own !== true) return undefined;
+    return { deadlineMs: this.timeLeftMs ?? 0 };
+  }
+
+  /** Undefined without a drain or a deadline. */
+  get timeLeftMs(): number | undefined {
+    if (!this.#wish || !this.#deadline) return undefined;
+    return Math.max(1, Math.ceil(this.#until - this.#o.clock.now()));
+  }
+
+  begin(wish: DrainRequest): void {
+    const own = this.#wish?.own === true ? this.#wish : undefined;
+    // The leader repeats a cordon at each registration, which must not lift the deadline of a shutdown.
+    if (own && !wish.exit && wish.deadlineMs === 0) return;
+    this.#wish = own ? { ...wish, exit: true, own: true, reason: own.reason } : wish;
+    this.#deadline?.();
+    const { clock } = this.#o;
+    this.#isOverdue = false;
+    this.#until = clock.now() + wish.deadlineMs;
+    this.#deadline =
+      wish.deadlineMs > 0 ? clock.after(wish.deadlineMs, () => this.#expire()) : undefined;
+    this.#o.giveBack(true);
+    // A cordon only keeps new work away.
+    this.#o.handOver(this.#wish.exit || wish.deadlineMs > 0);
+    if (this.#o.leftovers().owesFollowUps)
+      this.#followUpTimer ??= clock.after(followUpsMs, () => this.#stopAwaitingFollowUps());
+  }
+
+  #stopAwaitingFollowUps(): void {
+    this.#followUpTimer = undefined;
+    this.check();
+  }
+
+  #expire(): void {
+    this.#isOverdue = true;
+    this.#o.kill();
+    this.check();
+  }
+
+  /** Cancels a drain that the leader started. */
+  off(): void {
+    if (this.#wish?.own === true) return;
+    this.#wish = undefined;
+    this.#deadline?.();
+    this.#o.giveBack(this.#ails);
+    this.#o.handOver(false);
+  }
+
+  /** Exits if nothing is left. Call this whenever an attempt ends or a report is recorded. */
+  check(): void {
+    if (this.#wish?.own === true) this.#watchLeader();
+    if (!this.#done) return;
+    if (this.#o.leftovers().unrecorded === 0) return this.end();
+    this.#waiting ??= this.#o.clock.after(leaveMs, () => {
+      this.#waiting = undefined;
+      if (!this.#done) return;
+      if (this.#mayWait) this.check();
+      else this.end();
+    });
+  }
+
+  /** A replica never ends by itself, so without a leader to cancel it the worker would never exit. */
+  #watchLeader(): void {
+    const { hasLeader, hasReplicas } = this.#o.leftovers();
+    if (hasReplicas && !hasLeader && !this.#ended) {
+      this.#alone ??= this.#o.clock.after(limits.replicasAloneMs, () => this.#o.stopReplicas());
+      return;
+    }
+    this.#alone?.();
+    this.#alone = undefined;
+  }
+
+  /** A connected leader will record the reports. Without one, the spool keeps them. */
+  get #mayWait(): boolean {
+    const { hasLeader, keepsResults } = this.#o.leftovers();
+    // If this machine is removed, its stored results are lost and the tasks must run again. So wait for them
+    // until the drain's deadline, as for running attempts.
+    if (keepsResults && this.#isInTime) return true;
+    return hasLeader && ++this.#waits < waitsMax;
+  }
+
+  get #isInTime(): boolean {
+    return this.#deadline === undefined || this.#o.clock.now() < this.#until;
+  }
+
+  get #done(): boolean {
+    if (this.#wish?.exit !== true || this.#ended) return false;
+    const { held, pending, keepsBlobs, owesFollowUps } = this.#o.leftovers();
+    if (owesFollowUps && this.#followUpTimer) return false;
+    // After a signal the worker does not wait for copies, because each blob has another one (B11).
+    if (keepsBlobs && !this.#wish.own && !this.#isOverdue) return false;
+    return held === 0 && !pending;
+  }
+
+  /** Exits now, even if work is left. */
+  end(): void {
+    if (this.#ended) return;
+    this.#ended = true;
+    this.#deadline?.();
+    this.#waiting?.();
+    this.#alone?.();
+    this.#followUpTimer?.();
+    const { unrecorded } = this.#o.leftovers();
+    const left = unrecorded === 0 ? "" : `; ${unrecorded} reports remain in the spool`;
+    this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);
+  }
+}

@@ -1,0 +1,79 @@
+// Detects that earlier tasks have left too little memory in a slot for the next one. The slot is then
+// replaced between tasks, so no task fails because of another's leak.
+//
+// Only memory that survives garbage collection counts. A collection pauses the process, so it is forced only
+// above the threshold, and again only after substantial growth. Memory kept by the first task is assumed to
+// be shared (a model or a cache), and the threshold then applies to the remainder.
+
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { limits } from "../../../protocol/limits.ts";
+
+/** Garbage is collected again when the process has grown by this share of the limit. */
+const growthShare = 1 / 8;
+/** The limit applies to resident memory. This share of it is left for pages that hold nothing that is kept. */
+const spareShare = 1 / 16;
+
+/** The process's resident bytes, and the bytes still in use after a collection. */
+export interface Memory {
+  resident(): number;
+  kept(): number;
+}
+
+export class MemoryHeadroom {
+  readonly #limit: number;
+  readonly #memory: Memory;
+  #line: number;
+  #collectAt: number;
+  #isFirst = true;
+
+  constructor(limit: number, memory: Memory = processMemory) {
+    this.#limit = limit;
+    this.#memory = memory;
+    this.#line = limit * limits.leftBehindShare;
+    this.#collectAt = this.#line;
+  }
+
+  /** Call this between tasks. */
+  isUsedUp(): boolean {
+    const isFirst = this.#isFirst;
+    this.#isFirst = false;
+    if (this.#memory.resident() <= this.#collectAt) return false;
+    const kept = this.#memory.kept();
+    if (isFirst && kept > this.#line) {
+      const remainder = Math.max(0, this.#limit * (1 - spareShare) - kept);
+      this.#line = kept + remainder * limits.leftBehindShare;
+    }
+    const resident = this.#memory.resident();
+    const left = this.#limit - resident;
+    const usual = this.#limit * growthShare;
+    // Near the limit, the usual step would pass it before the next look. Beyond it, it is only the heap's limit.
+    const step = left > 0 ? Math.min(usual, left / 4) : usual;
+    this.#collectAt = Math.max(this.#line, resident + step);
+    return kept > this.#line;
+  }
+}
+
+const processMemory: Memory = {
+  resident: () => process.memoryUsage.rss(),
+  kept: () => {
+    const before = getHeapStatistics();
+    // Native memory is in neither V8 figure. Measure it first, because V8 releases pages with a delay.
+    const native = process.memoryUsage.rss() - before.total_physical_size - before.external_memory;
+    collectGarbage();
+    const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
+    return Math.max(0, native) + heap + buffers;
+  },
+};
+
+let collect: (() => void) | undefined;
+
+export function collectGarbage(): void {
+  if (!collect) {
+    // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
+    setFlagsFromString("--expose-gc");
+    collect = runInNewContext("gc") as () => void;
+    setFlagsFromString("--no-expose-gc");
+  }
+  collect();
+}

@@ -1,0 +1,67 @@
+// Decides whether an attempt may suspend at once, or must first wait for the read that an earlier suspension has
+// cut off (Q11). Only a task that was woken for such a read ever waits.
+
+import type { NumberedRecord, StepLog } from "./step-log.ts";
+import type { Call } from "./step-work.ts";
+
+/** After this many wakes without a named call, only a quiet minute ends the attempt. So no task is woken forever. */
+const blindWakesMax = 3;
+/** The same holds after this many unconfirmed suspensions in a row. */
+const unconfirmedMax = 2;
+
+export class SuspensionDelay {
+  readonly #log: StepLog;
+  readonly #hasReached: (name: string) => boolean;
+  /** What the attempt waits for before it suspends: a quiet minute, a call after a read, or nothing. */
+  #until: "quiet" | "call" | "none" | undefined;
+  #lateCalls: readonly NumberedRecord[] = [];
+  #hasWaited = false;
+
+  constructor(log: StepLog, hasReached: (name: string) => boolean) {
+    this.#log = log;
+    this.#hasReached = hasReached;
+  }
+
+  /** The late calls that the function has not made again. */
+  get lateNames(): string[] {
+    this.#load();
+    const isAwaited = ({ name, n }: NumberedRecord) =>
+      !this.#hasReached(name) && (this.#log.find("skipped missed", name)?.n ?? 0) < n;
+    return this.#lateCalls.filter(isAwaited).map(({ name }) => name);
+  }
+
+  /** Call this when the attempt would otherwise suspend. */
+  mustWait(): boolean {
+    this.#hasWaited = true;
+    return this.lateNames.length > 0 || this.#until !== "none";
+  }
+
+  /** Call this when a call follows a read. Unless it only repeats an old call, that read is the one that was cut off. */
+  readEnded(isNewCall: boolean): void {
+    this.#load();
+    if (this.#until === "call" && (isNewCall || this.#hasWaited)) this.#until = "none";
+  }
+
+  #load(): void {
+    if (this.#until !== undefined) return;
+    const records = this.#log.records.slice(0, this.#log.inherited);
+    const wakes = records.filter(({ type }) => type === "woken");
+    this.#lateCalls = wakes.filter(({ name }) => name !== "");
+    const latest = records.slice(records.findLastIndex(({ type }) => type !== "woken") + 1);
+    const isBlind = ({ name, value }: NumberedRecord) => name === "" && value === "late";
+    const unconfirmed = latest.filter(({ value }) => value === "unconfirmed").length;
+    if (unconfirmed >= unconfirmedMax) this.#until = "quiet";
+    else if (!latest.some(isBlind)) this.#until = "none";
+    else this.#until = wakes.filter(isBlind).length >= blindWakesMax ? "quiet" : "call";
+  }
+}
+
+/**
+ * Whether the function seems to do nothing but wait for these calls, of which none will end soon. After a race it
+ * may be busy with other work, which a suspension would repeat. `settled` counts the calls that have had their outcome.
+ */
+export function isBlocked(calls: readonly Call[], settled: number): boolean {
+  const awaited = calls.filter(({ settledBefore }) => settledBefore === settled);
+  if (awaited.some(({ child }) => child === "heldUp")) return true;
+  return awaited.length > 0 && !calls.some(({ child }) => child === "quick");
+}
