@@ -69,7 +69,7 @@ test.skipIf(!existsSync("/dev/full"))("output into a full disk is an error that 
   });
   closeSync(full);
   expect(ran.status).toBe(exitCodes.limit);
-  expect(ran.stderr).toMatch(/^error: stdout: no space is left on the disk\.\n/);
+  expect(ran.stderr).toMatch(/^error: stdout: no space left on device\.\n/);
 });
 
 describe("a bundled command", () => {

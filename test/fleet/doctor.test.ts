@@ -56,10 +56,10 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
     // From Node 22 on, the keys of the TLS handshake may themselves fill a packet.
     const causeIn = (found: typeof out) => found["large packets"] ?? found["masters"];
     expect(causeIn(out)).toMatch(
-      /^bad.*(1 KB arrives, but 64 KB to https|large packets are being dropped).*mtu 1280/,
+      /^bad.*(1 KB gets through, but 64 KB to https|large packets are being dropped).*mtu 1280/,
     );
     expect(causeIn(back)).toMatch(
-      /^bad.*(1 KB arrives, but 64 KB from https|large packets are being dropped).*mtu 1280/,
+      /^bad.*(1 KB gets through, but 64 KB from https|large packets are being dropped).*mtu 1280/,
     );
 
     // A veth pair passes several packets as one, which the filter would take for a large one.

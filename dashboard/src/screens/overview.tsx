@@ -245,7 +245,7 @@ function FirstSteps() {
     {
       title: "Run something",
       text: "skein run -- sh -c 'echo hi; sleep 2'",
-      why: "One task; its output comes to your terminal.",
+      why: "One task, with its output streamed to your terminal.",
     },
     {
       title: "Run it many times",

@@ -11,7 +11,7 @@ export function AddMachine() {
   return (
     <p className="dim">
       {mayOperate ? "To add a machine, run" : "To add a machine, ask an operator to run"}{" "}
-      <Command text="skein invite" /> and paste the lines that it prints on the new machine.
+      <Command text="skein invite" /> and paste its output on the new machine.
     </p>
   );
 }

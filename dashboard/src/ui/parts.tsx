@@ -86,7 +86,7 @@ export function Id({ id, what }: { readonly id: string; readonly what: string })
   return (
     <span className="id">
       <code title={id}>{shortId(id)}</code>
-      <Copy text={id} label={`Copy the id of this ${what}`} />
+      <Copy text={id} label={`Copy the ${what} id`} />
     </span>
   );
 }

@@ -117,7 +117,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
       cli.say(`  The backup is incomplete. It is missing ${gapsText(made.gaps)}.`);
       cli.say("  An older backup may contain that data. Keep the old workers' disks too.");
     }
-    cli.say(`  Its journal is ${journalId}. Start new workers: the old ones will be rejected.`);
+    cli.say(`  Its journal id is ${journalId}. Start new workers: the old ones will be rejected.`);
     const ended = (from.leftOut ?? 0) + (made.gaps ? 0 : (from.missing ?? 0));
     if (ended > 0) cli.say(`  The backup is missing ${plural(ended, "blob")} of finished jobs.`);
     if (made.droppedTokens) {

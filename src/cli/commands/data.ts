@@ -210,6 +210,6 @@ function freedText({ job, payloads, bytes: size, shared }: FreedView): string {
   const freed = `The stored inputs and results of job ${id}${size > 0 ? ` (${sizeText(size)})` : ""} were freed`;
   if (shared === 0) return `${freed}.`;
   if (payloads === 0)
-    return `No space was freed: all data of job ${id} is used by named values or other jobs.`;
+    return `No space was freed: all of job ${id}'s data is used by named values or other jobs.`;
   return `${freed}, except ${count(shared)} still used by a named value or another job.`;
 }

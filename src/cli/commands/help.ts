@@ -29,7 +29,7 @@ export function defineHelp(help: Command, cli: Cli): void {
         if (!child) {
           throw usageError(
             `No help topic named "${words.join(" ")}".`,
-            `Topics: ${Object.keys(topics).join(", ")}, and every command of \`skein --help\`.`,
+            `Topics: ${Object.keys(topics).join(", ")}, and any command in \`skein --help\`.`,
           );
         }
         command = child;

@@ -124,7 +124,7 @@ export function defineSend(send: Command, cli: Cli): void {
       const [job, event] = [shortId(id), JSON.stringify(name)];
       const said = {
         accepted: `${ok} Job ${job} received the event ${event}.`,
-        duplicate: `${warn} Job ${job} already received the event ${event}, and keeps the first value.`,
+        duplicate: `${warn} Job ${job} already received the event ${event}; the first value is kept.`,
         late: `${warn} The event ${event} arrived too late: the wait has timed out, or job ${job} has finished.`,
       };
       cli.sayNext(said[outcome], ["see", `skein job get ${job}`]);

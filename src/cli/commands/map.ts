@@ -69,7 +69,7 @@ export function defineMap(map: Command, cli: Cli): void {
     )
     .option("--rows <file>", "each row of a CSV, TSV, JSON or NDJSON file; - for stdin", collected)
     .option("--text", "read lines as plain text, not JSON")
-    .option("-0, --null", "inputs end with a NUL byte, as from find -print0")
+    .option("-0, --null", "inputs are NUL-terminated, as with find -print0")
     .option("--encoding <name>", "input encoding, if not UTF-8 or UTF-16")
     .option("--separator <mark>", "cell separator for --rows (default: detected)")
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")

@@ -150,7 +150,7 @@ function defineSet(set: Command, cli: Cli): void {
           .option("--running-max <n>", "maximum running tasks; 0 means no limit", wholeNumber(0))
           .option(
             "--queued-max <n>",
-            "maximum waiting tasks; further submits get HTTP 429",
+            "maximum waiting tasks; further submissions get HTTP 429",
             wholeNumber(0),
           )
           .option("--rate <n/time>", "rate limit for starts, evenly spaced: 100/1m, or none")

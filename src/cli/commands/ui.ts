@@ -23,7 +23,7 @@ export function defineUi(ui: Command, cli: Cli): void {
     .option("--no-open", "do not open a browser")
     .option(
       "--port <n>",
-      "port of the tunnel on 127.0.0.1 (default: a free one)",
+      "tunnel port on 127.0.0.1 (default: a free one)",
       wholeNumber(1, 65_535),
     )
     .action((options: UiOptions) => runUi(options, cli));

@@ -423,7 +423,7 @@ class Up {
   async #allDead(): Promise<undefined> {
     await Promise.all(this.#cluster.children.map(({ exited }) => exited));
     if (this.#ending.signal.aborted) return;
-    this.#cli.say("All processes of the cluster have exited.");
+    this.#cli.say("All cluster processes have exited.");
     throw new Quit(exitCodes.failed);
   }
 

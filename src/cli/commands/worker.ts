@@ -274,7 +274,7 @@ async function waitDrained(
   if (left > 0) {
     const message = `Worker ${now.id} is ${now.state}, but it still had ${plural(left, "blob")} to copy.`;
     throw new SkeinError("wait_expired", message, {
-      hint: "Keep its disk until `skein status` shows no blob without a copy.",
+      hint: "Keep its disk until `skein status` shows that every blob has a copy.",
     });
   }
   // Somebody may have undone the drain. A cordon causes no copying.

@@ -20,8 +20,8 @@ export interface AppFlags {
 export function appOptions(command: Command): Command {
   return command
     .option("--app <file>", "load this module as an app, and run its exported tasks by name")
-    .option("--app-dir <dir>", "working directory of the app (default: the current one)")
-    .option("--app-version <name>", "version of the app (default: a hash of its files)")
+    .option("--app-dir <dir>", "app's working directory (default: the current one)")
+    .option("--app-version <name>", "app version (default: a hash of its files)")
     .option("--import <module>", "import this before the app; may be repeated", collected)
     .option(
       "--env-file <file>",

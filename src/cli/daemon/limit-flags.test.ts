@@ -21,6 +21,6 @@ test("a worker advertises a host, with or without a port", async () => {
 });
 
 test("a rate in bits is refused, because it would be read as eight times as much", () => {
-  expect(() => limitWords({ dataRate: "100Mb/s" })).toThrow("looks like bits");
+  expect(() => limitWords({ dataRate: "100Mb/s" })).toThrow("in bits, not bytes");
   expect(limitWords({ dataRate: "100MBps" })).toEqual(["--data-rate", "100MBps"]);
 });

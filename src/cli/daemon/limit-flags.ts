@@ -43,7 +43,7 @@ export function dataLimitsOf({
 }: LimitFlags): Pick<WorkerOptions, "dataBytesMax" | "dataBytesPerSecond"> {
   if (dataRate !== undefined && /(?:[KMG]b|bits?)(?:\/s|ps)?$/.test(dataRate)) {
     const hint = "Specify bytes per second: one gigabit is 125MB.";
-    throw usageError(`--data-rate: ${dataRate} looks like bits.`, hint);
+    throw usageError(`--data-rate: ${dataRate} appears to be in bits, not bytes.`, hint);
   }
   const rate = bytesOf(dataRate?.replace(/(?:\/s|\/sec|(?<=B)ps)$/, ""), "--data-rate");
   if (rate !== undefined && rate < rateMin) {

@@ -9,7 +9,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { makeLog } from "./daemon.ts";
 
 export const keepFolder =
-  "Start with this data directory, and keep all disks until `skein status` reports that the cluster can lose them.";
+  "Start with this data directory, and keep all disks until `skein status` reports that the cluster can tolerate losing them.";
 
 const progressAfter: Readonly<Record<MoveStep, string>> = {
   checked: "taking a snapshot",

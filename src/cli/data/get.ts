@@ -45,7 +45,7 @@ export async function getData(
   const isJob = named !== undefined && named.task === undefined && path !== "-";
   if (options.follow && !isJob)
     throw usageError(
-      "--follow saves the files of an entire job in a directory.",
+      "--follow saves an entire job's files to a directory.",
       "Omit it, or run: skein data get JOB DIR -f",
     );
   const client = await cli.client(options);

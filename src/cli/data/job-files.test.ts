@@ -35,7 +35,7 @@ test("a name that leaves the folder, or a file that is gone, costs only its own 
   await files.save("4f2a", { follow: true, signal: io.signal });
   files.conclude("4f2a", { isQuiet: true });
   expect(readdirSync(at(), { recursive: true })).toEqual(["out", "out/good"]);
-  expect(io.text.stderr).toMatch(/gone is no longer stored.*Files of 5 tasks are missing/s);
+  expect(io.text.stderr).toMatch(/gone is no longer stored.*Files from 5 tasks are missing/s);
   expect(io.text.stderr).not.toContain("damaged");
   expect(cli.exitCode).toBe(1);
 });

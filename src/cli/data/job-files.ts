@@ -101,12 +101,12 @@ export class JobFiles {
     if (!isQuiet && this.#kept > 0)
       cli.say(`${plural(this.#kept, "file was", "files were")} already present.`);
     if (this.#moved > 0) {
-      const text = `${fail} ${plural(this.#moved, "file")} went to task-N/ because of a name conflict.`;
+      const text = `${fail} ${plural(this.#moved, "file")} saved to task-N/ because of a name conflict.`;
       const [, command] = this.step(job, join(this.#folder, "{#}"));
       cli.sayNext(text, ["one directory per task", command]);
     }
     if (this.#unsaved > 0)
-      cli.sayNext(`${fail} Files of ${plural(this.#unsaved, "task")} are missing.`, this.step(job));
+      cli.sayNext(`${fail} Files from ${plural(this.#unsaved, "task")} are missing.`, this.step(job));
     if (this.#moved + this.#unsaved > 0) cli.exitCode = exitCodes.failed;
   }
 
@@ -133,7 +133,7 @@ export class JobFiles {
         files.share((wanted, content) => {
           const got = claims.claim(task, wanted, content);
           if (got.name !== wanted && ++this.#moved <= namedMax)
-            this.#cli.say(`${quoted(wanted)} of task ${name} is saved as ${quoted(got.name)}.`);
+            this.#cli.say(`${quoted(wanted)} from task ${name} was saved as ${quoted(got.name)}.`);
           return got;
         });
       }
@@ -164,7 +164,7 @@ export class JobFiles {
     if (!isOfTask) throw error;
     if (++this.#unsaved > namedMax) return;
     const hint = error instanceof SkeinError ? ` ${error.hint}` : "";
-    this.#cli.say(oneLine(`Not all files of task ${task} were saved: ${error.message}${hint}`));
+    this.#cli.say(oneLine(`Not all files from task ${task} were saved: ${error.message}${hint}`));
   }
 
   #progress(file: FileRef, bytes: number): void {

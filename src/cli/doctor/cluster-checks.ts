@@ -75,7 +75,7 @@ export function checkVersions({ own, cluster, masters, workers }: Versions): Fin
     const todo = `Install Skein ${cluster.version} here (see docs/fleet.md), or upgrade the cluster.`;
     return bad("versions", what, "The protocols are incompatible.", todo);
   }
-  const all = new Map<string, string[]>([[own.version, ["this program"]]]);
+  const all = new Map<string, string[]>([[own.version, ["this client"]]]);
   const add = (version: string, who: string) =>
     all.set(version, [...(all.get(version) ?? []), who]);
   for (const { id, version } of masters) if (version !== null) add(version, `master ${id}`);

@@ -35,7 +35,7 @@ export function checkCoverage(
     return warn(
       `${name}'s reach`,
       `${duration(coveredMs)} instead of ${days}`,
-      `The ${name} of ${status.master.id} has filled its ${sizeText(bytesMax)}, so its oldest part is deleted early. ${loss}`,
+      `The ${name} of ${status.master.id} has filled its ${sizeText(bytesMax)}, so its oldest entries are deleted early. ${loss}`,
       `If you need ${days} at this load, start each master with about \`--${name} ${neededGiB}GiB\`. Its disk needs that much space.`,
     );
   });

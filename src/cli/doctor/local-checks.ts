@@ -189,7 +189,7 @@ export function checkNames(lookups: readonly Lookup[]): Finding {
   if (lost.length > 0) {
     return bad(
       "names",
-      `no address for ${lost.join(", ")}`,
+      `cannot resolve ${lost.join(", ")}`,
       "A host whose name does not resolve cannot be reached.",
       "Correct the name in --url or SKEIN_URL, /etc/hosts, or the name server.",
     );
@@ -199,7 +199,7 @@ export function checkNames(lookups: readonly Lookup[]): Finding {
   if (strange !== undefined) {
     const why = "Masters listen on loopback and reject other hosts.";
     const todo = "Map localhost to 127.0.0.1 and ::1 in /etc/hosts.";
-    return bad("names", `localhost is ${strange}`, why, todo);
+    return bad("names", `localhost resolves to ${strange}`, why, todo);
   }
   return ok("names", `${lookups.map(({ name }) => name).join(", ")} resolve`);
 }
@@ -213,7 +213,7 @@ export function checkPort(port: number, owner: "nobody" | "skein" | "another"): 
   if (owner === "nobody") return ok("port", `${port} is free`);
   if (owner === "skein") return ok("port", `a master is listening on ${port}`);
   const why = "`skein up` uses that port by default.";
-  return warn("port", `another program is listening on ${port}`, why, "skein up --port 0");
+  return warn("port", `another process is listening on ${port}`, why, "skein up --port 0");
 }
 
 export function checkLoopback(trouble: string | undefined): Finding {

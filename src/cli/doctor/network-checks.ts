@@ -63,12 +63,12 @@ export function checkPackets(all: readonly Carried[]): Finding {
   const check = "large packets";
   if (all.length === 0) return unknown(check, "no master accepted the probe");
   const failed = all.find(({ out, back }) => !out || !back);
-  if (!failed) return ok(check, "64 KB arrive in both directions");
+  if (!failed) return ok(check, "64 KB gets through in both directions");
   const { address, small, out, back } = failed;
   const way = out ? "from" : back ? "to" : "to and from";
   return bad(
     check,
-    `${small ? "1 KB arrives" : "a short request arrives"}, but 64 KB ${way} ${address} do not`,
+    `${small ? "1 KB gets through" : "a short request gets through"}, but 64 KB ${way} ${address} does not`,
     "A link along the path, often a VPN, has a smaller MTU and silently drops large packets. " +
       "Workers connect, but inputs, results and logs hang.",
     lowerMtu,

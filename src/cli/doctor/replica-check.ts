@@ -17,7 +17,7 @@ export async function examineReplicas(
   const list = leader && (await client.services({ signal, strong: true }).catch(() => undefined));
   if (!list) return [unknown(check, "only the leader knows the replicas' addresses")];
   const [first, ...rest] = list.items.flatMap((service) => exposureOf(service) ?? []);
-  if (!first) return [ok(check, "no worker reports a replica beyond loopback")];
+  if (!first) return [ok(check, "no worker reports a replica on a non-loopback address")];
   const why = [first.why, ...rest.map(({ what }) => what)].join("\n");
   return [warn(check, first.what, why, first.todo)];
 }

@@ -63,7 +63,7 @@ export function checkArchive({
     check: "archive",
     what: `${plural(behind, "batch", "batches")} behind`,
     why: "Finished jobs cannot be evicted from memory, and the journal cannot be trimmed, until the archive catches up.",
-    todo: "Check the speed of the data directory's disk, and the leader's log.",
+    todo: "Check the leader's log and the data directory's disk performance.",
   });
 }
 

@@ -34,6 +34,6 @@ function checkTzdata(masters: Masters, schedules: Schedules, now: number): Findi
   );
   if (zones.size === 0) return ok("time zones", `${what}, but no schedule has a time zone`);
   const used = [...zones].slice(0, 5).join(", ");
-  const why = `Schedules use the time zone data of the leader's Node. If a zone's rules have changed, its runs are an hour off. Zones in use: ${used}.`;
+  const why = `Schedules use the time zone data from the leader's Node runtime. If a zone's rules have changed, its runs are an hour off. Zones in use: ${used}.`;
   return warn("time zones", what, why, "Run every master on the same, current release of Node.");
 }

@@ -62,7 +62,7 @@ export function checkStore(
   if (database && masters.standingBy.length === 0 && (archive.bytes ?? 0) >= largeArchiveBytes) {
     const what = `one master, with an archive of ${sizeText(archive.bytes ?? 0)}`;
     const why =
-      "A new master on an empty disk first downloads the archive, and no task starts for minutes.";
+      "A new master on an empty disk must download the archive first, so no task starts for several minutes.";
     findings.push(warn("restart time", what, why, "Start a second master with the same URL."));
   }
   return findings;
@@ -99,7 +99,7 @@ function checkDatabase({
       : unknown(
           "database standby",
           "no synchronous standby is visible",
-          "A failover of the database may lose acknowledged work. Add a synchronous standby, unless your provider replicates the storage itself.",
+          "A database failover may lose acknowledged work. Add a synchronous standby, unless your provider replicates the storage itself.",
         ),
   ];
 }

@@ -99,7 +99,7 @@ export function readJson(
     if (isWhole(digits)) return isExactly(value, digits) ? value : BigInt(digits);
     if (!isRounded(digits)) return value;
     const shown = digits.length > 40 ? `${digits.slice(0, 40)}…` : digits;
-    const hint = "To keep its digits, put it in quotes.";
+    const hint = "To preserve its precision, put it in quotes.";
     if (value === 0 || Math.abs(value) >= 1e15) {
       const message = `${where()}: a JavaScript number cannot represent ${shown}.`;
       throw new SkeinError("bad_line", message, { hint });

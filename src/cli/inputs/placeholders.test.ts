@@ -70,7 +70,7 @@ test("a key that only the first row lacks is refused as well, however late it ap
     'Input 1 has no "b"',
   );
   const long = { a: "x".repeat(5 * 2 ** 20) };
-  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow('Input 2 has "b"');
+  await expect(ran(["rm", "{b}"], [long, { b: 3 }])).rejects.toThrow('Input 2 has the key "b"');
 });
 
 test("a number means the same column in rows that order their keys differently", async () => {

@@ -103,7 +103,7 @@ async function* checked(items: AsyncIterable<unknown>, unknown: readonly string[
     if (late === undefined) yield item;
     else
       throw usageError(
-        `Input ${number} has "${late}", which earlier inputs do not have.`,
+        `Input ${number} has the key "${late}", but earlier inputs do not.`,
         lackHint,
       );
   }

@@ -176,7 +176,7 @@ describe("rows of a table", () => {
       const { message, hint } = error as { message: string; hint: string };
       return `${message} ${hint}`;
     };
-    expect(await refusal("a,x;b\n1,2;3\n")).toMatch(/comma or by semicolon.* --separator ','/);
+    expect(await refusal("a,x;b\n1,2;3\n")).toMatch(/comma or semicolon.* --separator ','/);
     expect(await refusal("a,b\n1,2\n3\n")).toMatch(/Line 3 of bad.csv has 1 cell.*header has 2/);
     expect(await refusal("a,b\n1,2\n3,4,5\n")).toMatch(/Line 3 of bad.csv has 3 cells/);
     expect(await refusal("People,,\na,b,c\n1,2,3\n")).toMatch(/Line 2 .*titles above/);

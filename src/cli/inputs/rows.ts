@@ -67,7 +67,7 @@ function rowsOfOneValue(
   const [list] = fields.find(([, inner]) => Array.isArray(inner) && inner.length > 0) ?? [];
   if (list !== undefined && !isOneLine()) {
     throw usageError(
-      `${name} is one object, and its "${list}" is a list.`,
+      `${name} is a single object whose "${list}" field is a list.`,
       `Pass only the list: jq '.${list}' FILE | skein map … --rows -`,
     );
   }

@@ -187,7 +187,7 @@ async function separatorOf(head: string, name: string): Promise<string> {
   if (next && next.fitting === best.fitting && next.width === best.width) {
     const [a, b] = [separators[best.delimiter], separators[next.delimiter]];
     throw usageError(
-      `${name}: its cells could be separated by ${a} or by ${b}.`,
+      `${name}: the separator could be ${a} or ${b}.`,
       `Choose one: --separator '${best.delimiter}'`,
     );
   }

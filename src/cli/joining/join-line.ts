@@ -39,7 +39,7 @@ export function parseJoinLine(text: string): JoinLine {
   }
   if (address === undefined) throw usageError("The cluster's address is missing.", copyAgain);
   if (more.length > 0)
-    throw usageError("The line has more than an address and a token.", copyAgain);
+    throw usageError("The line must contain only an address and a token.", copyAgain);
   return { kind: "new", url: urlOfAddress(address), token };
 }
 

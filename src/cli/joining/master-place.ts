@@ -41,6 +41,6 @@ export async function checkMasterPlace(
   const next =
     invitation === "used" ? "Get a new invitation first." : "The invitation is still valid.";
   throw new SkeinError("conflict", `${dataDir} contains another cluster's data.`, {
-    hint: `Move it away, or join with another directory: --data DIR. ${next}`,
+    hint: `Move it elsewhere, or join with another directory: --data DIR. ${next}`,
   });
 }

@@ -29,7 +29,7 @@ export async function warnOfExposedSecrets(role: string, client: Client, cli: Cl
   cli.say(
     `${cli.err.symbols.warn} A worker runs on a master's machine (${exposing.join(", ")}). If both run as ` +
       "the same user, a task can read the cluster's own token, so any submitter can become an admin. " +
-      "To prevent it, use `--workers 0` or `--sandbox` there, or run them as different users.",
+      "To prevent this, use `--workers 0` or `--sandbox` there, or run them as different users.",
   );
 }
 

@@ -120,7 +120,7 @@ function reportStillRunning(
   const isDeploy = next === version;
   cli.progress("");
   cli.sayNext(
-    `\nThe ${isDeploy ? `deploy of ${name} v${version}` : `change of ${name}`} continues in the background.`,
+    `\nThe ${isDeploy ? `deploy of ${name} v${version}` : `change to ${name}`} continues in the background.`,
     ["state", `skein why ${name}`],
     ...(isDeploy ? [back] : []),
   );

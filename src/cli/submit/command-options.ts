@@ -52,7 +52,7 @@ export async function commandFiles(
   const sends = flags.in !== undefined || flags.dir !== undefined;
   if (sends && flags.cwd !== undefined) {
     throw usageError(
-      "--cwd cannot be combined with --in or --dir, whose files go to a new directory.",
+      "--cwd cannot be combined with --in or --dir, because they run the command in a new directory.",
       "To run in a copy of a directory, use --dir instead of --cwd.",
     );
   }

@@ -32,7 +32,7 @@ const unknownPipe: StdinSource = { kind: "data", idle: false, remote: false, sha
 const begunText =
   "stdin is not sent: the enclosing loop or script has already read from it. Use --stdin to send the rest, or -n to hide this message.";
 const lateText =
-  "Data arrived on stdin after the command had started without it. Use --stdin to wait for it, or -n to leave it to a loop.";
+  "Data arrived on stdin after the command had started without it. Use --stdin to wait for it, or -n to leave it for an enclosing loop.";
 const takenText =
   "The command consumes all of stdin, as with ssh. In a loop that reads stdin, add -n. If this is intended, add --stdin.";
 
@@ -146,7 +146,7 @@ async function store(
 
 function tooLarge(): SkeinError {
   const gib = (limits.stdinPiecesMax * limits.stdinPieceBytes) / 2 ** 30;
-  return new SkeinError("too_large", `stdin has more than ${gib} GiB.`, {
+  return new SkeinError("too_large", `stdin is larger than ${gib} GiB.`, {
     hint: "Put it where workers can read it, and pass the file's path.",
   });
 }

@@ -63,8 +63,8 @@ export function unitText(unit: Unit): string {
 
 function quoted(word: string): string {
   if (/\p{Cc}/u.test(word)) {
-    const message = `A unit cannot contain ${JSON.stringify(word)}, which has a control character.`;
-    throw usageError(message, "Remove the line break or the other control character.");
+    const message = `A unit cannot contain ${JSON.stringify(word)}, because it includes a control character.`;
+    throw usageError(message, "Remove the line break or other control character.");
   }
   if (/^[\w@+=:,./-]+$/.test(word)) return word;
   return `"${word.replaceAll(/["\\]/g, "\\$&").replaceAll("%", "%%")}"`;

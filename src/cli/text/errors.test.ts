@@ -17,7 +17,7 @@ test("of several errors at an end the first is told, with its exit code", () => 
   });
   const { err } = new Cli(fakeIo(), { debug: false, noColor: false, ascii: false });
   expect(describeError(thrown, err, false)).toBe(
-    "error: /data/journal.db: no space is left on the disk.\n  fix  Free up space, or choose another location.\n",
+    "error: /data/journal.db: no space left on device.\n  fix  Free up space, or choose another location.\n",
   );
   expect(exitCodeOf(thrown)).toBe(exitCodes.limit);
 });

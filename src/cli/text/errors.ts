@@ -91,7 +91,7 @@ const systemWords: Readonly<Record<string, readonly [what: string, fix: string]>
   ],
   EISDIR: ["it is a directory", "Specify a file."],
   ENOENT: ["no such file or directory", "Correct the path, or create the directory first."],
-  ENOSPC: ["no space is left on the disk", "Free up space, or choose another location."],
+  ENOSPC: ["no space left on device", "Free up space, or choose another location."],
   ENOTDIR: ["part of the path is not a directory", "Correct the path."],
   EPERM: ["not permitted", "Change its permissions, or choose another location."],
   EROFS: ["the disk is read-only", "Choose another location."],

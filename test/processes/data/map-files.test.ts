@@ -228,7 +228,7 @@ test.skipIf(!mayMount)(
     const script = `while [ {} = 9 -a -e ${filler} ]; do sleep 0.02; done; head -c {} /dev/zero > {out}/{#}`;
     const line = `map --out ${disk.path} --input 3000000..3000000 --input 9..9 -- sh -c '${script}'`;
     const { stderr } = await skein(line, exitCodes.limit);
-    expect(stderr).toContain(`${disk.path}/1: no space is left`);
+    expect(stderr).toContain(`${disk.path}/1: no space left`);
     expect(fs.readdirSync(disk.path)).toEqual(["filler"]);
     fs.rmSync(filler);
     await skein(resumeIn(stderr));

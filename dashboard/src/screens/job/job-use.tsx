@@ -15,8 +15,8 @@ export function JobUse({ job }: { readonly job: JobView }) {
       title="Measured usage"
       note={
         data.slot === undefined
-          ? "of attempts that had their own process for at least 100 ms"
-          : "of the busiest slot in the last hour"
+          ? "for attempts that had their own process for at least 100 ms"
+          : "for the busiest slot in the last hour"
       }
       wide
     >

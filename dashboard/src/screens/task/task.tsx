@@ -165,7 +165,7 @@ function Head(props: {
           {view ? <Name text={view.task} /> : null} <code>{shortId(job)}</code>
         </Link>{" "}
         <span aria-hidden="true">/</span> <code>{task.task}</code>
-        <Copy text={`${job}/${task.task}`} label="Copy the id of this task" />
+        <Copy text={`${job}/${task.task}`} label="Copy the task id" />
         <span className="grow" />
         <span className="neighbours">
           {task.task > 0 ? (

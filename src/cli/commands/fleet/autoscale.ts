@@ -31,7 +31,7 @@ export function defineAutoscale(autoscale: Command, cli: Cli): void {
       "skein autoscale gpu --workers 0..20 --cpus 8 --amount gpu=1 \\\n    --add ./add.sh --remove ./remove.sh",
     ],
   )
-    .argument("<pool>", "the name of the pool; its machines are POOL-1, POOL-2 and so on", poolName)
+    .argument("<pool>", "pool name; its machines are named POOL-1, POOL-2 and so on", poolName)
     .requiredOption("--workers <min..max>", "minimum and maximum number of machines", machineRange)
     .requiredOption("--add <command>", "shell command that creates a machine", script)
     .requiredOption(
@@ -42,7 +42,7 @@ export function defineAutoscale(autoscale: Command, cli: Cli): void {
     .requiredOption("--cpus <n>", "CPUs per machine")
     .option("--memory <size>", "memory per machine, such as 8GiB")
     .option("--amount <name=n...>", "custom resources per machine, such as gpu=1", pairs)
-    .option("--label <k=v...>", "labels of each machine", pairs);
+    .option("--label <k=v...>", "labels for each machine", pairs);
   clusterOptions(logOptions(autoscale)).action(async (pool: string, options: AutoscaleOptions) => {
     const { env } = cli.io;
     const terms = { ...options.workers, amounts: amountsOf(options), labels: options.label ?? {} };
@@ -56,7 +56,7 @@ export function defineAutoscale(autoscale: Command, cli: Cli): void {
     await new PoolServer({ pool, terms, scripts: options, client, env, times, log }).serve(
       stopping.signal,
     );
-    log.info(`The machines of pool ${pool} keep running. They are no longer autoscaled.`);
+    log.info(`The machines in pool ${pool} keep running, but are no longer autoscaled.`);
   });
 }
 

@@ -79,7 +79,7 @@ async function runMoveBack({ data, json, force }: MoveFlags, cli: Cli): Promise<
   if (json) return cli.json({ data: dataDir, url: "sqlite", ...moved, wasDone: master === null });
   const { ok, warn } = cli.err.symbols;
   const place = homePath(dataDir, cli.io.env["HOME"]);
-  if (master === null) return cli.say(`${ok} The journal of ${place} is already in SQLite.`);
+  if (master === null) return cli.say(`${ok} The journal for ${place} is already in SQLite.`);
   cli.say(`${ok} The journal is now in ${place}, and ${master} is the only master.`);
   if (watched.length > 0) {
     const why = `etcd has one member, so it cannot fence off the former masters (${watched.join(", ")}).`;
@@ -123,7 +123,7 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
       `${cli.err.symbols.ok} The journal is already in ${engineName(url)}: ${shownUrl(url)}`,
     );
   const place = homePath(dataDir, cli.io.env["HOME"]);
-  const what = moved.isNew ? `${place} had no cluster. A new journal` : `The journal of ${place}`;
+  const what = moved.isNew ? `${place} had no cluster. A new journal` : `The journal for ${place}`;
   cli.say(`${cli.err.symbols.ok} ${what} is now in ${engineName(url)}: ${shownUrl(url)}`);
   const where = data === undefined ? "" : ` --data ${data}`;
   if (isPostgresUrl(url)) return cli.sayNext(keepFolder, ["start", `skein up${where}`]);

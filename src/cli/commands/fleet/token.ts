@@ -43,7 +43,7 @@ interface CreateOptions extends ClusterOptions {
 }
 
 function defineCreate(create: Command, cli: Cli): void {
-  described(create, "Create a token for a program, and print the two variables that it needs.", [
+  described(create, "Create a token for a client, and print the two environment variables it needs.", [
     "skein token create ci --for 90d",
     "skein token create prometheus --role viewer --json | jq -r .token",
     "skein token create web --role producer",

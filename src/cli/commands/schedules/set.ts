@@ -79,7 +79,7 @@ export function defineSet(set: Command, cli: Cli): void {
       oneOf("follow", "replace", "skip", "allow"),
     )
     .option("--task <name>", "an app's task; each run uses the current code")
-    .option("--input <json>", "the input of each run")
+    .option("--input <json>", "input for each run")
     .option("--gang <n>", "run n copies concurrently, as a gang", wholeNumber(2, limits.gangMax));
   jsonOption(commandFlags(set));
   for (const option of jobOptions(new Command()).options) {

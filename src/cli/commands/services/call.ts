@@ -40,7 +40,7 @@ export function defineCall(call: Command, cli: Cli): void {
   call
     .usage("[options] <function> [input]\n       skein call [options] <service> </path> [body]")
     .argument("<function|service>")
-    .argument("[input]", "the input of a function, or the /path of a request")
+    .argument("[input]", "function input, or request /path")
     .argument("[body]", "request body")
     .option("-X, --method <method>", "request method")
     .option("-H, --header <field>", "request header, as 'Name: value'; may be repeated", collected)

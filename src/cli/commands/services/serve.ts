@@ -47,12 +47,12 @@ export function defineServe(serve: Command, cli: Cli): void {
   serve
     .usage("[options] <file>\n       skein serve --name <name> [options] -- <command...>")
     .argument("[file...]", "a module, or a program and its arguments after --")
-    .option("--name <name>", "name of the service (default: the name of the file)")
+    .option("--name <name>", "service name (default: the file name)")
     .option(
       "--dir <dir>",
       "run the command in a copy of this directory, without .git and Skein's data",
     )
-    .option("--npm", "install the packages of --dir on workers instead of sending node_modules")
+    .option("--npm", "install --dir's dependencies on workers instead of sending node_modules")
     .addOption(new Option("--memory-max <size>").hideHelp().argParser(refuseMemoryMax))
     .addOption(new Option("--cache").hideHelp().argParser(refuseCache));
   changeOptions(environmentOptions(serviceOptions(excludeOption(serve)))).action(

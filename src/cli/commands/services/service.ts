@@ -62,7 +62,7 @@ function defineGet(get: Command, cli: Cli): void {
 }
 
 function defineSet(set: Command, cli: Cli): void {
-  const about = `Change the settings of a service.
+  const about = `Change a service's settings.
 
 Replicas and routes change immediately. Any other setting deploys a new version.`;
   described(set, about, [
@@ -84,7 +84,7 @@ Replicas and routes change immediately. Any other setting deploys a new version.
 }
 
 function defineRestart(restart: Command, cli: Cli): void {
-  described(restart, "Replace all replicas, by deploying the same code as a new version.", [
+  described(restart, "Replace all replicas by deploying the same code as a new version.", [
     "skein service restart web",
   ]);
   changeOptions(restart.argument("<service>")).action(
