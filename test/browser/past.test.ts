@@ -199,7 +199,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     const page = await dashboard.page();
     const alert = page.getByRole("alert");
     await go(page, "/workers?at=2020-01-01T00:00:00Z");
-    await alert.getByText(/history of .* begins/).waitFor();
+    await alert.getByText(/history on .* begins/).waitFor();
     await alert.getByText("Specify a later time").waitFor();
     await go(page, then(`/jobs/${night.later}`));
     await alert.getByText("after the requested time").waitFor();

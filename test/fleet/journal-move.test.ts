@@ -164,7 +164,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await moveUntil("closed");
     await take();
     const before = await stored();
-    await expect(move()).rejects.toThrow("Another program has written");
+    await expect(move()).rejects.toThrow("Another client has written");
     await expect(move(`${url}-other`)).rejects.toThrow("is already being moved to");
     expect(await stored()).toEqual(before);
     await clear();
@@ -178,7 +178,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     };
     await expect(copy.move(original.url, interrupt)).rejects.toThrow("interrupted");
     await original.move();
-    await expect(copy.move(original.url)).rejects.toThrow("Another program has written");
+    await expect(copy.move(original.url)).rejects.toThrow("Another client has written");
   });
 
   test("a repeated move changes nothing, even after a trim, and never begins a lost journal again", async () => {

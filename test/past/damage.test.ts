@@ -126,14 +126,14 @@ describe("a segment", () => {
     flip(folder.segment(46));
     expect(await gone()).toEqual(range(48, 50));
     await expect((await folder.moments()).at({ index: 50 })).rejects.toThrow(
-      "The history of m1 has a gap after 2026-11-17T12:47:00.000Z (batch 47).",
+      "The history on m1 has a gap after 2026-11-17T12:47:00.000Z (batch 47).",
     );
   });
 
   test("that is damaged is named by the nearest moments, for a batch, a time and a span", async () => {
     flip(folder.segment(21));
     const gap =
-      "The history of m1 has a gap between 2026-11-17T12:20:00.000Z (batch 20) and 2026-11-17T12:30:00.000Z (batch 30).";
+      "The history on m1 has a gap between 2026-11-17T12:20:00.000Z (batch 20) and 2026-11-17T12:30:00.000Z (batch 30).";
     for (const when of [{ index: 27 }, { wall: noon + 23 * minute }]) {
       await expect((await folder.moments()).at(when)).rejects.toThrow(gap);
     }
@@ -179,7 +179,7 @@ describe("a snapshot", () => {
     flip(folder.snapshot(10));
     expect(await gone()).toEqual(range(1, 19));
     await expect((await folder.moments()).at({ index: 15 })).rejects.toThrow(
-      "The history of m1 begins at 2026-11-17T12:20:00.000Z (batch 20).",
+      "The history on m1 begins at 2026-11-17T12:20:00.000Z (batch 20).",
     );
   });
 
@@ -200,7 +200,7 @@ test("files that are sealed and pruned after a question has listed them give a s
   await own.append(batches.slice(23, 40), layout);
   expect(digestOf((await late.at({ index: 22 })).state)).toBe(digests[22]);
   await own.append(batches.slice(40), { ...layout, bytesMax: 6_000 });
-  await expect(early.at({ index: 3 })).rejects.toThrow(/The history of m1 begins at/);
+  await expect(early.at({ index: 3 })).rejects.toThrow(/The history on m1 begins at/);
   await own.refresh(late);
   expect(digestOf((await late.at({ index: 50 })).state)).toBe(digests[50]);
 });
@@ -212,7 +212,7 @@ test("a digest that differs is told with the answer, and one that agrees is not"
   const moments = await own.moments();
   expect((await moments.at({ index: 2 })).asOf.contradiction).toBeUndefined();
   expect((await moments.at({ index: 4 })).asOf.contradiction).toBe(
-    "The history of m1 contradicts the journal at batch 3.",
+    "The history on m1 contradicts the journal at batch 3.",
   );
 });
 

@@ -74,8 +74,8 @@ test("--waited says what a task waited for, although it has ended", async () => 
 });
 
 test.each([
-  ["status --at 2h", 3, /history of m1 begins at .*\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/],
-  ["what-if --since 8h", 3, /history of m1 begins at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(/],
+  ["status --at 2h", 3, /history on m1 begins at .*\d{4}-\d\d-\d\d \d\d:\d\d:\d\d/],
+  ["what-if --since 8h", 3, /history on m1 begins at \d{4}-\d\d-\d\d \d\d:\d\d:\d\d \(/],
   ["what-if --until 1", 3, /between [\d-]+ [\d:]+ and [\d-]+ [\d:]+, so/],
   ["status --at 99999", 2, /Batch 99999 is in the future/],
   ["status --at noon", 2, /"noon" is not a valid time/],

@@ -139,7 +139,7 @@ test("a standby lists each change that a person asked for, once, under her name"
       "ana cordoned worker w1",
       "ana uncordoned worker w1",
       "ana drained worker w1",
-      "ana revoked the token of ci",
+      "ana revoked the token for ci",
       "ana requested the step-down of master m1",
     ]);
   expect(await audit(standby, "ci")).toEqual([`Job ${other} "true" was submitted by ci: 1 task`]);

@@ -54,7 +54,7 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
   if (party === "pass") {
     const message = `This is a task or replica pass, which cannot ${act}.`;
     return new SkeinError("forbidden", message, {
-      hint: "Give the program its own token: `skein token create NAME`, and then `--env SKEIN_URL --env SKEIN_TOKEN`.",
+      hint: "Give the client its own token: `skein token create NAME`, then `--env SKEIN_URL --env SKEIN_TOKEN`.",
     });
   }
   const who = party === "master" ? "This" : name;
@@ -66,7 +66,7 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
 export function attemptOver(): SkeinError {
   const message = "This pass does not belong to an attempt that is running in this cluster.";
   return new SkeinError("unauthorized", message, {
-    hint: "A pass expires when its task or replica ends. For a program that runs elsewhere, use `skein token create NAME`.",
+    hint: "A pass expires when its task or replica ends. For a client that runs elsewhere, use `skein token create NAME`.",
     ended: true,
   });
 }

@@ -160,7 +160,7 @@ describe("attempts", () => {
       "1.1 failed",
     ]);
     expect(whole.json).toMatchObject({ total: null, nextCursor: null });
-    expect(whole.json["partial"]).toContain("has no total");
+    expect(whole.json["partial"]).toContain("No total is available");
     expect(items(whole)[2]).toMatchObject({
       name: `${job}/2`,
       worker: "w1",

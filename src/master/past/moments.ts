@@ -130,7 +130,7 @@ export class Moments {
       recorded: iso(state.wall),
       ...(isSilent && silentUntil - state.wall > silenceMs && { silentUntil: iso(silentUntil) }),
       ...(differs && {
-        contradiction: `The history of ${this.#owner.master} contradicts the journal at batch ${differs.index}.`,
+        contradiction: `The history on ${this.#owner.master} contradicts the journal at batch ${differs.index}.`,
       }),
     };
     return { state, time, wall, asOf };

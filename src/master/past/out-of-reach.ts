@@ -18,7 +18,7 @@ export async function outOfReach(sources: Sources, index: number): Promise<Skein
   const before = await nearest(sources, (spans) => lastBefore(spans, index));
   const after = await firstAfter(sources, index);
   const gone = (what: string, hint: string) =>
-    new SkeinError("history_gone", `The history of ${sources.master} ${what}.`, { hint });
+    new SkeinError("history_gone", `The history on ${sources.master} ${what}.`, { hint });
   if (before && after) {
     const gap = `has a gap between ${named(before)} and ${named(after)}`;
     return gone(gap, `Specify one of these batches, or ${elsewhere}.`);

@@ -63,7 +63,7 @@ export async function openFolder(options: StoreOptions, opening: Closer): Promis
   const dir = await openDataDir({ root: dataDir, id, token, onWait });
   opening.defer(() => dir.release());
   if (dir.tokenRepaired) {
-    const why = "a power failure can cause this; programs that use the old token need the new one";
+    const why = "a power failure can cause this; clients that use the old token need the new one";
     options.log.warn("token file was empty; generated a new token", {
       file: join(dataDir, "token"),
       why,
@@ -71,7 +71,7 @@ export async function openFolder(options: StoreOptions, opening: Closer): Promis
   }
   if (dir.tokenDiffers) {
     const why =
-      "the configured token takes precedence; programs that read the file will be rejected";
+      "the configured token takes precedence; clients that read the file will be rejected";
     options.log.warn("the data directory has a different token", {
       file: join(dataDir, "token"),
       why,

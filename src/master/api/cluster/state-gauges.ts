@@ -253,7 +253,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
   );
   one(
     "skein_journal_used_ratio",
-    "Used fraction of the journal's quota or disk, whichever is higher; 1 while the archive cannot be written.",
+    "Fraction of the journal's quota or disk in use, whichever is higher; 1 while the archive cannot be written.",
     () => usage().share,
   );
   registry.gauge(

@@ -79,7 +79,7 @@ export function addHookMetrics(registry: Registry, master: Pick<Master, "loop" |
     each(({ waiting }) => waiting),
   );
   registry.gauge(
-    named("skein_hook_failures", "A hook's jobs that have failed since the last success."),
+    named("skein_hook_failures", "Failed jobs since the hook's last success."),
     each(({ failures }) => failures),
   );
 }

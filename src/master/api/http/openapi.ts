@@ -87,7 +87,7 @@ const listTexts: Readonly<Record<string, string>> = {
   limit: "The maximum number of items.",
   wait: "The maximum time to wait, in milliseconds.",
   waited:
-    "Also report what the task waited for before its last attempt started. The duration of each reason is an estimate.",
+    "Also report what the task waited for before its last attempt started. Durations are estimates.",
 };
 
 function atText(name: MomentRoute): string {

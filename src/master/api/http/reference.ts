@@ -123,20 +123,20 @@ function badge(method: string): string {
 function about(version: string): string {
   return `<h1>Skein API</h1><section id="s-about" aria-labelledby="s-about-title">
 <h2 id="s-about-title">About</h2>
-<p>Version ${escape(version)}. Every master answers every route; a change that reaches a standby is answered with
-the leader's address. For programs: <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
-<p>Every request carries a token, and each route says which roles may use it. The cluster's own token is an admin.
+<p>Version ${escape(version)}. Every master serves every route; a standby responds to a write with
+the leader's address. Machine-readable spec: <a href="/v1/openapi.json">openapi.json</a> (OpenAPI 3.1).</p>
+<p>Every request carries a token, and each route lists the roles that may use it. The cluster's own token is an admin.
 Response headers show how fresh the data is: <code>Skein-Term</code>,
 <code>Skein-Index</code>, <code>Skein-Age-Ms</code>; a GET can ask for fresher data with <code>atLeast=INDEX</code> or
-<code>strong=true</code>. Its <code>ETag</code> sent back as <code>If-None-Match</code> makes it answer 304 when
+<code>strong=true</code>. Send the <code>ETag</code> back as <code>If-None-Match</code> to get a 304 when
 nothing has changed.</p>
-<p>The routes that list <code>at</code> can answer for a past moment. Such a response has the field <code>asOf</code>
-and the header <code>Skein-At</code>, and lacks what only a running master knew. All other routes refuse
+<p>Routes that accept <code>at</code> can return a past state. Such a response has the field <code>asOf</code>
+and the header <code>Skein-At</code>, and omits data that was held only in memory. All other routes reject
 <code>at</code>.</p>
 <pre><code>curl -H "Authorization: Bearer $SKEIN_TOKEN" "$SKEIN_URL/v1/jobs?filter=state:failed&amp;limit=20"</code></pre>
-<p>Lists return <code>{items, total, nextCursor}</code>. <code>nextCursor</code>, sent as <code>cursor</code> with the
-same query, is the next page; <code>fields=id,state</code> leaves out the rest; <code>partial</code> says why
-something is not shown, or not counted.</p></section>`;
+<p>Lists return <code>{items, total, nextCursor}</code>. For the next page, send <code>nextCursor</code> as
+<code>cursor</code> with the same query. <code>fields=id,state</code> omits all other fields. <code>partial</code>
+explains why the items or the total are incomplete.</p></section>`;
 }
 
 function filters(): string {
@@ -146,8 +146,8 @@ function filters(): string {
   });
   return `<section id="s-filters" aria-labelledby="s-filters-title"><h2 id="s-filters-title">Filters</h2>
 <p>Terms are separated by spaces, and all must match. <code>state:failed,cancelled</code> matches either,
-<code>!queue:night</code> negates, <code>label.team=film</code> is a label, <code>created&gt;2h</code> is younger than
-two hours, <code>created&lt;2026-11-21T00:00:00Z</code> earlier than that. A value with spaces or commas needs
+<code>!queue:night</code> negates, <code>label.team=film</code> matches a label, <code>created&gt;2h</code> means the last
+two hours, and <code>created&lt;2026-11-21T00:00:00Z</code> means before that time. A value with spaces or commas needs
 quotes.</p><div class="wide"><table><thead><tr><th scope="col">list</th><th scope="col">fields</th></tr></thead>
 <tbody>${rows.join("")}</tbody></table></div></section>`;
 }
@@ -166,7 +166,7 @@ function errors(): string {
   );
   return `<section id="s-errors" aria-labelledby="s-errors-title"><h2 id="s-errors-title">Errors</h2>
 <p>Problem documents (RFC 9457): <code>detail</code> says what happened, <code>hint</code> what to do,
-<code>errors</code> which fields, <code>instance</code> is the request's id in the master's log.</p>
+and <code>errors</code> which fields are invalid. <code>instance</code> is the request's id in the master's log.</p>
 <div class="wide"><table><thead><tr><th scope="col">code</th><th scope="col">status</th>
 <th scope="col">what, why, and what to do</th><th scope="col">retryable</th></tr></thead>
 <tbody>${rows.join("")}</tbody></table></div></section>`;

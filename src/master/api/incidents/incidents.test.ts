@@ -131,6 +131,6 @@ describe("without a history", () => {
     expect(said.findings).toMatchObject([{ kind: "WorkerFailing" }]);
     expect(said.todo.map(({ command }) => command)).toEqual(["skein worker cordon w3", null]);
     expect(said.harm).toEqual([]);
-    expect(said.unknown[0]).toMatch(/^Impact, .* were not analyzed\. The history of m1 /);
+    expect(said.unknown[0]).toMatch(/^Impact, .* were not analyzed\. The history on m1 /);
   });
 });

@@ -72,7 +72,7 @@ export async function handleCancelJobs(
 function stillComing([newest, ...others]: readonly Match[]): string | undefined {
   if (!newest) return undefined;
   const more = others.length === 0 ? "1 more job was" : `${others.length + 1} more jobs were`;
-  return `${more} submitted in the meantime, most recently by ${whom(newest.by)}. Stop that program, then cancel again.`;
+  return `${more} submitted in the meantime, most recently by ${whom(newest.by)}. Stop that client, then cancel again.`;
 }
 
 export async function handleRetryJobs(

@@ -228,7 +228,7 @@ async function warningsOf(
     replayed &&
       `It ${replayed.what}. If it fails again, use \`${fromCommand(id, replayed.name)}\`.`,
     restarting.length > 0 &&
-      `Only workers older than 0.8.0 serve ${listed(restarting)}, so its unfinished invokes start over and repeat their steps.`,
+      `Only workers older than 0.8.0 serve ${listed(restarting)}, so its unfinished invocations start over and repeat their steps.`,
     origin?.seed === "" &&
       `Its tasks have more than ${count(limits.retryGapsMax)} gaps between them, so ctx.stepKey throws in them.`,
   ].filter((text) => typeof text === "string");

@@ -31,7 +31,7 @@ const access = { may: may.replicate, act: "read the logs on one master's disk" }
 export function bindPeerLogRoutes(router: Router, { master }: ApiContext): void {
   router.get(peerLogPaths.bytes, access, async (request, reply) => {
     const found = await master.keptLogs.store.read(parse(bytesAsk, request.query));
-    if (!found) throw new SkeinError("not_found", "This master does not have any of this log.");
+    if (!found) throw new SkeinError("not_found", "This master has no part of this log.");
     reply.header("content-type", "application/octet-stream");
     reply.header("skein-log-offset", found.offset);
     if (found.end !== null) reply.header("skein-log-end", found.end);

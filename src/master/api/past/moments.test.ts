@@ -270,7 +270,7 @@ test.each(["yesterday", "", "0", "1&at=2", "2026-02-30T10:00:00Z", "2026-11-17T1
 
 test.each([
   ["/v1/status?at=999999", "400 Batch 999999 is in the future"],
-  ["/v1/status?at=2001-01-01T00:00:00Z", "410 The history of m1 begins"],
+  ["/v1/status?at=2001-01-01T00:00:00Z", "410 The history on m1 begins"],
   ["/v1/jobs/abcd?at=1&wait=10", "400 A request for a past state cannot wait"],
   ["/v1/jobs?at=1&filter=stat:failed", "400 filter"],
   ["/v1/jobs?at=1&fields=nothing", "400 fields: unknown field"],

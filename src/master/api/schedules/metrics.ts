@@ -38,7 +38,7 @@ export function addScheduleMetrics(
   registry.gauge(
     {
       name: "skein_token_left_seconds",
-      help: "Time until the last token of a schedule or service owner expires. Owners with a non-expiring token are not listed. Identical on all up-to-date masters; aggregate with max.",
+      help: "Time until a schedule or service owner's last token expires. Owners with a non-expiring token are not listed. Identical on all up-to-date masters; aggregate with max.",
       labels: ["owner"],
     },
     () => {

@@ -89,7 +89,7 @@ async function listAttempts(context: ApiContext, of: Of, query: ListQuery): Prom
 
 function partialText({ archive }: Master): string {
   const lacking = lackingPart(archive);
-  return `The newest attempts come first, and the list has no total.${lacking === undefined ? "" : ` ${lacking}`}`;
+  return `Attempts are listed newest first. No total is available.${lacking === undefined ? "" : ` ${lacking}`}`;
 }
 
 function placeOf(place: string | undefined): AttemptsPlace | undefined {

@@ -11,7 +11,7 @@ const misses: Record<CacheMiss["why"], (job: string) => string> = {
   code: (job) => `job ${job} had the same input but different code, uploaded files or settings`,
   age: (job) => `the result of job ${job} was older than --cache-age allows`,
   asked: () => "its job requested fresh results with --cache-age 0",
-  files: (job) => `the result files of job ${job} were lost, freed or unreachable`,
+  files: (job) => `job ${job}'s result files were lost, freed or unreachable`,
   unanswered: () => "the cache did not respond to its worker in time",
 };
 

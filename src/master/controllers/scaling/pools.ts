@@ -103,7 +103,7 @@ export class Pools {
     this.#term = state.term;
     const known = this.#known.get(name) ?? this.#add(name, look);
     if (!known) {
-      const hint = "Stop the `skein autoscale` of another pool.";
+      const hint = "Stop `skein autoscale` for another pool.";
       return {
         answer: refuse(
           "too_large",

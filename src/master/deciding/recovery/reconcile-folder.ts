@@ -144,7 +144,7 @@ function encodedOf({ encoded, ...batch }: StoredBatch): EncodedBatch {
 
 function notTaken(first: number, last: number, why: string): JournalHalt {
   return new JournalHalt("head_went_back", {
-    what: `the journal has lost batches ${first} to ${last}, which this master has, and they could not be appended again`,
+    what: `the journal has lost batches ${first} to ${last}, and this master failed to re-append its copies`,
     why,
     todo: "Free up space for the journal, then restart this master",
   });

@@ -17,7 +17,7 @@ export function harmOf(findings: readonly Finding[], facts: SpanFacts | undefine
   if (attemptsLost > 0) {
     const were = attemptsLost === 1 ? "was" : "were";
     const where = listed(lost.map(([worker]) => worker));
-    harm.push(`${plural(attemptsLost, "attempt")} ${were} lost on ${where}, and had to restart.`);
+    harm.push(`${plural(attemptsLost, "attempt")} ${were} lost on ${where} and had to restart.`);
   }
   const hasBlamed = blamed.attempts + blamed.tasks > 0;
   if (hasBlamed) harm.push(failuresText(blamed));

@@ -244,7 +244,7 @@ const table: Readonly<Record<KindName, Kind>> = {
   },
   TokenEnding: {
     sentence: (about, was) =>
-      `The last token of ${listed(about)} ${was} expired or about to expire`,
+      `The last token for ${listed(about)} ${was} expired or about to expire`,
     remedy: ({ about, hint }) => [say(`Create a new token for ${listed(about)}.`, hint)],
   },
   ScheduleStopped: {

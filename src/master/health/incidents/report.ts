@@ -159,7 +159,7 @@ function shown(changes: readonly Change[], findings: readonly Finding[]): Report
   const left = changes.filter((one) => !kept.has(one));
   const more = left.slice(0, 1).map(({ wall }) => ({
     wall,
-    text: `${plural(left.length, "more change")}, which \`skein events\` lists.`,
+    text: `${plural(left.length, "more change")}; see \`skein events\`.`,
   }));
   return [...more, ...lines]
     .toSorted((a, b) => a.wall - b.wall)

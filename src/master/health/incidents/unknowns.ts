@@ -32,7 +32,7 @@ export function unknownsOf(
     ...[...new Set(unexplained)].slice(0, unexplainedMax),
     ...unrecorded(findings),
     ...(isLate
-      ? [`${now.own} is not the leader, so it learns that a problem has ended a minute late.`]
+      ? [`${now.own} is not the leader, so it takes a minute longer to learn that a problem has ended.`]
       : []),
   ];
 }

@@ -44,7 +44,7 @@ function floodOf(state: State, queue: Queue, wall: number): Problem | undefined 
   const who = count === waiting.length ? "all" : String(count);
   const came = `${unseen > 0 ? "at least " : ""}${waiting.length} of its waiting jobs were submitted in the last ${lasting(Math.max(1_000, wall - firstCame))}`;
   return warn(
-    `Queue "${name}" is filling up quickly: ${came}, ${who} from ${whom(by)}. If that is a mistake, stop the program and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
+    `Queue "${name}" is filling up quickly: ${came}, ${who} from ${whom(by)}. If that is a mistake, stop the client and run \`skein job cancel --filter ${shellWord(filter)}\`.`,
     null,
     "/queues",
   );

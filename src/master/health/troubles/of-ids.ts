@@ -16,8 +16,8 @@ export function ofIds(
   if (lacks.length === 0 || definitions.size === 0) return [];
   if (!leader || time - leader.electedAt > toldMs) return [];
   const text =
-    `The archive of leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
-    "Enqueuing the id of a job from that period will run it again.";
+    `The archive on leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
+    "A job from that period will run again if its id is re-enqueued.";
   const problem = warn(text, "skein master step-down", "/masters");
   return [asTrouble(problem, { name: "IdsForgotten", about: leader.id })];
 }

@@ -80,7 +80,7 @@ function silences(state: State, silent: readonly string[], isBraked: boolean): O
   const hint = "skein worker list";
   if (!isBraked && silent.length < limits.brakeWorkersMin) {
     return silent.map((about) => {
-      const text = `Worker ${about} is not responding, and receives no new work.`;
+      const text = `Worker ${about} is not responding and receives no new work.`;
       return { name: "WorkerSilent", about, level: "warn", text, hint };
     });
   }

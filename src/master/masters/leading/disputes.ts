@@ -47,7 +47,7 @@ export class DigestDisputes {
     const who = doubting.map(({ id }) => id).join(", ");
     if (doubting.length * 2 > live.length + 1) {
       return halt(
-        new Error(`this leader's state differs from that of most masters (${who}); stopping`),
+        new Error(`this leader's state differs from the majority's (${who}); stopping`),
       );
     }
     const index = Math.max(...doubting.map(({ doubts }) => doubts));

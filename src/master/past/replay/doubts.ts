@@ -108,7 +108,7 @@ export function assumptions(recorder: Recorder, really: Measured, state: State):
     others > 0 &&
       `${plural(others, "task")} did not finish in this time range. Each occupies capacity for the average run time of its kind, but is excluded from the results.`,
     following > 0 &&
-      `${plural(following, "job")} arrived right after earlier jobs from the same program finished. The replay assumes that the program waited for them.`,
+      `${plural(following, "job")} arrived right after earlier jobs from the same client finished. The replay assumes that the client waited for them.`,
     doubtful > 0 &&
       `${plural(doubtful, "job")} arrived right after another job from the same submitter finished. The replay assumes that they were independent. If they were not, the real effect is larger.`,
     seen.streamed.size > 0 &&

@@ -178,7 +178,7 @@ function checkSharedTokens({ sharedTokens = [] }: Options, pin: string | undefin
     if (pin !== undefined && parseToken(token)?.pin === pin) continue;
     const message = `SKEIN_${role.toUpperCase()}_TOKEN is not a token for this cluster's key.`;
     throw new SkeinError("usage", message, {
-      hint: "Use it and SKEIN_KEY from the same run of `skein secrets`, or unset it for this master.",
+      hint: "Use a token and SKEIN_KEY from the same run of `skein secrets`, or unset the token on this master.",
     });
   }
 }
@@ -198,7 +198,7 @@ export async function storeSecretsOf(
   const next = rowOf({ token, key: (readKeyFiles(root) ?? makeKeyFiles(root)).key }, given);
   if ((given.token ?? token) !== token || (given.key && pinOf(given.key) !== next.pin)) {
     throw new SkeinError("usage", `SKEIN_TOKEN or SKEIN_KEY differs from its file in ${root}.`, {
-      hint: "Unset them, and rerun this command. The cluster keeps its secrets when it moves.",
+      hint: "Unset them, then rerun this command. The cluster keeps its secrets when it moves.",
     });
   }
   const before = replaces ? await selectSecrets(database) : undefined;
@@ -208,7 +208,7 @@ export async function storeSecretsOf(
     "conflict",
     `Another master has stored its secrets at ${database.address}.`,
     {
-      hint: "Stop that master. For a move or a restore, drop the schema, and rerun this command.",
+      hint: "Stop that master. For a move or a restore, drop the schema, then rerun this command.",
     },
   );
 }

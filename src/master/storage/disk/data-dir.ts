@@ -86,7 +86,7 @@ function checkOwner(root: string, id: string): void {
   const database = ["journal.db", "journal.db-wal", "journal.db-shm"];
   const foreign = foreignFiles(root, [...database, "workers", "masters", `masters/${id}/`]);
   if (!foreign) return;
-  const message = `Files in ${root} belong to another user, and are not writable by this user: ${foreign.names}.`;
+  const message = `Files in ${root} are owned by another user and are not writable: ${foreign.names}.`;
   throw new SkeinError("data_unusable", message, {
     hint: `Change their owner: ${foreign.todo}. Skein was run there as another user, possibly root.`,
   });

@@ -97,7 +97,7 @@ export function textOf(file: string): string | undefined {
     const { code } = cause as NodeJS.ErrnoException;
     if (code === "ENOENT") return undefined;
     throw new SkeinError("data_unusable", `The file ${file} cannot be read (${code}).`, {
-      hint: "Make it owned by the user who runs this master, with mode 0600.",
+      hint: "It must be owned by the user who runs this master and have mode 0600.",
       cause,
     });
   }

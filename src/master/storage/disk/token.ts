@@ -110,7 +110,7 @@ function isHeld(root: string, id: string): boolean {
 
 export function checkToken(token: string, where: string, hint: string): void {
   if (parseToken(token.trim())) {
-    const message = `The token in ${where} belongs to a user, a program or a worker. Using it as this master's own token would give it full access.`;
+    const message = `The token in ${where} belongs to a user, a client or a worker. Using it as this master's own token would give its holder full access.`;
     throw new SkeinError("usage", message, {
       hint: `Remove it from ${where}. To add a master to a cluster, use \`skein invite --role master\`.`,
     });

@@ -96,7 +96,7 @@ function inEtcd(etcd: EtcdClient): Destination {
     },
     async begin(first) {
       if (await beginEtcdJournal(etcd, first)) return;
-      const message = `Another program has written under ${prefix} in etcd since this move began.`;
+      const message = `Another client has written under ${prefix} in etcd since this move began.`;
       throw new SkeinError("conflict", message, {
         hint: `Stop whatever is using the prefix. If its data is not needed, run \`etcdctl del --prefix ${prefix}\`, then rerun this command.`,
       });

@@ -98,7 +98,7 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<S
   const loaded = await loadState({ journal, archive, history, log, snapshot, incarnation: "" });
   if (loaded.doubts > 0) {
     throw new JournalHalt("corrupt", {
-      what: `the state of master ${basename(dir)} differs from the digest in batch ${loaded.doubts}`,
+      what: `master ${basename(dir)}'s state does not match the digest in batch ${loaded.doubts}`,
       why: "a move would make that state the only copy",
       todo: "Start all masters so that they resolve the mismatch, then move the journal",
     });

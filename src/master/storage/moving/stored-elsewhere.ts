@@ -49,7 +49,7 @@ export async function checkStored(state: State, options: StoredOptions): Promise
   const withMasters = values + (holders.length === 0 ? blobs : 0);
   if (withMasters > 0) {
     const message = `This machine is missing ${withMasters} of the stored inputs, results, files and bundles.`;
-    const hint = `Run it alongside the other masters for a minuteso that it can copy them. ${orForce}`;
+    const hint = `Run it alongside the other masters for a minute so that it can copy them. ${orForce}`;
     throw new SkeinError("conflict", message, { hint });
   }
   const stopped = holders.filter(isAway).map(({ info }) => info.id);

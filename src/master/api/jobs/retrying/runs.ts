@@ -55,7 +55,7 @@ export async function planChild(master: Master, last: Run, step: string): Promis
   });
   // A child is cancelled soon after its parent's task has ended (F3).
   if (!isRunning || last.spec.childOf) throw new StillStopping(last.id);
-  const message = `Job ${last.id} is retrying the child of step ${JSON.stringify(step)}, and has not finished.`;
+  const message = `Job ${last.id} is retrying the child of step ${JSON.stringify(step)} and has not finished.`;
   throw new SkeinError("conflict", message, {
     hint: "Wait for it to finish, or cancel it. The parent's retry then reuses its completed work.",
   });

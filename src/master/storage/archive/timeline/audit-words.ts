@@ -72,7 +72,7 @@ function madeText(token: Token): string {
 export function tokenEndedWords(token: Token, by: string) {
   const { name, invitation } = token;
   const invited = invitation?.named ? `the invitation for ${name}` : name;
-  const what = invitation ? invited : `the token of ${name}${placeOf(token)}`;
+  const what = invitation ? invited : `the token for ${name}${placeOf(token)}`;
   const did = token.ended?.why === "replaced" ? "A new token replaced" : `${subject(by)} revoked`;
   return { text: `${did} ${what}`, by, ...machineOf(token) };
 }
