@@ -202,7 +202,7 @@ export interface DataClient {
     options?: CallOptions,
   ): Promise<{ readonly step: number; readonly line: string } | undefined>;
   names(query?: Partial<Query<"names">>, options?: CallOptions): Promise<NamesPage>;
-  /** Where the copies of a kept value are, and which jobs use it. */
+  /** Where a kept value is stored, and which jobs use it. */
   nameInfo(name: string, options?: CallOptions): Promise<NameDetailView>;
   removeName(name: string, options?: CallOptions): Promise<void>;
   /** Frees the stored inputs and results of a job that has ended. */

@@ -90,7 +90,7 @@ export function askWhatIf(
 function noMoments(name: keyof typeof addresses): SkeinError {
   return new SkeinError(
     "bad_request",
-    `${addresses[name].join(" ")} does not support reading a past moment.`,
+    `${addresses[name].join(" ")} does not support reading past state.`,
     {
       hint: "Only the status and reads of jobs, tasks, workers, queues, services and schedules accept `at`.",
     },
@@ -106,7 +106,7 @@ function textOf(at: At): string {
     "bad_request",
     `at: ${JSON.stringify(text.slice(0, 64))} is not a valid time or event id.`,
     {
-      hint: 'Pass a Date, a time such as "2026-11-17T14:03:00Z", or the id of an event such as "4711.2".',
+      hint: 'Pass a Date, a time such as "2026-11-17T14:03:00Z", or an event id such as "4711.2".',
     },
   );
 }

@@ -165,7 +165,7 @@ async function* readUnchanged(path: string, before: BigIntStats, shown: string) 
 
 export function sourceChanged(name: string): SkeinError {
   return new SkeinError("conflict", `${name} changed while it was being read.`, {
-    hint: "Retry when nothing is writing to it, or put a copy.",
+    hint: "Retry when nothing is writing to it, or store a copy.",
   });
 }
 

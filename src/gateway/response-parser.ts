@@ -98,7 +98,7 @@ export class ResponseParser {
     const mark = isHead ? headEnd : lineEnd;
     const end = input.indexOf(mark, at);
     if ((end < 0 ? input.length : end + mark.length) - at > limits.callHeadBytesMax) {
-      const what = isHead ? "its headers exceed" : "a line between its chunks exceeds";
+      const what = isHead ? "its headers exceed" : "a line in its chunked encoding exceeds";
       throw new MalformedResponse(`${what} ${limits.callHeadBytesMax / 1_024} KiB`);
     }
     if (end < 0) {

@@ -36,7 +36,7 @@ export function checkExtends(journalId: string, head: Head, batch: EncodedBatch)
 
 export function checkExpected(expected: number, batch: EncodedBatch): void {
   if (batch.index !== expected + 1) {
-    throw new TypeError(`a batch of index ${batch.index} cannot be appended after ${expected}`);
+    throw new TypeError(`a batch with index ${batch.index} cannot be appended after ${expected}`);
   }
 }
 

@@ -10,7 +10,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   bad_line:
     "Each line of inputs must be one JSON value. Empty lines and line breaks inside a value are not allowed.",
   unauthorized:
-    "Every request needs a token, even on loopback. The token was missing, revoked or expired, or belongs to another cluster. A master writes its token to its data directory, where programs run by the same user can read it.",
+    "Every request needs a token, even on loopback. The token was missing, revoked or expired, or belongs to another cluster. A master writes its token to its data directory, where clients run by the same user can read it.",
   forbidden:
     "The token is valid, but its role does not permit this request. A submitter may change only its own jobs, and a worker's token is valid only for that worker.",
   forbidden_origin:
@@ -42,7 +42,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "Payloads are stored under their SHA-256. These bytes have a different hash: either they were damaged in transit, or the wrong hash was specified.",
   too_large:
     "A line, part, payload, job, or bulk change exceeds its limit. See docs/reference/limits.md for all limits.",
-  unsupported_media: "This route does not accept the content type of the request body.",
+  unsupported_media: "This route does not accept the request's content type.",
   wrong_host:
     "The Host header is not one of this master's addresses. This check prevents DNS rebinding attacks from web pages.",
   invalid:
@@ -73,7 +73,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   unreachable:
     "No address is configured, or none of the known addresses responds. The masters are stopped, or a network problem or firewall is blocking the connection.",
   other_cluster:
-    "A token contains the fingerprint of its cluster's key, and is sent only to the owner of that key. This address belongs to another cluster or program, a proxy decrypts the connection, or the cluster has a new key.",
+    "A token contains the fingerprint of its cluster's key, and is sent only to the owner of that key. This address belongs to another cluster or server, a proxy decrypts the connection, or the cluster has a new key.",
   not_yet:
     "The request needs a journal entry that one of the masters cannot read. The leader writes only entries that all masters can read.",
   worker_away:
@@ -98,11 +98,11 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
     "The connection to the replica was lost before the response started. The replica may have executed the call, so a gateway retries it only if that is safe, and only once.",
   call_timeout:
     "The replica received the entire request, but did not start responding within the service's timeout. The call may still have been executed.",
-  protocol_version: "The versions of the two sides are too far apart for them to communicate.",
+  protocol_version: "The two sides run versions that are too far apart to communicate.",
   foreign_journal:
     "Workers and masters record their cluster's id, and this cluster has a different one. It may have been recreated or restored from a backup.",
   older_copy:
-    "The data directory was replaced with an earlier copy. A client or worker that has seen newer data gets this error, because the work that it waits for or reports is unknown to this cluster.",
+    "The data directory was replaced with an earlier copy. A client or worker that has seen newer data gets this error, because this cluster has no record of the work it is awaiting or reporting.",
   worker_id_in_use:
     "Two live workers have the same id. They were started with the same --id, or from copies of one data directory.",
   inside_task:

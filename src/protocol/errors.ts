@@ -41,7 +41,7 @@ export const errorKinds = {
     4,
     false,
     "The request came from another website",
-    "Call the API from a program, not from another site.",
+    "Call the API directly, not from another website.",
   ),
   not_found: kind(404, 3, false, "Not found", "Check the id; `skein job list` lists the jobs."),
   archive_gone: kind(

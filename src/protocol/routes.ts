@@ -175,7 +175,7 @@ export const routes = {
     only: ownJobs,
     status: 201,
     summary:
-      "Create a new job from the inputs whose tasks did not succeed; if the job is unfinished, retry its held tasks",
+      "Create a new job from the inputs of unsuccessful tasks; if the job is unfinished, retry its held tasks",
     params: jobPath,
     body: z.strictObject(namedRetryFields).default({}),
     answer: jobSchema,
@@ -351,8 +351,8 @@ export const routes = {
     method: "POST",
     path: "/v1/worker-logs",
     may: may.work,
-    only: "A worker may send only the output of its own attempts.",
-    summary: "Upload the output of attempts (used by workers; see log-push.ts)",
+    only: "A worker may send output only for its own attempts.",
+    summary: "Upload attempt output (used by workers; see log-push.ts)",
     takes: ["application/octet-stream"],
     answer: z.object({
       pieces: z.int(),

@@ -107,7 +107,7 @@ describe("ctx.skein on one cpu", () => {
   });
 
   test("connect() in setup is refused, because its result would outlast the attempt", async () => {
-    await expect(skein.run(tasks.connectsInSetup, null)).rejects.toThrow("outside the `run`");
+    await expect(skein.run(tasks.connectsInSetup, null)).rejects.toThrow("outside a task's `run`");
   });
 
   test("a service runs jobs from its own bundle, in a function and in its handler", async () => {

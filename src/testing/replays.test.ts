@@ -289,7 +289,7 @@ test("a step whose value cannot be recorded runs once, and only a use of that va
       return use ? response.status : "ignored";
     });
   expect((await flow(false)).result).toBe("ignored");
-  await expect(flow(true)).rejects.toThrow('The value of the step "post" cannot be recorded');
+  await expect(flow(true)).rejects.toThrow('The value of step "post" cannot be recorded');
   expect([effects, warnings.length]).toEqual([["post", "post"], 2]);
 });
 

@@ -127,7 +127,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     const a = await network.add("atlas");
     a.sh("ip addr flush dev eth0");
     const wrong = await a.skein(["master", "--listen", a.address]);
-    expect(wrong.stderr).toMatch(/not an address of this machine[^]*--advertise/);
+    expect(wrong.stderr).toMatch(/not one of this machine's addresses[^]*--advertise/);
     const shared = await a.skein(["up", "--listen", "--masters", "2", "--advertise", "atlas:9000"]);
     expect(shared.stderr).toMatch(/2 masters cannot all be reached at atlas:9000/);
     const master = await masterOn(a, "--listen");

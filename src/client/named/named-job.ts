@@ -72,7 +72,7 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     },
     send: async (name, value, options = {}) => {
       const to = `/events/${segment(name, "An event's name")}`;
-      checkPlain(value, `The value of the event ${name}`);
+      checkPlain(value, `The value of event ${name}`);
       type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
       return (await change<Sent>("POST", to, { value }, options)).outcome;
     },

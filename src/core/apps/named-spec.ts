@@ -101,7 +101,7 @@ export function unknownTask(state: State, name: string): Refusal {
   const closest = nearest(name, names);
   const known = closest ? `Did you mean "${closest}"?` : `Available tasks: ${listed(names)}.`;
   return refuse("unknown_task", `No app defines task ${asked}. ${known}`, {
-    hint: "Deploy the workers that define a new task before the programs that enqueue it.",
+    hint: "Deploy the workers that define a new task before the clients that enqueue it.",
   });
 }
 

@@ -180,7 +180,7 @@ function chosen(state: State, job: Job, task: number): Reason | undefined {
   const best =
     job.data === null
       ? "the most free capacity"
-      : "the most input data, or else the most free capacity,";
+      : "the most input data (with free capacity as the tiebreaker)";
   const why =
     own.length > most
       ? `has the most preferred labels: ${own.join(", ")}`
@@ -239,7 +239,7 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     const text = `It is waiting for job ${upstream.id} (${upstream.spec.task}) to finish`;
     const isNamed = job.spec.after.some((one) => one.job === upstream.id);
     if (isNamed) reasons.push(reason("dependency", `${text}.`));
-    else reasons.push(reason("unique", `${text}, which has the same unique name.`));
+    else reasons.push(reason("unique", `${text}, because they share a unique name.`));
   }
   for (const number of job.pairedWith) {
     const upstream = state.jobs.get(number);

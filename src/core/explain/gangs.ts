@@ -106,7 +106,7 @@ function reservingText(state: State, job: Job, time: number): string {
 export function heldBackText(state: State, job: Job): string | undefined {
   const holder = state.jobs.get(state.gangs.reserving);
   if (!holder || roomBesideGang(state, job) >= (job.gang ? job.tasks.count : 1)) return undefined;
-  return `Gang ${holder.id} has been waiting for a long time, so the capacity of their shared queue or key is reserved for it.`;
+  return `Gang ${holder.id} has been waiting for a long time, so capacity in the shared queue or key is reserved for that gang.`;
 }
 
 /** The steps without which a ready gang never starts. */

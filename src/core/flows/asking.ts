@@ -88,7 +88,7 @@ export function endUnanswered(turn: Turn, timer: AsksTimer): number {
 function unansweredError(reason: number): Uint8Array {
   const days = limits.askMs / 86_400_000;
   const message = `The task was not retried within ${days} days after ${endReason(reason).text}.`;
-  const hint = "See the error of the task's last attempt: `skein task get`.";
+  const hint = "See the error from the task's last attempt: `skein task get`.";
   const json = JSON.stringify({ name: "Unanswered", message, hint });
   return Uint8Array.from(json, (character) => character.charCodeAt(0));
 }

@@ -119,7 +119,7 @@ describe("unique names", () => {
     ];
     expect(cluster.why(second)).toBe(`It was replaced by job ${third.id}.`);
     expect(cluster.why(third)).toContain(
-      `${first.id} (noop) to finish, which has the same unique name`,
+      `${first.id} (noop) to finish, because they share a unique name`,
     );
     cluster.end(first, error);
     expect(cluster.letters(third)).toBe("a");

@@ -231,7 +231,7 @@ function checkDependencies(state: State, request: SubmitRequest): Refusal | unde
     }
     // The tasks of a retired job have left the state, so there is no way to tell which ones succeeded.
     if (mode === "each" && ended !== "succeeded" && on !== "ended") {
-      const hint = "Retry the failed tasks of that job, and depend on the new job instead.";
+      const hint = "Retry that job's failed tasks, and depend on the new job instead.";
       return refuse("conflict", `Job ${job} finished as ${ended} and is archived.`, { hint });
     }
   }

@@ -169,7 +169,7 @@ function checkChange(
     return refuse("conflict", `The id ${id} is already in use.`);
   if (spec && JSON.stringify(spec).length > limits.partBytesMax) {
     const hint = "Put large values in files, and deploy them with --dir.";
-    return refuse("too_large", "The command and its variables are too long.", { hint });
+    return refuse("too_large", "The command and its environment variables are too long.", { hint });
   }
   const early = spec && checkLevel(state, specLevel(spec), "services with environments");
   if (early) return early;

@@ -62,7 +62,7 @@ function checkTarget({ id, spec, tasks }: Job, task: number | undefined): Refusa
   if (task === undefined && tasks.count > 1) {
     return refuse(
       "invalid",
-      `Job ${id} has ${tasks.count} tasks, but an event is delivered to only one.`,
+      `Job ${id} has ${tasks.count} tasks, but an event can be delivered to only one.`,
       {
         hint: `Specify the task, as in \`skein job send ${id}/0\`, or with "task" in the body.`,
       },

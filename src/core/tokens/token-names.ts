@@ -44,7 +44,7 @@ export function checkName(turn: Turn, claim: NameClaim): Refusal | undefined {
   // A person's jobs outlive the tokens, so the name stays taken after they have ended.
   const isPerson = holders.some((token) => token.role !== "worker");
   if (isPerson && (role === "worker" || selfChosen)) {
-    return refuse("conflict", `The name ${name} belongs to a person or a program.`, {
+    return refuse("conflict", `The name ${name} belongs to a user or a client.`, {
       hint: role === "worker" ? hint : `Ask for a personal invitation: \`skein invite ${name}\`.`,
     });
   }

@@ -133,7 +133,7 @@ function repeated(turn: Turn, token: Token, isSame: boolean): TokenAnswer {
   if (status === "valid" || status === "usedUp") return { ok: true, token };
   return refuse(
     "conflict",
-    "The token with this secret is no longer valid, and cannot be reinstated.",
+    "The token with this secret is no longer valid and cannot be reinstated.",
     {
       hint,
     },

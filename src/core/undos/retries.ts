@@ -47,7 +47,7 @@ function checkRetryOfUndo(
   if (!latest) {
     return refuse(
       "conflict",
-      `The undo of task ${job}/${task} has succeeded, and runs only once.`,
+      `The undo of task ${job}/${task} has already succeeded and cannot run again.`,
       {
         hint: "There is nothing to retry.",
       },

@@ -283,7 +283,7 @@ describe("until an undo has succeeded", () => {
     expect(refusal(undo)).toContain("has already been retried");
     expect(refusal(job)).toContain("has not finished");
     cluster.end(cluster.undoOf(job));
-    expect(refusal(undo)).toContain("has succeeded, and runs only once");
+    expect(refusal(undo)).toContain("has already succeeded and cannot run again");
     expect(refusal(job)).toBe("");
   });
 

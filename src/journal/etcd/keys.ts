@@ -78,7 +78,7 @@ export function encodeHead({ index, term, hash, batchId }: Head): Buffer {
 export function decodeHead(value: Buffer): Head {
   if (value.length !== headBytes) {
     throw new JournalHalt("corrupt", {
-      what: `the head of the journal in etcd has ${value.length} bytes instead of ${headBytes}`,
+      what: `the journal head in etcd is ${value.length} bytes instead of ${headBytes}`,
       why: "another program has written to its key",
       todo: "Allow only Skein to write under the journal's prefix; restore etcd from a backup",
     });

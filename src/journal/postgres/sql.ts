@@ -39,6 +39,6 @@ export function isSchemaName(name: string): boolean {
 }
 
 export function schemaNamed(name: string): Sql {
-  if (!isSchemaName(name)) throw new TypeError("the name of the schema was not checked");
+  if (!isSchemaName(name)) throw new TypeError("the schema name was not validated");
   return { sql: `"${name}"` };
 }

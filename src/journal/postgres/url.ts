@@ -96,13 +96,13 @@ function protection(given: Given, env: Environment) {
     } catch {
       throw unusable(
         address,
-        `the file in ${name} cannot be read`,
+        `the file specified by ${name} cannot be read`,
         "Check its path and permissions",
       );
     }
   };
   if (env["SKEIN_JOURNAL_CA"] && env["SKEIN_JOURNAL_CA_FILE"]) {
-    throw unusable(address, "both SKEIN_JOURNAL_CA and its _FILE are set", "Unset one of them");
+    throw unusable(address, "both SKEIN_JOURNAL_CA and SKEIN_JOURNAL_CA_FILE are set", "Unset one of them");
   }
   const hasSystemRoots = query.get("sslrootcert") === "system";
   const key = read("sslkey");

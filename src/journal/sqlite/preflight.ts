@@ -16,7 +16,7 @@ export function checkSqliteVersion(version: string): void {
   if (at === -1 || (parts[at] ?? 0) > (versionMin[at] ?? 0)) return;
   throw new JournalHalt("preflight", {
     what: `SQLite ${version} is too old for a journal`,
-    why: `versions before ${versionMin.join(".")} can corrupt a WAL that two connections write`,
+    why: `versions before ${versionMin.join(".")} can corrupt a WAL when two connections write to it`,
     todo: "Install the version of @photostructure/sqlite that this package requires",
   });
 }

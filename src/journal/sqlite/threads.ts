@@ -237,7 +237,7 @@ function stillDeleted(what: string, path: string): EngineWarning {
   return {
     kind: "files_deleted",
     text: `${what} It will be recreated once every process has closed the journal.`,
-    todo: `Masters do so automatically within seconds; stop any other program (${who}).`,
+    todo: `Masters do so automatically within seconds; stop any other process (${who}).`,
   };
 }
 

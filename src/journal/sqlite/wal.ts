@@ -70,9 +70,9 @@ export class WalKeeper {
       {
         kind: "wal_held",
         text:
-          `Another program${who === "" ? "" : ` (${who})`} is reading journal.db, which prevents the WAL from being reset: ` +
+          `Another process${who === "" ? "" : ` (${who})`} is reading journal.db, which prevents the WAL from being reset: ` +
           `journal.db-wal is ${size} MiB and growing.`,
-        todo: "Stop that program, or end its read transaction.",
+        todo: "Stop that process, or end its read transaction.",
       },
     ];
   }

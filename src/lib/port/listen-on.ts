@@ -33,7 +33,7 @@ function cannotListen(
 ) {
   // This is no usage error: at boot the address may be yet to come, and a service manager should try again.
   if (cause.code === "EADDRNOTAVAIL" || cause.syscall === "getaddrinfo") {
-    return new PortRefused("conflict", `${host} is not an address of this machine.`, {
+    return new PortRefused("conflict", `${host} is not one of this machine's addresses.`, {
       hint: `If other machines reach this one at that address, such as through NAT, use \`--listen --advertise ${host}\`.`,
       cause,
     });

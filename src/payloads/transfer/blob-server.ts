@@ -135,7 +135,7 @@ async function route(
   if (line === "GET /v1/ping") {
     return void response.setHeader("content-type", "text/plain").end(options.name);
   }
-  const hint = "This is a worker's port. Programs read and store data through a master.";
+  const hint = "This is a worker's port. Clients read and store data through a master.";
   if (!grant) throw new SkeinError("unauthorized", "The request has no valid grant.", { hint });
   const [, hash, rest] = /^GET \/v1\/payloads\/([0-9a-f]{64})(|\/chunks?)$/.exec(line) ?? [];
   if (hash === undefined && line !== "POST /v1/payloads") {

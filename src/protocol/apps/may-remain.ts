@@ -5,6 +5,6 @@ import { SkeinError } from "../errors.ts";
 /** `partial` says what the archive lacks. */
 export function mayRemain(job: string, partial: string): SkeinError {
   return new SkeinError("archive_gone", `Cannot confirm that ${job} was deleted. ${partial}`, {
-    hint: "Hand leadership to a master with a complete archive (`skein master step-down`), then repeat the delete.",
+    hint: "Transfer leadership to a master with a complete archive (`skein master step-down`), then retry the delete.",
   });
 }

@@ -28,7 +28,7 @@ export function deviceAmounts(devices: Devices = {}): Amounts {
 export function devicesFault(devices: Devices, amounts: Amounts): string | undefined {
   const kinds = Object.keys(devices);
   if (kinds.length > limits.devicesMax)
-    return `A worker can have at most ${limits.devicesMax} kinds of devices.`;
+    return `A worker can have at most ${limits.devicesMax} device kinds.`;
   for (const [kind, names] of Object.entries(devices)) {
     // Sleeping tasks lend cpu and memory, and shared slots exceed them. A device allows neither.
     if (!/^[A-Za-z][\w.:@#-]{0,127}$/.test(kind) || kind === "cpu" || kind === "memory")

@@ -54,7 +54,7 @@ export function fromBase64(type: string, text: string): unknown {
   const fits = padding > 0 ? text.length % 4 === 0 : text.length % 4 !== 1;
   // Node skips characters that are not base64, and then writes too few bytes.
   if (!fits || bytes.write(text, "base64") !== bytes.length) {
-    throw new BadValue(`the bytes of the ${type} are not valid base64`);
+    throw new BadValue(`the ${type} data is not valid base64`);
   }
   if (type === "Buffer") return Object.defineProperties(bytes, asInJson);
   if (type === "ArrayBuffer") return buffer;

@@ -183,7 +183,7 @@ describe("JSON that no encoder wrote", () => {
   it("is refused if its bytes are broken", () => {
     const bytes = (of: string) => () => decode(`{"a":{"$skein":"Float32Array","of":"${of}"}}`);
     for (const of of ["AA!!AA==", "A", "AAAA AA==", "=="]) {
-      expect(bytes(of)).toThrow("at .a: the bytes of the Float32Array are not valid base64");
+      expect(bytes(of)).toThrow("at .a: the Float32Array data is not valid base64");
     }
     expect(bytes("AAAA")).toThrow("at .a: the Float32Array has 3 bytes");
   });

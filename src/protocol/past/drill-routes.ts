@@ -22,7 +22,7 @@ export const drillRoutes = {
     method: "PUT",
     path: "/v1/drills/:drill",
     may: may.operate,
-    summary: "Create a drill's job and admit its two workers; repeating the request only rechecks",
+    summary: "Create a drill's job and admit its two workers; a repeated request only rechecks it",
     params: drillPath,
     body: z.strictObject({
       /** The command of the drill's tasks. */

@@ -103,7 +103,7 @@ export const serviceRoutes = {
     path: "/v1/services/:service",
     may: may.deploy,
     only: ownServices,
-    summary: "Remove a service; ?wait=MS waits up to that long until its replicas have stopped",
+    summary: "Remove a service; ?wait=MS waits up to that long for its replicas to stop",
     params: servicePath,
     query: z.strictObject({ wait }),
     answer: z.object({ name: z.string(), done: z.boolean() }),

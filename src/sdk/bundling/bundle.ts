@@ -382,7 +382,7 @@ function hintFor(first: Message | undefined): string | undefined {
   const [, missing] = /^Could not resolve "([^./].*)"/.exec(text) ?? [];
   if (inside !== undefined) {
     const optional =
-      missing && ` If it never uses ${missing}, it is enough to list that name there.`;
+      missing && ` If it never uses ${missing}, list just that name there.`;
     return `The package ${packageOf(inside)} cannot be bundled. ${installHint(packageOf(inside))}${optional ?? ""}`;
   }
   if (text.startsWith("Could not resolve")) {

@@ -43,7 +43,7 @@ export function packagesLayer(
     }
     if (versions.length > 1) {
       const hint =
-        "Use one version, or also list the package that imports the other in skein.install.";
+        "Use one version, or add the package that imports the other to skein.install.";
       throw invalid(`The bundle imports ${name} ${versions.join(" and ")}.`, hint);
     }
     packages[name] = folders[0];

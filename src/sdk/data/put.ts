@@ -155,7 +155,7 @@ async function sendOnce(client: Client, source: Source, options: PutOptions): Pr
   // Nothing of the stream is used up yet, so a task can still wait for room.
   await client.checkUpload({ size: heldBytesMax + 1 }, { signal: options.signal });
   const hint =
-    "A stream cannot be replayed. Call put again, or put a file, whose upload is retried automatically.";
+    "A stream cannot be replayed. Call put again, or pass a file: file uploads are retried automatically.";
   const stored = await client
     .upload({ open, once: true }, { signal: options.signal })
     .catch((cause: unknown) => {

@@ -80,7 +80,7 @@ function ownLayer(command: string, paths: readonly string[]): LayerPlan {
     );
   const [, script] = /^\s*(?:(?:ba)?sh +(?:\.\/)?|\.\/)(\w[\w.-]*)(?:[\s/;]|$)/.exec(command) ?? [];
   if (script !== undefined && existsSync(script) && !files.some(({ name }) => name === script)) {
-    const hint = `Add --prepare-in ${script}, or prepareIn in a program.`;
+    const hint = `Add --prepare-in ${script}, or prepareIn in the SDK.`;
     throw invalid(
       `The prepare command runs on a worker, which would not have your ${script}.`,
       hint,

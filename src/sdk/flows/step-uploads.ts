@@ -22,7 +22,7 @@ export class StepUploads {
 
   async store(json: string, name: string): Promise<string> {
     const bytes = Buffer.from(json);
-    const what = `The value of the step ${JSON.stringify(name)}`;
+    const what = `The value of step ${JSON.stringify(name)}`;
     const line = Buffer.from(await lineFor(this.#client, bytes, what)).toString();
     this.#unrecorded.set(line, bytes);
     return line;

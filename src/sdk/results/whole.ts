@@ -86,6 +86,6 @@ export async function lineageOf(
 function forgotten(older: string, job: string, cause: unknown): unknown {
   if (!(cause instanceof SkeinError && cause.code === "not_found")) return cause;
   const message = `Job ${older}, which job ${job} retries, is no longer retained.`;
-  const hint = "Its results are gone. Omit `whole` to get only the results of the retry.";
+  const hint = "Its results are gone. Omit `whole` to get only the retry's results.";
   return new SkeinError("not_found", message, { cause, hint });
 }

@@ -357,7 +357,7 @@ export class JobWriter {
       if (named.has(job) || [...named].some((one) => job.startsWith(one))) continue;
       throw new SkeinError(
         "bad_input",
-        `An input refers to outputs of job ${job}, but dependencies cannot be added after the job is created.`,
+        `An input refers to job ${job}'s outputs, but dependencies cannot be added after the job is created.`,
         {
           hint: "For a large map, list every job that the inputs refer to in `after`.",
         },

@@ -82,7 +82,7 @@ export class WorkerResources {
   }
 
   take(needs: NeedList): void {
-    if (!this.fits(needs)) throw new Error("reserved amounts that are not free");
+    if (!this.fits(needs)) throw new Error("tried to reserve more than is free");
     add(this.#used, needs, 1);
   }
 

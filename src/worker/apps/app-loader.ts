@@ -57,7 +57,7 @@ export class AppLoader {
       });
       if (files.areSame() && files.writes === 0) return found;
       if (tries < triesMax && !signal?.aborted) continue;
-      const message = `The files of ${this.#place.file} changed during every attempt to load it.`;
+      const message = `${this.#place.file} or its imports changed during every attempt to load it.`;
       const hint =
         "Wait for the build to finish. The module must not write a file that it imports.";
       return { kind: "failed", error: appFailed(message, hint), files };

@@ -83,7 +83,7 @@ export class BlobReader implements BlobSource {
   }
 }
 
-const damaged: Fetched = { kind: "failed", why: "its disk corrupts every copy" };
+const damaged: Fetched = { kind: "failed", why: "every copy written to its disk was corrupted" };
 
 /** A fault of this worker's disk is not the task's. */
 function failed(file: WantedFile, error: unknown): never {

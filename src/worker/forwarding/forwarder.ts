@@ -77,7 +77,7 @@ export class Forwarder {
   }
 }
 
-const hint = "This is a worker's port. Programs call a service through a gateway.";
+const hint = "This is a worker's port. Clients call a service through a gateway.";
 
 function refuse(socket: Socket, error: SkeinError): void {
   const problem = toProblem(error);

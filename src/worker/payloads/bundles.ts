@@ -88,7 +88,7 @@ export class Bundles {
       );
     }
     if (hashOf(answer.value) !== hash) {
-      throw new SkeinError("payload_differs", `The bytes of bundle ${hash} do not match its hash`);
+      throw new SkeinError("payload_differs", `Bundle ${hash} does not match its hash`);
     }
     return answer.value;
   }

@@ -128,7 +128,7 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
 function runningSkein(): unknown {
   const { running } = runner;
   if (running && !runner.isInSetup) return skeinOf(runner, running).skein;
-  throw new SkeinError("inside_task", "connect() was called outside the `run` of a task.", {
+  throw new SkeinError("inside_task", "connect() was called outside a task's `run`.", {
     hint: "A connection belongs to one attempt. Use ctx.skein inside `run`.",
   });
 }

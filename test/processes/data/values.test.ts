@@ -132,7 +132,7 @@ test("a client of the HTTP API writes tags itself", async () => {
     { saw: "[ 7n, { '$skein': 0 } ]" },
   ]);
   await expect(submit({ a: { $skein: "Buffer", of: "!!!!" } })).rejects.toThrow(
-    /bad_input.*at \.a: the bytes of the Buffer are not valid base64/,
+    /bad_input.*at \.a: the Buffer data is not valid base64/,
   );
   const gone = { $skein: "File", hash: "0".repeat(64), size: 1, name: "genome.fa" };
   await expect(submit(gone)).rejects.toMatchObject({

@@ -97,7 +97,7 @@ export class FunctionCalls {
     } catch (error) {
       throw new SkeinError(
         "bad_input",
-        `The input of ${task.name} cannot be read: ${toTaskError(error).message}`,
+        `The input to ${task.name} cannot be read: ${toTaskError(error).message}`,
       );
     }
     const schema = task.input?.["~standard"];

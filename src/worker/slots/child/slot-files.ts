@@ -104,7 +104,7 @@ export class SlotFiles implements FileAccess, Asker {
   }
 
   async kept(name: string): Promise<unknown> {
-    if (typeof name !== "string") throw new TypeError("ctx.kept requires a name as a string");
+    if (typeof name !== "string") throw new TypeError("ctx.kept requires a string name");
     const json = await this.ask({ kind: "kept", name });
     return json === null ? undefined : decodeValue(new TextDecoder().decode(json), this.makeFile);
   }

@@ -124,7 +124,7 @@ export class SlotSkein {
           if (!this.#o.mayBeRetry) return skein.job(child).results();
           return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
         });
-        return this.#stalled(results, "it is waiting for the results of a finished child");
+        return this.#stalled(results, "it is waiting for a finished child's results");
       },
       ready: () => {
         if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;

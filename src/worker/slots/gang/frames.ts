@@ -64,7 +64,7 @@ export class GangFrameReader {
   #readHead(): void {
     const kind = this.#head.readUInt8(0);
     const number = this.#head.readUInt32BE(1);
-    if (!isKind(kind)) throw new RangeError(`a frame has the unknown kind ${kind}`);
+    if (!isKind(kind)) throw new RangeError(`unknown frame kind ${kind}`);
     if (kind === frameKind.message && number > limits.gangMessageBytesMax) {
       throw new RangeError(`a message claims ${number} bytes`);
     }

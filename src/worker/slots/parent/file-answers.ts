@@ -155,7 +155,7 @@ export class FileAnswers {
     const file = checkedFile(asked.file);
     const { from, to } = asked;
     if (![from, to].every(Number.isSafeInteger) || from < 0 || from > to || to > file.size) {
-      throw new RangeError(`${file.name} has no bytes from ${from} to ${to}`);
+      throw new RangeError(`byte range ${from} to ${to} is not valid for ${file.name}`);
     }
     const path = await this.#support.inputs.newPath();
     try {

@@ -23,12 +23,12 @@ export function usedTwice(name: string): SkeinError {
 
 export function waitInsideStep(name: string, step: string): SkeinError {
   const message = `${quoted(name)} waits inside the step ${quoted(step)}.`;
-  return invalid(message, "A step runs in one process. Wait before it or after it.");
+  return invalid(message, "A step runs in one process. Wait before or after the step.");
 }
 
 export function nextInsideStep(step: string): SkeinError {
   const message = `The app's wrap called next() inside the step ${quoted(step)}.`;
-  return invalid(message, "Call next() before the step or after it.");
+  return invalid(message, "Call next() before or after the step.");
 }
 
 export function tooManySteps(): SkeinError {
@@ -68,7 +68,7 @@ export function notYet(what: string): SkeinError {
 }
 
 export function unusable(name: string, why: string): SkeinError {
-  const message = `The value of the step ${quoted(name)} cannot be recorded: ${why}`;
+  const message = `The value of step ${quoted(name)} cannot be recorded: ${why}`;
   return invalid(
     message,
     "Return only the parts that you need, such as its status or its parsed body.",
@@ -87,7 +87,7 @@ export function diverged({ step, what }: Gap, missing: string): SkeinError {
 }
 
 export function gapWarning({ step, what }: Gap): string {
-  return `The function checked for ${what} in the recorded error of the step ${quoted(step)}, but that was not recorded. ${gapAdvice}`;
+  return `The function checked for ${what} in the error from step ${quoted(step)}, but that detail was not recorded. ${gapAdvice}`;
 }
 
 const gapAdvice =
