@@ -1,4 +1,4 @@
-// Packs what starts often into one file each, because Node needs a millisecond for every module that it loads.
+// Bundles each frequently started entry point into one file, because Node takes about 1 ms to load each module.
 // src/cli/main.ts loads a command's bundle, and `runnableFile` in src/lib/thread.ts finds the others.
 //
 // A bundle has its own copy of every class. So a command that loads a user's module must not be listed here:
@@ -70,7 +70,7 @@ async function bundleCommands(names) {
   if (heavy && !isDaemon) throw new Error(`A short command (${names.join(", ")}) must not load ${heavy}.`);
 }
 
-/** The file is an ES module, like the one it stands for, so that a task's code finds no `require.main`. */
+/** The file is an ES module, like the one it replaces, so that a task's code finds no `require.main`. */
 function bundleChild(entry) {
   const js = `const __filename = import.meta.filename;
 const require = process.getBuiltinModule("node:module").createRequire(__filename);`;

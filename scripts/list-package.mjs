@@ -1,4 +1,4 @@
-// Decides which files belong to the package, and writes that down twice:
+// Decides which files belong to the package, and writes the list in two forms:
 //
 // - dist/package-contents.json is for a master, which packs the package that it serves at /skein.tgz. It has the
 //   hash of every file, and the two files that tell npm what to install.
@@ -34,7 +34,7 @@ const contents = {
 writeFileSync(join(root, "dist/package-contents.json"), JSON.stringify(contents));
 writeFileSync(join(root, "dist/.npmignore"), ignoreRules().join("\n"));
 
-/** Keeps what users install. Without `resolved`, each machine uses its own registry. */
+/** Selects the production dependencies. Without `resolved`, each machine uses its own registry. */
 function neededOf(locked) {
   return Object.entries(locked)
     .filter(([path, { dev, link }]) => path.startsWith("node_modules/") && !dev && !link)

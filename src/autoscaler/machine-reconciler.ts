@@ -1,11 +1,12 @@
-// Decides which scripts `skein autoscale` runs. It has no clock and does no I/O, and lives as long as one lease.
+// Reconciles a pool's machines with the desired number, by deciding which scripts `skein autoscale` runs. It has no
+// clock and does no I/O, and lives as long as one lease.
 //
-// A machine is a name, and nothing here is stored. That is safe because of three rules:
-// - A name is added only when it is known to have no machine. A new keeper knows that of no name, so it removes
-//   every name that has no worker. A failed `add` may have made a machine, so its name is removed too.
-// - One script at a time runs for a name.
-// - A cloud may carry out a request after its script was killed. So a name whose last `add` has an unknown end is
-//   removed a second time later, unless its machine has joined by then.
+// A machine is identified only by its name, and the reconciler persists nothing. Three rules make that safe:
+// - A name is added only when it is known to have no machine. A new reconciler does not know that of any name, so it
+//   removes every name that has no worker. A failed `add` may have created a machine, so its name is removed too.
+// - At most one script runs for a name at a time.
+// - A cloud may carry out a request after its script was killed. So if the outcome of a name's last `add` is unknown,
+//   the name is removed a second time later, unless its machine has joined by then.
 
 import { limits } from "../protocol/limits.ts";
 import type { PoolBeat, PoolOrders } from "../protocol/services/pool-routes.ts";

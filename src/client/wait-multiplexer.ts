@@ -1,13 +1,15 @@
-// Waits for any number of jobs on one connection, whether by job id or by task and caller's id. A request lists
-// the new jobs and takes over the previous response, which then ends. Only one request opens at a time, so each
-// knows the name of the last.
+// Waits for any number of jobs on one connection. A job is identified by its id, or by its task and caller's id.
 //
-// A waiter is either unsent or belongs to one stream. When a stream ends without being taken over, its waiters
-// are unsent again. That one rule covers an expired wait, a broken connection and a failover (E3).
+// The request of an open stream cannot be extended with more jobs. To add some, the client sends a new request that
+// lists only the new jobs and names the previous stream. The master moves that stream's jobs to the new response and
+// ends the old one. Only one request is opening at a time, so each knows the name of its predecessor.
 //
-// A proxy that buffers responses would deliver nothing until the slowest job ends. So if the first line of a
-// response is late, the requests become short polls, until one of them arrives unbuffered. A slow master looks the
-// same, which is why the fallback is not one long poll per job: that would flood it with connections.
+// A waiter is either unsent or belongs to exactly one stream. When a stream ends without being taken over, its
+// waiters become unsent again. That one rule covers an expired wait, a broken connection and a failover (E3).
+//
+// A proxy that buffers responses would deliver nothing until the slowest job ends. So if the first line of a response
+// is late, the client falls back to short polls, until a response arrives unbuffered. The fallback is not one long
+// poll per job, because an overloaded master looks the same as such a proxy, and would be flooded with connections.
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { EndedLine, WaitLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
@@ -16,7 +18,7 @@ import { backoffMs, namedRetries, retryDelayMs } from "./retry.ts";
 import type { OpenWait, WaitBody } from "./wait-stream.ts";
 import { abortReason, pause, timerMsMax } from "./wait.ts";
 
-/** The master's limit. A test compares the two, because the table of limits is too large for the producer. */
+/** A copy of the master's limit, to keep the table of limits out of the producer. A test checks that they match. */
 export const waitJobsMax = 1_000;
 /** Keeps a request below 1 MB, even if each character takes three bytes. */
 const keyCharsMax = 250_000;
@@ -77,14 +79,14 @@ export class WaitMultiplexer {
   #newest: Stream | undefined;
   /** Set while a request is scheduled or opening. It resolves when that has a first line or has failed. */
   #opening: Promise<void> | undefined;
-  /** The master still waits for a job whose caller has left. */
+  /** Whether the master may still be watching a job whose caller has stopped waiting. */
   #hasLeftovers = false;
   #isPolling = false;
   #shortStreams = 0;
   #failingSince: number | undefined;
   #carrier: WaitParticipant | undefined;
 
-  /** `schedule` delays a request, so that the waits that begin together are sent together. */
+  /** `schedule` defers each request, so that waits that begin at the same time are batched. */
   constructor(schedule = (send: () => void): unknown => queueMicrotask(send)) {
     this.#schedule = schedule;
   }
@@ -179,8 +181,11 @@ export class WaitMultiplexer {
   }
 
   /**
-   * A master cuts the stream soon after its carrier's attempt ends (D9), and then all waiters are sent again. So
-   * a carrier is kept. The next is of median age: the newest wait may be short, and the oldest may end next.
+   * Chooses the carrier: the participant whose credentials authenticate the request for all waiters.
+   *
+   * The master closes a stream soon after its carrier's attempt ends (D9), and all waiters must then be sent again.
+   * To make that rare, the current carrier is kept for as long as possible. Its successor is the waiter of median
+   * age, because the newest wait may be a short one, and the oldest may be about to end.
    */
   #chooseCarrier(): WaitParticipant | undefined {
     if (this.#carrier && !this.#carrier.over?.aborted) return this.#carrier;
@@ -196,7 +201,7 @@ export class WaitMultiplexer {
     const options = { waitMs: this.#isPolling ? pollMs : streamMs, signal: stream.stop.signal };
     const startPolling = () => {
       this.#isPolling = true;
-      // A poll that took over a stream would last as long as that stream.
+      // Do not take over the open stream, because the poll would then last as long as that stream.
       this.#newest = undefined;
       stream.stop.abort();
     };
@@ -213,7 +218,7 @@ export class WaitMultiplexer {
       return error;
     } finally {
       clearTimeout(timer);
-      // A buffered response arrives all at once.
+      // A buffered response arrives in one piece. If this one outlasted its first line, streaming works again.
       const lastedMs = openedAt === undefined ? 0 : performance.now() - openedAt;
       if (timer === undefined && lastedMs > pollMs / 2) this.#isPolling = false;
     }
@@ -226,7 +231,8 @@ export class WaitMultiplexer {
       const { job, participant } = waiter;
       chars += waiter.key.length;
       if (jobs.length === waitJobsMax || chars > keyCharsMax) break;
-      // Any pass may read a named job, and its attempt lends nothing while it waits.
+      // A wait by job id carries its own attempt's pass. A named job needs none: any pass may read it, and the
+      // waiting attempt does not lend its resources.
       const needsPass = typeof job === "string" && participant !== carrier;
       jobs.push(needsPass ? { job, pass: participant.pass } : job);
       this.#unsent.delete(waiter);
@@ -246,7 +252,7 @@ export class WaitMultiplexer {
     this.#failingSince = undefined;
     if (!line.tookOver || !before) return;
     before.isTakenOver = true;
-    // A buffered response would have ended before its name was known.
+    // The previous stream was still open when its name arrived, so responses are not being buffered.
     this.#isPolling = false;
     move(stream.waiters, before.waiters);
     stream.waiters = before.waiters;
@@ -255,14 +261,18 @@ export class WaitMultiplexer {
   #settle(key: string, stream: Stream, line: EndedLine | ResultLine | undefined): void {
     this.#shortStreams = 0;
     for (const waiter of this.#byKey.get(key) ?? []) {
-      // A retry takes over its caller's id, so an older response may be about the job that it replaced.
+      // Ignore a stream that is older than the waiter. A retry inherits the caller's id, so the line may be about the
+      // job that the retry replaced.
       if (waiter.stream === 0 || waiter.stream > stream.number) continue;
       this.#remove(waiter);
       waiter.resolve(line);
     }
   }
 
-  /** Handles a request that did not open. The cause is its carrier or the masters, never another attempt. */
+  /**
+   * Handles a request that failed before its first line. Only the carrier or the masters can have caused that, so the
+   * waits of other attempts for job ids stay pending and are sent again.
+   */
   #fail({ waiters, began }: Stream, carrier: WaitParticipant, error: unknown): void {
     this.#older.note(error);
     this.#carrier = undefined;
@@ -271,9 +281,10 @@ export class WaitMultiplexer {
     const isDown = hasGivenUp(carrier, error);
     for (const waiter of [...waiters, ...this.#unsent]) {
       const { participant, job, since, retryMs } = waiter;
-      // An attempt that waits for a named job is not asleep, so its own client must account for an outage.
+      // An attempt that waits for a named job is not sleeping, so its own client must see the outage and account for
+      // it.
       if (participant !== carrier && typeof job === "string" && !this.#older.areKnown) continue;
-      // A waiter that came later has not had its own time for retries.
+      // Keep a waiter that arrived after this request began, or whose own retry period has not elapsed.
       if (isDown && (since > began || now < Math.max(since, failingSince) + retryMs)) continue;
       this.#hasLeftovers = true;
       this.#remove(waiter);

@@ -1,4 +1,9 @@
-// Decides one request against the state: `decide` either emits entries or refuses the request.
+// The core's entry point for requests. `decide` dispatches a request to the function for its kind, which either emits
+// entries or refuses the request.
+//
+// Deciding is separate from applying (apply.ts). Only the leader decides, and the journal records the decision rather
+// than the request. A replay therefore never runs this code, and a new version can decide differently without
+// disagreeing with its own history.
 
 import { apply } from "./apply.ts";
 import { releaseBrake, type ReleaseBrakeRequest } from "./workers/brake.ts";
@@ -68,10 +73,10 @@ import { sendEvent, type SendEventRequest } from "./steps/events.ts";
 import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
 
-/** A request that came through the API says who sent it. */
+/** `actor` identifies the sender of a request that came through the API. */
 export type Request = Command & { readonly actor?: Actor | undefined };
 
-/** Changes nothing. Like any request, it waits for an election, or is sent to the leader. */
+/** A no-op. Like any request, it waits for an election or is redirected, so it succeeds only on a leader. */
 interface AwaitLeadRequest {
   readonly kind: "awaitLead";
 }
@@ -210,7 +215,7 @@ export type AnswerOf<R extends Request> = Answers[R["kind"]];
 
 export function decide<R extends Request>(turn: Turn, request: R): AnswerOf<R>;
 export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
-  // The token may have ended while the request was being read, or was waiting for this turn.
+  // Check the token again. It may have been revoked or expired while the request was being read or was queued.
   const hash = request.actor?.hash;
   const refusal =
     hash === undefined ? undefined : checkToken(turn.state.tokens.get(hash), turn.wall);

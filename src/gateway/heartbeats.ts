@@ -1,8 +1,9 @@
-// Tells the leader what the gateway does, and gets its tables. Calls never wait for any of this (P10).
+// Sends the gateway's heartbeats, which report its load to the leader and fetch its routing table. Calls to services
+// never wait for a heartbeat (P10).
 //
-// One beat is always under way. The leader holds it for a second, or until it has a newer table, and the next
-// beat confirms that table at once. News goes in a beat of its own beside it. Each beat is complete and
-// numbered, so their order does not matter.
+// One heartbeat is always in flight, as a long poll. The leader responds after a second, or as soon as it has a newer
+// table, and the next heartbeat immediately acknowledges that table. Urgent changes are sent in a separate,
+// concurrent heartbeat. Each one carries the complete status and a sequence number, so reordering is harmless.
 
 import type { Client } from "../client/client.ts";
 import { delay } from "../lib/abort.ts";

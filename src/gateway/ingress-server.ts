@@ -1,4 +1,5 @@
-// The HTTP server that clients talk to. It checks each request, and makes a call of those that may pass.
+// The gateway's ingress: the HTTP server that clients connect to. It checks each request, and forwards those that it
+// admits as calls to a service.
 
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";

@@ -1,19 +1,21 @@
-// MessagePack that returns exactly what it was given (J9). The library alone changes three things: half a
-// surrogate pair in a long string becomes U+FFFD, a long string loses a leading byte order mark, and -0
-// becomes 0. Short strings survive, because it writes their half pairs as three bytes each (WTF-8). These
-// classes do the same for long ones.
+// A MessagePack codec that round-trips every string and number exactly (J9). A replay must decode the same values
+// that the leader applied, or their states would diverge.
 //
-// The library has no option for this, so they override private methods, and package.json pins its version.
+// The library is lossy in three cases: a lone surrogate in a long string becomes U+FFFD, a long string loses a
+// leading byte order mark, and -0 becomes 0. Short strings survive, because it encodes their lone surrogates as three
+// bytes each (WTF-8). These classes do the same for long strings.
+//
+// The library has no option for this, so the classes override private methods, and package.json pins its version.
 
 import { Decoder, Encoder, type DecoderOptions, type EncoderOptions } from "@msgpack/msgpack";
 
-/** Up to these sizes, the library uses code of its own, which is exact. */
+/** Up to these sizes, the library uses its own UTF-8 routines, which are lossless. */
 const exactUnitsMax = 50;
 const exactBytesMax = 200;
 const halfPair = /(\p{Cs})/u;
 const byteOrderMark = "\ufeff";
 
-/** Whether the library alone, as versions before 0.7.0 used it, would change the text. */
+/** Whether the unmodified library, which versions before 0.7.0 use, would alter the string. */
 export function isFragile(text: string): boolean {
   if (text.length <= exactUnitsMax) return false;
   if (halfPair.test(text)) return true;
@@ -39,7 +41,7 @@ interface DecoderInside extends Cursor, Pick<Decoder, "decode"> {
 const OpenEncoder = Encoder as unknown as new (options?: EncoderOptions) => EncoderInside;
 const OpenDecoder = Decoder as unknown as new (options?: DecoderOptions) => DecoderInside;
 
-/** For what Skein stores. Its output is not for other programs, which may reject WTF-8. */
+/** Use this only for data that Skein itself reads back. Other programs may reject WTF-8. */
 export class ExactEncoder extends OpenEncoder {
   override encodeString(text: string): void {
     if (text.length < 256 && this.#encodeAscii(text)) return;
@@ -50,7 +52,7 @@ export class ExactEncoder extends OpenEncoder {
     this.bytes.set(exact, this.pos - exact.length);
   }
 
-  /** Writes the same bytes in one pass instead of three. Ids, labels and hashes are most of a small job. */
+  /** A fast path for ASCII, with one pass instead of three. A small job consists mostly of ids, labels and hashes. */
   #encodeAscii(text: string): boolean {
     const { length } = text;
     this.ensureBufferSizeToWrite(2 + length);
@@ -73,7 +75,7 @@ export class ExactEncoder extends OpenEncoder {
   }
 
   override encodeMap(map: object, depth: number): void {
-    // No decoder accepts this key, so nothing after it could be read again.
+    // The decoder rejects this key, so storing it would make everything after it unreadable.
     if (Object.hasOwn(map, "__proto__")) throw new TypeError("the key __proto__ cannot be stored");
     super.encodeMap(map, depth);
   }

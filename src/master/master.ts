@@ -1,13 +1,13 @@
-// The life of a master, from its start to its stop. Read this first.
+// The lifecycle of a master, from startup to shutdown. Read this first.
 //
 // 1. Open the data directory, the journal and this master's own files (wiring/stores.ts).
 // 2. Load the state, create the parts and connect them (wiring/wiring.ts).
 // 3. Check that no other process runs as this master, and take the cluster's key (masters/keying.ts).
 // 4. Serve the API, the workers and the other masters on one port (api/serve.ts).
 // 5. Follow the leader, or campaign if there is none. From here on, deciding/loop/loop.ts drives the master.
-// 6. When told to stop, hand over the lead, and close everything in the reverse order.
+// 6. When told to stop, hand over leadership, and close everything in reverse order.
 //
-// Whatever a step opens is registered with one `Closer`, so a start that fails leaves nothing open.
+// Every resource that a step opens is registered with one `Closer`, so a failed startup leaks nothing.
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
@@ -59,7 +59,7 @@ import {
 import { startParts, superviseParts, wire } from "./wiring/wiring.ts";
 
 export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets {
-  /** A second port, with plain HTTP for a proxy that ends TLS. */
+  /** A second port, with plain HTTP for a proxy that terminates TLS. */
   readonly proxyPort?: number | undefined;
   readonly allowHosts?: readonly string[] | undefined;
   readonly strictQueues?: boolean | undefined;
@@ -73,7 +73,7 @@ export interface RunningMaster extends AsyncDisposable {
   readonly url: string;
   /** The address for other machines, if this master listens for them. */
   readonly address: string | undefined;
-  /** The workers that have joined, but cannot reach this master because it does not listen for them. */
+  /** The workers that have joined, but cannot reach this master because it listens only on loopback. */
   readonly shutOut: readonly string[];
   readonly token: string;
   /** Resolves with the reason when the master halts or is told to stop. */
@@ -128,7 +128,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
     master.isLeaving = true;
     await handOver(master);
     await closer[Symbol.asyncDispose]().catch((error: unknown) => {
-      // The journal is safe at all times, so a failed close deserves only a warning.
+      // Everything acknowledged is already durable in the journal, so a failed close is only a warning.
       log.warn("failed to close some files or connections", { error });
     });
   };
@@ -138,13 +138,14 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   return { url, address, shutOut, token, closed, unfinished, stop, [Symbol.asyncDispose]: stop };
 }
 
-/** A master that has its state, and neither serves nor campaigns yet. */
+/** A master that has loaded its state, but is not serving or campaigning yet. */
 type Loaded = Awaited<ReturnType<typeof load>>;
 
 async function load(options: MasterOptions, opening: Closer) {
   const beforeRenewal = async (oldPin: string) => {
     await using looking = new Closer();
-    // Only the state knows the other masters. The new token must not reach a holder of the old key.
+    // Load the state, because only it lists the other masters. Do so without the new token, which must not be sent to
+    // a master that still has the old key.
     await checkAllStopped(await loadFolder({ ...options, token: undefined }, looking), oldPin);
   };
   await onceEngineAnswers(() => placeSecrets({ ...options, beforeRenewal }), options);
@@ -153,7 +154,7 @@ async function load(options: MasterOptions, opening: Closer) {
 
 async function loadFolder(options: MasterOptions, opening: Closer) {
   const dir = await openFolder(options, opening);
-  // This repairs the certificate, by which this master knows the others.
+  // Reading the key files also repairs the certificate, which this master needs to authenticate the others.
   if (!options.newKey) readKeyFiles(options.dataDir);
   const stores = await openStores(options, dir, opening);
   const stopped = oneReason();
@@ -230,7 +231,7 @@ function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) =
   });
 }
 
-/** The check must run before this master serves its API, or its own address would answer. */
+/** The options of the duplicate check. Run it before serving the API, or this master would find itself. */
 function elsewhere(options: MasterOptions, dir: DataDir, master: Master): DuplicateCheckOptions {
   const { journal, loop, tail, token, dialer, identity } = master;
   const others = [...othersNamed(options, dir), ...formerMasters(dir, master)];
@@ -264,7 +265,10 @@ function publish(
   opening.defer(() => folder.stop());
 }
 
-/** The masters that were given up when the journal left etcd may only have been cut off, and may still lead. */
+/**
+ * Watches for the masters that were abandoned when the journal was moved off etcd. They may have been partitioned
+ * rather than dead, and one of them may still be a leader. This master halts if it finds one serving.
+ */
 function watchFormer(options: MasterOptions, { master, dir, halt }: Loaded, opening: Closer): void {
   const former = formerMasters(dir, master);
   if (former.length === 0) return;
@@ -277,7 +281,7 @@ function watchFormer(options: MasterOptions, { master, dir, halt }: Loaded, open
   });
 }
 
-/** Loads the master once with the old secrets, because only with those can it find other masters. */
+/** Replaces the cluster's secrets. The master is first loaded with the old ones, which it needs to reach its peers. */
 async function renewSecrets(options: MasterOptions): Promise<void> {
   if (options.token !== undefined) {
     throw new SkeinError(

@@ -1,4 +1,4 @@
-// The entry point of the process that reads the past (X1). It answers its master's questions from files alone.
+// The entry point of the process that rebuilds past states (X1). It answers its master's queries using only files.
 
 import { digestOf } from "../core/digest.ts";
 import { asError } from "../lib/as-error.ts";
@@ -19,7 +19,7 @@ type Answers = {
 const answers: Answers = {
   span: countSpan,
   read: readMoment,
-  // Other questions need not wait for the code of placement to load.
+  // Import this lazily, so that other queries do not have to load the placement code.
   whatIf: async (moments, input) =>
     (await import("./past/replay/what-if.ts")).whatIf(moments, input),
   waited,

@@ -1,8 +1,8 @@
-// Says when a cluster's numbers are a problem. A master's finders and `skein doctor` both use these functions, so
-// they have the same thresholds. They need only numbers that every released master reports.
+// The thresholds at which a cluster's metrics indicate a problem. The master's health checks and `skein doctor` share
+// these functions, so they always agree. The functions need only values that every released master reports.
 //
-// A master keeps working however far its clock or its archive is off, so it journals both as warnings. `skein doctor`
-// fails at the level `bad`.
+// A master keeps working regardless of clock skew or archive lag, so it journals both only as warnings. `skein
+// doctor` fails at the level `bad`.
 
 import { limits } from "./limits.ts";
 import { pastLimits } from "./limits/past.ts";
@@ -12,20 +12,20 @@ export type HealthLevel = "ok" | "warn" | "bad";
 const clockBadMs = 30_000;
 const archiveBadBatches = 1_000_000;
 
-/** Judges the difference between the wall clocks of two masters. */
+/** Rates the skew between the wall clocks of two masters. */
 export function clockLevel(differenceMs: number): HealthLevel {
   const ms = Math.abs(differenceMs);
   if (ms >= clockBadMs) return "bad";
   return ms > limits.clockSkewMs ? "warn" : "ok";
 }
 
-/** Judges the number of batches that an archive is behind its journal. */
+/** Rates an archive's lag behind its journal, in batches. */
 export function archiveLevel(behind: number): HealthLevel {
   if (behind >= archiveBadBatches) return "bad";
   return behind > pastLimits.archiveBehindBatches ? "warn" : "ok";
 }
 
-/** Judges a cluster in which no worker is active, by the number of tasks that wait. */
+/** Rates a cluster that has no active worker, by the number of waiting tasks. */
 export function noWorkerLevel(waiting: number): Exclude<HealthLevel, "ok"> {
   return waiting > 0 ? "bad" : "warn";
 }

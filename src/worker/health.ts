@@ -1,8 +1,9 @@
-// Detects that this worker cannot start any slot, for example because Node was upgraded under it, its disk is
-// full, or its user has hit the process limit. The agent decides what to do about it.
+// Detects that this worker cannot start any slot, for example because Node was upgraded under it, its disk is full,
+// or its user has hit the process limit. The agent decides what to do about it.
 //
-// - Failing slots prove nothing, because the job may be at fault. A trial with a minimal command decides.
-// - Trials repeat while the worker is ailing, so it recovers without needing real work.
+// A failing slot does not prove that the worker is unhealthy, because the job may be at fault. Consecutive failures
+// therefore only trigger a probe (a "trial"), which runs a minimal command. The worker is marked as ailing if that
+// fails too. An ailing worker runs no tasks that could show its recovery, so the probe repeats until it succeeds.
 
 import type { CancelTimer, Clock } from "../lib/clock.ts";
 import type { Log } from "../lib/log.ts";

@@ -1,7 +1,7 @@
 // Restarts a worker in place after the cluster is restored from an older copy of its data.
 //
 // The worker then knows more than the journal does, and its job numbers may now belong to other jobs. So the
-// current life ends, its outcomes are set aside, and a new incarnation starts in the same process.
+// current incarnation ends, its outcomes are set aside, and a new one starts in the same process.
 
 import { mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";

@@ -58,7 +58,7 @@ const goodbyeMs = 200;
 const bundleCleanupMs = 3_600_000;
 /** How long shutdown waits for the last output to be pushed. */
 const lastOutputMs = 2_000;
-/** Masters of an older protocol take the registration, and ignore its manifest. */
+/** The first protocol version with apps. Older masters accept the registration but ignore its manifest. */
 const appsProtocol = 5;
 const appIgnored =
   "the leader is too old to support apps, so this app receives no jobs; upgrade the masters";

@@ -1,8 +1,11 @@
-// Chooses the worker for a run of tasks: by preferred labels, then the emptiest, then the lowest number.
+// Chooses the worker for a range of tasks: by preferred labels, then by free capacity, then by lowest number.
 //
-// During one placement call, capacity only shrinks: a full worker stays full, and scores only fall. So the
-// workers that suit a set of needs are found once, kept in heaps, and removed when they fill up. No step has
-// to scan all workers again. Cost is counted in "looks", where one look is one check of one worker.
+// Scanning all workers for every task would cost tasks × workers. Instead, the suitable workers are found once for
+// each set of needs (a `Shape`) and kept in a heap by score. Assignments make the scores stale, but the heaps are not
+// updated eagerly. During one placement call capacity only shrinks, so a stored score is an upper bound, and it is
+// enough to recompute the score of the top entry (`firstOf`).
+//
+// The core cannot read a clock, so a call's budget is counted in "looks". One look is one check of one worker.
 
 import { limits } from "../../protocol/limits.ts";
 import { servicesQueue } from "../../protocol/model/services.ts";
@@ -34,7 +37,7 @@ export interface PlacementCapacity {
   readonly weights: number;
   /** The workers that may be given work. */
   readonly workers: readonly Worker[];
-  /** Some of them take only certain queues or priorities. */
+  /** Whether any of these workers accepts only certain queues or priorities. */
   readonly isSelective: boolean;
   /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
   readonly mostFree: ReadonlyMap<string, number>;
@@ -56,10 +59,11 @@ interface Shape {
   readonly free: Heap<Seat>;
   /** The unreserved workers, in one heap per send-ahead window. */
   readonly ahead: Map<string, Heap<Seat>>;
-  /** No worker is left to reserve. */
+  /** Whether every suitable worker is already reserved. */
   allKept: boolean;
 }
 
+/** A worker's entry in a heap. `score` may be stale, but is never too low. */
 interface Seat {
   readonly worker: Worker;
   /** The constant part of the score, which comes from preferred labels. */
@@ -143,8 +147,9 @@ export function chooseWorker(
 }
 
 /**
- * Whether a free worker gets tasks ahead although others are free too. That is not done while another class
- * waits, or for a task that has come back, because it may be longer than was measured.
+ * Whether to send a free worker a backlog of tiny tasks in one order, even though other workers are free too. This is
+ * not done while another class is waiting. Nor is it done for a task that has had an attempt before, because that
+ * task may take longer than the job's measured run time.
  */
 function goesInBulk(state: State, job: Job, task: number): boolean {
   if (isShared(job) || goesByKind(job)) return false;
@@ -156,10 +161,10 @@ function mayFit(room: PlacementCapacity, job: Job): boolean {
   return job.amounts.every(([name, amount]) => amount <= (room.mostFree.get(name) ?? 0));
 }
 
-/** False if no worker can take a task of the class in this call. `job` is the first job that may run. */
+/** Returns false if no worker can take a task of the class in this call. `job` is its first runnable job. */
 export function mayTake(room: PlacementCapacity, job: Job, own: TaskClass): boolean {
   if (aheadDepth(room.state, job) > 0) return true;
-  // If this job has a key or avoids a worker, the jobs behind it may still be placed.
+  // A concurrency key or an avoided worker blocks only this job, so later jobs of the class may still be placed.
   const isAlone = own.open.size === 1;
   if (!isAlone && (job.spec.concurrency !== null || job.deaths.size > 0)) return true;
   if (!mayFit(room, job)) return false;
@@ -173,7 +178,10 @@ export function mayReserve(room: PlacementCapacity, own: TaskClass): boolean {
   return room.shapes.get(shapeKey(room, own))?.allKept !== true;
 }
 
-/** A class that is set apart may have fewer workers than others with its needs (F8). */
+/**
+ * Classes with the same needs share a shape. A class of parents that have too many sleeping tasks on some worker gets
+ * a shape of its own, because fewer workers may be suitable for it (F8).
+ */
 function shapeKey({ state, isSelective }: PlacementCapacity, own: TaskClass): string {
   return state.asleep.has(own.key) ? own.key : shapeAmong(isSelective, own);
 }
@@ -231,7 +239,7 @@ export function hasRoom(worker: Worker, job: Job): boolean {
   return roomNow(worker, job, 1) > 0;
 }
 
-/** The best worker with room now: preferred labels, an open place, the emptiest, and then the lowest number. */
+/** The best worker with free capacity: by preferred labels, an open shared place, emptiness, then lowest number. */
 function chooseFree(
   room: PlacementCapacity,
   shape: Shape,
@@ -240,7 +248,8 @@ function chooseFree(
   avoided: readonly number[],
   stuck: readonly TaskClass[],
 ): Worker | undefined {
-  // A steady stream would keep a shared slot, and its amounts, forever.
+  // Leave a shared slot's open places empty if a blocked class needs its resources. Otherwise a steady stream of
+  // tasks would keep the slot alive forever and starve that class.
   const yields = (worker: Worker) =>
     isShared(job) && freeSlots(worker, job, 1) === 0 && givesWay(room.state, job, worker, stuck);
   const scoreOf = (worker: Worker, bonus: number) =>
@@ -254,7 +263,11 @@ function chooseFree(
   return best?.worker;
 }
 
-/** The best seat that is not avoided. Seats that have become full or reserved are removed from the heap. */
+/**
+ * Returns the best seat that is not avoided, and updates the heap lazily. If the top seat's score is still current,
+ * no other seat can beat it, because scores only fall. Otherwise the seat sinks with its new score, or is removed if
+ * its worker has become full or reserved.
+ */
 function firstOf(
   room: PlacementCapacity,
   seats: Heap<Seat>,
@@ -302,7 +315,10 @@ export function preferredCount(job: Job, worker: Worker): number {
     .length;
 }
 
-/** An open place costs nothing, so it is worth more than any emptiness, and less than a preferred label. */
+/**
+ * Scores a worker apart from its labels. An open place in a shared slot uses no additional resources, so its 5,000
+ * points outweigh any emptiness (at most 1,001), but not a preferred label (10,000).
+ */
 function appeal(job: Job, worker: Worker): number {
   return emptiness(job, worker) + (openPlaces(worker, job) > 0 ? 5_000 : 0);
 }
@@ -380,13 +396,14 @@ export function roomAhead(
   const whole = Math.min(slots * window.perSlot, window.perWorker, countMax, byEnds);
   const weight = weightOf(room, job);
   if (weight >= room.weights) return refill(worker.aheadCount, whole);
-  // Attempts ahead run in the order sent, so the queues' parts of the window become their parts of the time.
+  // A worker runs these attempts in FIFO order, so a queue's share of the window becomes its share of the worker's
+  // time. Dividing the window by weight thus preserves fairness between queues.
   const part = Math.floor((whole * weight) / room.weights);
   const has = worker.aheadIn.get(job.spec.queue) ?? 0;
   return refill(has, part > 0 || worker.aheadCount >= whole ? part : 1);
 }
 
-/** A window is refilled only when half is gone, which makes a few large orders instead of many small ones. */
+/** A window is refilled only once it is half empty, which produces a few large orders instead of many small ones. */
 function refill(has: number, allowed: number): number {
   return has * 2 > allowed ? 0 : allowed - has;
 }

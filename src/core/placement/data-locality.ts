@@ -1,5 +1,5 @@
-// Estimates how much of a task's input each worker already has (N1). It counts the blobs that the input line
-// names, and the result of an upstream task on the worker that ran that task.
+// Estimates data locality: how many bytes of a task's input each worker already has (N1). It counts the blobs that
+// the input line references, and the result of an upstream task on the worker that ran that task.
 
 import type { WorkerNumber } from "../../protocol/ids.ts";
 import { workerOf } from "../columns.ts";

@@ -1,4 +1,4 @@
-// What every store of objects must do.
+// The conformance suite for the contract in object-store.ts.
 
 import { randomBytes } from "node:crypto";
 import { buffer } from "node:stream/consumers";
@@ -7,7 +7,7 @@ import type { GetOptions, ObjectBody, ObjectStore } from "./object-store.ts";
 
 export const mib = 2 ** 20;
 
-/** The chunks have an odd size, so that none ends where a part does. */
+/** The chunks have an odd size, so that their boundaries never align with those of an upload's parts. */
 export function bodyOf(bytes: Uint8Array): ObjectBody {
   const step = 99_991;
   const length = Math.ceil(bytes.length / step);

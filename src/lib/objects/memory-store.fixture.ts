@@ -1,4 +1,4 @@
-// A store of objects in memory, whose calls a test can hold or fail.
+// An in-memory object store, whose calls a test can delay or fail.
 
 import type { GetOptions, ListedObject, ObjectBody, ObjectStore } from "./object-store.ts";
 

@@ -1,22 +1,24 @@
-// The contract of a store of immutable objects, which a table in PostgreSQL and a bucket both meet.
+// The contract of an immutable object store. It is implemented by a PostgreSQL table and by a bucket.
 //
-// A store needs no conditional writes, because a key is never used twice and the journal lists the keys.
-// Every call ends, and none is retried. A call that fails rejects with `StoreUnavailable`.
+// A store needs no conditional writes. A key is never reused, and the journal is the only index of keys, so a late
+// put or delete from a deposed leader cannot affect a live object.
+//
+// Every call has a bounded duration, and none is retried. A call that fails rejects with `StoreUnavailable`.
 
-/** Where an object is kept. A cluster has both places, one, or none. */
+/** Where an object is kept. A cluster may have both, either or neither. */
 export type StorePlace = "database" | "bucket";
 
 export type ObjectStores = { readonly [Place in StorePlace]?: ObjectStore | undefined };
 
 export interface ObjectStore {
-  /** Names the store in messages and in the journal. It has no password or key. */
+  /** Names the store in messages and in the journal. It contains no credentials. */
   readonly address: string;
   /**
    * Stores exactly `size` bytes, and resolves when they are durable. After a failure the key must not be used
-   * again. `list` may then still show it, so that its remains can be deleted.
+   * again. `list` may then still show it, so that the partial upload can be deleted.
    */
   put(key: string, body: ObjectBody, signal?: AbortSignal): Promise<void>;
-  /** Returns undefined if there is no such object. The caller checks the hash of a whole read. */
+  /** Returns undefined if there is no such object. The caller verifies the hash of a complete read. */
   get(key: string, options?: GetOptions): Promise<AsyncIterable<Uint8Array> | undefined>;
   /** Yields every object whose key begins with the prefix. */
   list(prefix: string, signal?: AbortSignal): AsyncIterable<ListedObject>;
@@ -30,7 +32,7 @@ export interface ObjectBody {
 }
 
 export interface GetOptions {
-  /** The bytes from `start` up to, but without, `end`. */
+  /** The byte range from `start` (inclusive) to `end` (exclusive). */
   readonly range?: { readonly start: number; readonly end: number } | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -40,11 +42,11 @@ export interface ListedObject {
   readonly size: number;
 }
 
-/** The message says what happened and why, and has no password or key. */
+/** The message says what happened and why, and contains no credentials. */
 export class StoreUnavailable extends Error {
   override readonly name = "StoreUnavailable";
   readonly kind: "away" | "refused" | "full";
-  /** The remedy, as a whole sentence. */
+  /** The remedy, as a complete sentence. */
   readonly todo: string;
 
   constructor(kind: StoreUnavailable["kind"], message: string, todo: string) {

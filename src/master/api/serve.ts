@@ -1,4 +1,4 @@
-// Puts a master's API and sockets on its port, and keeps its address in the journal current.
+// Serves a master's API and WebSockets on its port, and keeps its address in the journal up to date.
 
 import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
@@ -23,7 +23,7 @@ export async function serve(
 ): Promise<Listeners> {
   const api = createApi(master, { hasOwnCertificate: plan.certificate !== undefined });
   let closePort = async () => {};
-  // The ports wait for the streams that the API ends, so they all close together.
+  // Close these concurrently. A listener waits for its open streams, which end only when the API closes.
   opening.defer(
     async () => void (await Promise.all([closePort(), extra[Symbol.asyncDispose](), api.close()])),
   );
@@ -63,7 +63,7 @@ function moved({ identity, loop, peers, log }: Master, address: string): void {
     // If this request is lost with the leadership, this master's next hello carries the address.
     return loop.request({ kind: "joinMaster", ...identity, addresses: [address] }, 256, () => {});
   }
-  // A standby tells its address in its hello, so it connects again.
+  // A standby announces its address in its hello, so it reconnects to the leader.
   peers.followed(null);
   peers.followed(loop.peek(({ leader }) => leader));
 }

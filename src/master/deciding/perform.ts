@@ -1,5 +1,5 @@
-// Performs a durable batch: it goes to workers, other masters, the archive, readers and files, in that order.
-// A standby does the same, except that it sends no orders.
+// Performs the side effects of a durable batch. It notifies workers, other masters, the archive and waiting readers,
+// and then updates the master's files, in that order. A standby does the same, except that it sends no orders.
 
 import type { Effect } from "../../core/effect.ts";
 import type { State } from "../../core/state.ts";
@@ -10,7 +10,7 @@ import { feedArchive, keepOutcomes, notifyHub } from "./feed.ts";
 import type { Durable } from "./loop/loop-ports.ts";
 import { addressesOf } from "../workers/greeting.ts";
 
-/** The parts that perform a batch. Those on disk are narrowed to the calls that the simulator fakes. */
+/** The parts that perform a batch. Those that use the disk are narrowed to the methods that the simulator fakes. */
 export type PerformingParts = Pick<
   Master,
   "loop" | "leadership" | "peers" | "sessions" | "hub" | "log"
@@ -26,7 +26,7 @@ export type PerformingParts = Pick<
   readonly planner?: Master["planner"];
 };
 
-/** Updates the parts from a loaded state, because the batches in it were never performed. */
+/** Brings the parts up to date with a newly loaded state. Loading applies batches without performing them. */
 export function adopted(master: PerformingParts, state: State): void {
   const { leadership, peers, sessions, services, hub } = master;
   leadership.rebuilt(state);
@@ -120,7 +120,7 @@ function housekeep(
 ): void {
   const { loop, copies, blobs } = master;
   if (effect.kind === "payloadsFreed") {
-    // This master may have the second copy of a new result with the same bytes.
+    // Payloads are content-addressed, so this file may also be the second copy of a new result with the same bytes.
     const unneeded = effect.hashes.filter((hash) => !blobs?.isNeeded(hash));
     copies.freed(index, effect.hashes, unneeded).catch(halt);
     blobs?.term?.freed(unneeded);

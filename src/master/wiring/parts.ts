@@ -1,4 +1,4 @@
-// The one description of a running master. wiring.ts creates it, and code that needs less takes a `Pick`.
+// The type that lists all parts of a running master. wiring.ts creates it, and code that needs less takes a `Pick`.
 
 import type { Journal } from "../../journal/journal.ts";
 import type { SavedClock } from "../../lib/conservative-clock.ts";
@@ -45,7 +45,7 @@ import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import type { Graces, Store } from "../storage/store/store.ts";
 
 export interface Master {
-  /** `addresses` are known once the API listens. */
+  /** `addresses` is empty until the API is listening. */
   readonly identity: MasterIdentity & { readonly addresses: string[] };
   readonly version: string;
   readonly token: string;
@@ -64,21 +64,21 @@ export interface Master {
   // Storage
   readonly journal: Journal;
   readonly archive: Archive;
-  /** On PostgreSQL it follows the size that any master was given last. */
+  /** On PostgreSQL, this tracks the limit that was most recently configured on any master. */
   archiveBytesMax: number;
   readonly history: History;
   readonly payloads: PayloadStore;
-  /** The places of the store. Once the state is loaded, use them through `store`. */
+  /** The underlying object stores. Once the state is loaded, access them through `store`. */
   readonly objects: ObjectStores;
   readonly trashMs?: Graces | undefined;
-  /** Keeps what must outlast every machine. Only on PostgreSQL, or with a bucket. */
+  /** Stores the data that must survive the loss of all machines. Present only on PostgreSQL or with a bucket. */
   readonly store: Store | undefined;
   readonly snapshots: SnapshotKeeper;
   /** Only on PostgreSQL: these store cluster checkpoints, and fill this master's folder from them. */
   readonly checkpoints: Checkpoints | undefined;
   readonly downloads: Downloads | undefined;
   readonly logStore: LogStore;
-  /** The time by which old data is deleted (T4). */
+  /** The clock for age-based deletion, which ignores transient jumps of the wall clock (T4). */
   readonly retentionClock: Pick<SavedClock, "wall" | "latest" | "beginAt">;
   /** How full the journal and disk are, measured at most a second ago. */
   readonly usage: () => Usage;
@@ -95,7 +95,7 @@ export interface Master {
   readonly loop: Loop;
   /** Reads new batches from the journal. */
   readonly tail: JournalTail;
-  /** Tells waiting requests and streams what is new. */
+  /** Notifies waiting requests and streams of new outcomes. */
   readonly hub: OutcomeHub;
 
   // Other masters
@@ -103,7 +103,7 @@ export interface Master {
   readonly leadership: Leadership;
   /** Only on SQLite, where a stopped process can hold the journal's lock. */
   readonly stoppedWriters: StoppedWriters | undefined;
-  /** Forgets the masters that have been away for long. */
+  /** Removes masters from the cluster after a long absence. */
   readonly absences: AbsentMasters;
   /** Only in a cluster that has a key. Set before the master serves. */
   keyWatch?: KeyWatch;
@@ -127,9 +127,9 @@ export interface Master {
   readonly relay: Relay;
 
   // Controllers
-  /** The table for gateways, and what they say about calls. Only a leader knows. */
+  /** The gateways' routing table and the call counts that they report. Only the leader has this data. */
   readonly services: Services;
-  /** The pools of machines whose commands a leader hears. */
+  /** The machine pools whose autoscalers report to the leader. */
   readonly pools: Pools;
   /** Computes when schedules are due. */
   readonly planner: Planner;
@@ -142,7 +142,7 @@ export interface Master {
   readonly series: Series;
   readonly workerEnds: WorkerEnds;
   readonly troubles: Troubles;
-  /** Passes questions to the process that reads the past. */
+  /** Forwards queries about past states to the process that rebuilds them. */
   readonly past: PastClient;
   readonly refusals: RefusalLog;
 }

@@ -37,17 +37,17 @@ export interface StoreOptions {
   readonly journalUrl?: string | undefined;
   /** Addresses of other masters to copy from, in addition to those in the data directory. */
   readonly join?: readonly string[] | undefined;
-  /** The disk space of the history. It replaces the limit of age, and the master remembers it. */
+  /** The history's size limit. It replaces the age limit, and persists across restarts. */
   readonly historyBytes?: number | undefined;
-  /** The disk space of the archive. The master remembers it. */
+  /** The archive's size limit. It persists across restarts. */
   readonly archiveBytes?: number | undefined;
-  /** The room in PostgreSQL. The database remembers it. */
+  /** The quota for Skein's tables in PostgreSQL. It is stored in the database. */
   readonly databaseBytes?: number | undefined;
   /** How much the journal grows between snapshots. */
   readonly snapshotEvery?: { readonly bytes?: number; readonly batches?: number } | undefined;
-  /** Places of the store that the caller has opened. They replace those that the master would open. */
+  /** Object stores that the caller has already opened. They override those that the master would open. */
   readonly objects?: Stores["objects"] | undefined;
-  /** How long a discarded object stays in each place of the store. */
+  /** How long a discarded object stays in the trash, for each object store. */
   readonly trashMs?: Stores["trashMs"];
   /** Aborts a start that is waiting for the journal's engine. */
   readonly signal?: AbortSignal | undefined;
@@ -143,7 +143,7 @@ export async function openStores(
   };
 }
 
-/** A master that has joined copies the large values only once it has loaded the state, which names them. */
+/** Copies the payloads that a newly joined master lacks. The state lists them, so it must be loaded first. */
 export async function completeCopy(options: StoreOptions, { copies }: Master): Promise<void> {
   const joined = joinedAs(options);
   if (!joined || joined.payloadsLacking === 0) return;

@@ -1,8 +1,10 @@
-// Step 2 of master.ts: creates every part of a master, and connects it to the others. `wire` lists the parts by
-// subject, and the sections below it fill in their ports in the same order. parts.ts says what each part is.
+// Step 2 of master.ts: creates every part of a master and connects it to the others. `wire` lists the parts by
+// subject, and the sections below it implement their ports in the same order. parts.ts describes each part.
 //
-// A part reaches the world only through its ports, so the simulator can wire the same parts to a virtual one.
-// Many parts need each other. So a port looks up the other part when it is called, by `parts()`.
+// A part does I/O only through its ports, so the simulator can run the same parts on a virtual clock and network.
+//
+// Many parts depend on each other, so no construction order could pass every dependency to a constructor. Instead,
+// dependencies are bound late: a port calls `parts()` to look up the other part each time it is invoked.
 
 import { getHeapStatistics } from "node:v8";
 import { createHmac } from "node:crypto";
@@ -91,9 +93,9 @@ export interface WiringOptions extends Pick<
   readonly halt: (why: Error) => void;
 }
 
-/** What a function below has to create its part. */
+/** The context that the functions below use to create their parts. */
 interface Wiring extends WiringOptions, Pick<Master, "loop" | "metrics" | "nearest"> {
-  /** The whole master. It exists only when `wire` has returned, so only a port may call this. */
+  /** Returns the complete master. It does not exist until `wire` returns, so call this only from inside a port. */
   readonly parts: () => Master;
   /** The addresses at which this process can dial the other masters. */
   readonly otherAddresses: () => readonly string[];
@@ -112,7 +114,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
   const known = () => loop.peek((state) => otherMasters(state, identity.id, options.others()));
   const others = () => [...new Set(known().map(nearest))];
   const wiring: Wiring = { ...options, loop, metrics, nearest, parts, otherAddresses: others };
-  // Some parts are given these three directly, so they come first.
+  // Other parts take these three as constructor arguments, so they are created first.
   const blobs = wireBlobs(wiring);
   const logs = new LogRelay((worker, message) => parts().sessions.sendTo(worker, message));
   const peers = wirePeers(wiring);
@@ -167,7 +169,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
   return master;
 }
 
-/** Begins to delete old data, and makes `closer` stop the parts. It stops them from the last line to the first. */
+/** Starts retention, and registers the parts with `closer`, which stops them in reverse order. */
 export function superviseParts(master: Master, closer: Closer): void {
   closer.defer(() => master.loop.stop());
   closer.defer(() => master.tail.stop());
@@ -327,7 +329,7 @@ function wireLeadership(wiring: Wiring): Leadership {
     leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
       const own = { token, dialer, journalId: stores.journal.journalId, identity };
-      // This master's own address was checked before it listened. Now it would only answer itself.
+      // Skip this master's own addresses. They were checked before it listened, and now it would only reach itself.
       const elsewhere = leader.addresses.filter((one) => !identity.addresses.includes(one));
       void namesakeAnswers(elsewhere, own).then(done, () => done(false));
     },
@@ -461,11 +463,11 @@ function portProbe({ identity, parts }: Wiring): BlobPorts["probe"] {
   return (port, done) => void probePort(port, network).catch(asError).then(done);
 }
 
-/** The members of a gang reach a worker at the host at which other workers fetch its blobs. */
+/** The host at which gang members can reach a worker. It is the one from which other workers fetch its blobs. */
 function workerHost(master: Master, worker: number): string | undefined {
   const { sessions, loop, blobs, tls, identity } = master;
   const remote = sessions.remoteOf(worker);
-  // The verdict waits for the check of the worker's port.
+  // A worker counts as connected only after its verdict, which is sent once its port has been probed.
   if (remote === undefined || !loop.peek((state) => sessions.isConnected(state, worker)))
     return undefined;
   const probed = blobs.term?.locations.membership.latest.get(worker)?.endpoint?.address;
@@ -560,7 +562,10 @@ function wirePayloads(
   return { copies, relay };
 }
 
-/** What workers or the store keep is yielded as undefined, so that the caller can pause in a long run of them. */
+/**
+ * Yields the hashes of the payloads that masters must keep. A payload that is kept by workers or the store yields
+ * undefined instead of being skipped, so that the caller can still pause during a long sequence of them.
+ */
 function* keptByMasters(
   { payloads }: State,
   stored?: { has(hash: string): boolean },

@@ -1,8 +1,8 @@
-// Tells a worker's next life from a second process with the same id (W10).
+// Detects duplicate workers, by distinguishing a restarted worker from a second process with the same id (W10).
 //
-// After a power cut, the old session still looks open. After a machine was cloned, it is open. No name or address
-// tells the two apart (M1), so the leader asks the old session. A clone is thus refused before it can displace
-// the original and restart its tasks.
+// After a power failure, the old session still appears to be open. After a machine is cloned, it really is open. No
+// name or address distinguishes the two cases (M1), so the leader pings the old session. A duplicate is thus refused
+// before it can displace the original and cause its tasks to restart.
 
 import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";

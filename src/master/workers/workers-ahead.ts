@@ -1,10 +1,9 @@
-// Turns away "strangers": workers that have seen more than the journal contains, because an older copy of the
-// data was restored. Their job numbers may now belong to other jobs, so their attempts and reports are
-// useless.
+// Rejects workers that are ahead of the journal, which happens when an older copy of the data is restored. Their job
+// numbers may now belong to other jobs, so their attempts and reports cannot be used.
 //
-// - The journal must first confirm that this master still leads, because a leader that was deposed without
-//   noticing also lacks batches.
-// - A refused worker starts a new incarnation by itself. A worker of an older version cannot, so it gets a
+// - The journal must first confirm that this master is still the leader, because workers are also ahead of a leader
+//   that was deposed without noticing.
+// - A rejected worker starts a new incarnation automatically. A worker of an older version cannot, so it gets a
 //   refusal that makes it exit with a message for its operator.
 
 import { containsPosition } from "../../core/masters/elections.ts";

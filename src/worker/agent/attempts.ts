@@ -1,4 +1,4 @@
-// The life of an attempt on a worker, from the leader's order to the recorded outcome:
+// The lifecycle of an attempt on a worker, from the leader's order to the recorded outcome:
 //
 // 1. Accept: the attempt becomes known (jobs.ts) and joins the queue (orders.ts).
 // 2. Run: when resources are free, it goes to a slot (lanes.ts). Replicas take these two steps in replicas.ts,
@@ -125,7 +125,10 @@ export class WorkerAttempts {
     line.push(job, range, isNew);
   }
 
-  /** Whether there is a queue to pass. What came before is started first, because it may open places. */
+  /**
+   * Whether attempts are still queued that a new attempt for a shared slot could overtake. The queue is dispatched
+   * first, because an earlier attempt may start a shared slot that has free places.
+   */
   #mayPass(): boolean {
     if (this.#orders.size === 0 || this.#o.outbox.full) return false;
     if (this.replicas.dispatch()) this.#lanes.dispatch();
@@ -137,7 +140,7 @@ export class WorkerAttempts {
     if (this.#o.leaving.rests) return "the worker is not accepting tasks";
     if (this.#o.reports.full) return "too many outcomes are waiting to be recorded";
     const { code, task } = job.descriptor;
-    // The leader may have sent this before it learned of a new version.
+    // The leader may have sent the order before it learned that this worker runs a new version of the app.
     if (code.kind === "app" && !this.#o.app?.offers(task))
       return `no app on this worker has the task ${task}`;
     return this.#room.lacks(job.needs);
@@ -178,9 +181,11 @@ export class WorkerAttempts {
   }
 
   /**
-   * Cancels the held attempts of a range. Attempts that have already ended are in a report. An unknown
-   * attempt never arrived and never will. A cancel order needs an outcome for it, to release its resources,
-   * but a verdict does not.
+   * Cancels the attempts of a range that are queued or running here. Those that have ended are already in a report.
+   *
+   * The range may include attempts that this worker does not know, because their order never arrived and never will.
+   * After a cancel order, the leader keeps an attempt's resources booked until the worker reports its end, so
+   * `answerUnknown` creates an outcome for each of them. The verdict on a registration needs no such outcomes.
    */
   cancel(range: AttemptRange, code: number, answerUnknown: boolean): void {
     const latest = this.#jobs.get(range.job);
@@ -200,7 +205,7 @@ export class WorkerAttempts {
     for (const key of unstarted) this.#ended(range.job, endItem(key, unstartedCode(code)));
   }
 
-  /** Cancels the attempts in slots as drained. `now` skips the grace period. */
+  /** Cancels all attempts that are in slots, with the reason `drained`. `now` skips the grace period. */
   cancelRunning(now: boolean): void {
     this.#lanes.cancelAll(endReasons.drained.code, now);
     this.#shared.cancelAll(endReasons.drained.code, now);
@@ -283,7 +288,7 @@ export class WorkerAttempts {
     return this.#orders.size + this.#lanes.count + this.#shared.count + this.replicas.count;
   }
 
-  /** The number of attempts that are held, or have ended but are not recorded. */
+  /** The number of attempts that have not ended, or whose outcome the leader has not recorded yet. */
   get known(): number {
     return this.#jobs.count;
   }

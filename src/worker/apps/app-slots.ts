@@ -1,10 +1,13 @@
-// Starts the slots of a worker's app, and replaces its version when the files change (W14).
+// Starts the slots of a worker's app, and reloads the app when its files change (W14).
 //
-// - A slot runs attempts only if the files were those of the announced version before and after it loaded them.
-// - All slots of the old version have exited before the new one is loaded. The worker is ailing meanwhile, so it gives
-//   back what has not started. Replicas and the running attempts of other jobs keep running.
-// - A module that cannot be loaded fails no attempt. The worker stays ailing and tries again. Only a task whose own memory
-//   limit is the cause fails, because it would wait forever.
+// Each slot loads the module from disk, where a deploy can replace it at any time. The slot could then run code other
+// than the version that the worker has announced. The files are therefore checked both before and after a slot loads
+// them, and the slot gets attempts only if both checks match that version.
+//
+// - All slots of the old version exit before the new one is loaded. The worker is ailing meanwhile, so it returns its
+//   unstarted attempts. Replicas and the running attempts of other jobs keep running.
+// - A module that fails to load does not fail any attempt. The worker stays ailing and retries. The exception is a
+//   task whose own memory limit is too small for the module. It fails, because it would otherwise wait forever.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -44,7 +47,7 @@ export class AppSlots implements Executor, AppOffer {
   readonly #o: AppSlotsOptions;
   readonly #slots = new Set<Slot>();
   readonly #ending = new AbortController();
-  /** By memory limit, the slots in a row that did not load the module, since the worker was last ailing. */
+  /** The consecutive load failures for each memory limit. The counts are reset whenever `ailing` changes. */
   readonly #misfits = new Map<number | undefined, { count: number; readonly reason: string }>();
   #app: LoadedApp;
   #names: ReadonlySet<string>;
@@ -125,7 +128,10 @@ export class AppSlots implements Executor, AppOffer {
     return slot;
   }
 
-  /** Says why the job's memory is too small for the module, if it is. The next slot then tries again. */
+  /**
+   * Returns an error message if the module repeatedly fails to load within the job's memory limit. It also decrements
+   * the failure count, so that the job's next slot tries to load the module again.
+   */
   #takeTooSmall({ needs }: JobDescriptor): string | undefined {
     const memory = needs.amounts["memory"];
     const misfit = this.#misfits.get(memory);
@@ -151,14 +157,14 @@ export class AppSlots implements Executor, AppOffer {
     });
   }
 
-  /** The agent may be in the middle of a dispatch, so nothing happens before this returns. */
+  /** Schedules a reload. It is deferred to a microtask, because the agent may be in the middle of a dispatch. */
   #renewSoon(): void {
     this.#renewing ??= Promise.resolve()
       .then(() => this.#renew())
       .finally(() => (this.#renewing = undefined));
   }
 
-  /** With the same files and manifest, the slots that have loaded the module stay. */
+  /** Reloads the app, retrying with backoff. Existing slots are kept if the files and manifest are unchanged. */
   async #renew(): Promise<void> {
     const { signal } = this.#ending;
     for (let waitMs = retryMs.first; !signal.aborted; waitMs = Math.min(retryMs.max, 2 * waitMs)) {
@@ -188,7 +194,7 @@ export class AppSlots implements Executor, AppOffer {
     if (this.#ailing === undefined) this.#ail(`it is reloading the app ${this.manifest.app}`);
     const isEmpty = () => this.#slots.size === 0;
     for (const slot of this.#slots) slot.stop(false);
-    // A parent may wait for a child that only this worker can run.
+    // This wait needs a deadline, because a parent may be waiting for a child that only this worker can run.
     await this.#until(isEmpty, this.#o.drainMs);
     for (const slot of this.#slots) {
       if (slot.stopAfterRecording) slot.stopAfterRecording();

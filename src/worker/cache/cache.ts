@@ -1,5 +1,5 @@
-// Asks the leader for earlier results before the slots of cached jobs get their attempts. So a hit builds no
-// environment and fetches no file. All other jobs pass straight through.
+// An executor that looks up cached results on the leader before it passes attempts to a slot. It is the outermost
+// executor, so a cache hit builds no environment and fetches no input files. Jobs without caching pass through.
 
 import { unlessAborted } from "../../lib/abort.ts";
 import type { CacheAnswer, CacheQuestion } from "../../protocol/compute/cache-routes.ts";

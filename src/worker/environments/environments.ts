@@ -1,4 +1,5 @@
-// Gives the slots and replicas of jobs with an environment their layers. All other jobs pass straight through.
+// An executor that builds the layers of a job's environment before it starts the job's slot or replica. Jobs without
+// an environment pass through.
 
 import { existsSync } from "node:fs";
 import type { Clock } from "../../lib/clock.ts";
@@ -17,7 +18,7 @@ import { layersToBuild, shortened, withOwnPackages } from "./own-packages.ts";
 export interface PrepareOptions {
   /** With `false`, the worker takes no jobs with environments. */
   readonly prepare?: boolean | undefined;
-  /** The variables of this process that builds get, and tasks do not. */
+  /** The names of the environment variables that are passed to builds but withheld from tasks. */
   readonly prepareEnv?: readonly string[] | undefined;
   readonly environmentsBytesMax?: number | undefined;
 }
@@ -97,7 +98,7 @@ export class Environments implements Executor {
     }));
   }
 
-  /** For a real slot, whose layers are ready and held. */
+  /** Returns the environment for a slot that is being started. Its layers must be built and protected from eviction. */
   of(job: JobDescriptor): PreparedEnvironment | undefined {
     return job.environment && withOwnPackages(activate(this.#useLayers(job)), job.environment);
   }
@@ -127,7 +128,7 @@ export class Environments implements Executor {
     );
   }
 
-  /** Removes unused layers that are old, or whose room the disk needs. Never rejects. */
+  /** Evicts unused layers that have expired, or whose disk space is needed. Never rejects. */
   async sweep(): Promise<void> {
     if (!this.#isOpen) return;
     await (this.#sweeping ??= this.#room.sweep(this.#parts.retentionClock.wall()));

@@ -1,4 +1,4 @@
-// Decides which layers must go. A layer that a slot or a build holds always stays.
+// Decides which environment layers to evict. A layer that a slot or a build is using is never evicted.
 
 import { statfs } from "node:fs/promises";
 import { sizeText } from "../../protocol/text.ts";

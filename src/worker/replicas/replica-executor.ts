@@ -1,5 +1,5 @@
-// Starts the slots of replicas, and owns what they share: ports, addresses, a spare process and the
-// measuring of their load. All other jobs go to the executor of tasks.
+// Starts the slots of service replicas, and owns what they share: ports, addresses, a spare process and load
+// sampling. All other jobs pass through to the task executor.
 
 import { join } from "node:path";
 import type { CancelTimer } from "../../lib/clock.ts";
@@ -62,7 +62,7 @@ export class ReplicaExecutor implements Executor {
     return slot;
   }
 
-  /** All replicas are measured at once, so that their figures share a message. */
+  /** All replicas are sampled on one timer, so that their load is reported in a single message. */
   #measureLater(): void {
     this.#measuring ??= this.#support.clock.after(measureMs, () => {
       this.#measuring = undefined;

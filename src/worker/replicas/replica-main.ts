@@ -1,5 +1,5 @@
 // The entry point of a replica's slot. It gets one order over fd 3, and then runs a command or a module until
-// it is stopped. A start should cost little, so it loads only the code that the order needs.
+// it is stopped. To keep startup fast, it loads only the code that the order needs.
 //
 // Argument: the watchdog thread's file (../slots/slot-thread.ts).
 //
@@ -33,7 +33,7 @@ async function serve(order: ReplicaOrder): Promise<void> {
     const { serveCommand } = await import("./child/serve-command.ts");
     return serveCommand(host, order, code);
   }
-  // A module may block this thread for ever, and must still die with its worker (W7).
+  // The module may block this thread indefinitely, so a watchdog thread kills the process if the worker dies (W7).
   host.startWatchdog(process.argv[2] ?? "");
   const { serveModule } = await import("./child/serve-module.ts");
   return serveModule(host, order, code.file);

@@ -4,8 +4,8 @@
 // reports outcomes in batches. The contract uses callbacks instead of promises, so the simulator can drive
 // the agent with fake slots.
 //
-// - A slot takes the attempts of all jobs with the code and needs that it was started for. Both sides name an
-//   attempt by the object that was given.
+// - A slot accepts attempts of any job with the code and needs that it was started for. Both sides identify an
+//   attempt by the identity of the object that was passed to `give`.
 // - Every attempt given to a slot ends in exactly one outcome or one drop.
 // - A slot that dies reports an outcome for the running attempt, drops the rest, and then calls `onExit`
 //   once. It is given nothing after that.
@@ -30,7 +30,7 @@ export interface SlotAttempt {
   readonly input: Uint8Array;
   /** Set for a member of a gang. Its slot has no other attempt. */
   readonly round?: Round | undefined;
-  /** As in `StartRange`. */
+  /** This field and `origin` have the same meaning as in `StartRange`. */
   readonly failures?: number | undefined;
   readonly origin?: RangeOrigin | undefined;
 }
@@ -45,16 +45,16 @@ export interface SlotHandlers {
   readonly onReady: () => void;
   /** Outcomes, in order of completion. */
   readonly onOutcomes: (outcomes: readonly SlotOutcome[]) => void;
-  /** The attempt has run, and its outcome waits for a copy of its result. The slot can run another. */
+  /** The attempt has finished, but its outcome is delayed until its result is replicated. The slot can run another. */
   readonly onCopying?: (given: SlotAttempt) => void;
-  /** The slot cannot tell the output of its jobs apart. It asks for a `drop`, and then runs one job at a time. */
+  /** The slot cannot attribute output to its jobs. It requests a `drop`, and then runs one job at a time. */
   readonly onMixedOutput?: () => void;
   /** Attempts that the slot gives back without starting them. */
   readonly onDropped: (attempts: readonly SlotAttempt[]) => void;
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
   readonly onStarted: (given: SlotAttempt) => void;
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
-  /** A shared slot retires or is blocked, and must get no attempts. A block may end. */
+  /** A shared slot stops accepting attempts because it is retiring or blocked, or resumes once it is unblocked. */
   readonly onTaking?: (isTaking: boolean) => void;
   /** The slot begins or ends its wait for the job's environment. */
   readonly onPreparing?: (on: boolean) => void;
@@ -62,7 +62,7 @@ export interface SlotHandlers {
   readonly onUncacheable?: (given: SlotAttempt, why: UnstoredReason) => void;
   /** A replica has become ready, or its health has changed. */
   readonly onServing?: (serving: Serving) => void;
-  /** The cores that a replica has used lately, in thousandths. */
+  /** A replica's recent CPU usage, in thousandths of a core. */
   readonly onLoad?: (cpu: number) => void;
   readonly onExit: (reason: string) => void;
 }
@@ -72,7 +72,7 @@ export type Serving = Omit<ServingReplica, "job" | "task" | "attempt">;
 export interface Slot {
   readonly id: number;
   readonly pid: number | undefined;
-  /** The memory that the process shares with no other. Undefined where that cannot be read. */
+  /** The process's private memory. Undefined on platforms where it cannot be read. */
   readonly ownBytes?: number | undefined;
   /** Queues attempts behind those already given. */
   give(attempts: readonly SlotAttempt[]): void;
@@ -83,26 +83,26 @@ export interface Slot {
    * (a command gets SIGTERM), and the process group is killed after `graceMs`, or once its finished step is recorded.
    */
   cancel(given: SlotAttempt, code: number, graceMs: number): void;
-  /** Says that the running attempt waits for a child, or no longer does. It is not silent meanwhile. */
+  /** Marks the running attempt as waiting for a child, or clears the mark. It does not count as silent meanwhile. */
   sleep?(given: SlotAttempt, on: boolean): void;
-  /** Says whether the attempt's result waits for a store that fails. A drain's deadline gives up such a result. */
+  /** Marks the attempt's result as blocked on a failing store. Such a result is abandoned at a drain's deadline. */
   stall?(given: SlotAttempt, on: boolean): void;
   /**
    * Exits once idle, or immediately with `force`, which kills the running attempt. A shared slot waits at most
    * `limits.retireMs`. `onExit` follows.
    */
   stop(force: boolean): void;
-  /** Stops by force as soon as no finished step waits to be recorded. */
+  /** Kills the slot as soon as all of its finished steps have been recorded. */
   stopAfterRecording?(): void;
 }
 
 export interface DeviceLease {
   readonly names: Devices;
-  /** For a member of a gang, those of all members on this worker, by rank. Otherwise the same as `names`. */
+  /** For a gang member, the devices of all members on this worker, in rank order. Otherwise the same as `names`. */
   readonly visible: Devices;
-  /** Says that the slot's processes should now exit. */
+  /** Signals that the slot's processes are expected to exit now. */
   ending(): void;
-  /** Says that they have. `onExit` implies this, but it also waits for results to be stored. */
+  /** Signals that the processes have exited. `onExit` implies this, but is delayed until the results are stored. */
   release(): void;
 }
 
@@ -115,7 +115,7 @@ export interface Executor {
   start(job: LeasingJob, id: number, handlers: SlotHandlers): Slot;
 }
 
-/** What a drain asks of all slots whose attempts may have steps. */
+/** The operations that a drain needs on all slots whose attempts may have steps. */
 export interface SteppingSlots {
   /** Starts or stops handing attempts over between two steps. A start also settles all provisional suspensions. */
   handOver(on: boolean): void;

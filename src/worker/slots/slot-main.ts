@@ -74,7 +74,7 @@ offerConnect(runningSkein);
 socket.on("data", (chunk) => {
   for (const message of reader.push(chunk)) take(message as ToSlot);
 });
-// The worker is gone: the thread sees it too, but may not have started yet.
+// The worker has exited. The watchdog thread detects that too, but it may not have started yet.
 socket.on("close", () => killSlot(rows.cells));
 socket.on("error", () => {});
 process.on("uncaughtException", (error, origin) => broken(error, origin));
@@ -135,11 +135,11 @@ function runningSkein(): unknown {
 
 /** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits or retires. */
 function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
-  // The attempt that asked has its outcome from the worker, and the next one is not to blame.
+  // The worker has already ended the attempt that made this request. Its error must not fail the next attempt.
   if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
-  // The same holds for a call of `ctx.skein` that nobody awaits.
+  // The same applies to an unawaited `ctx.skein` call of an attempt that has ended.
   if (error instanceof SkeinError && error.code === "attempt_over") return;
-  // And for whatever was given the signal of a suspended attempt.
+  // It also applies to an operation that was aborted by the signal of a suspended attempt.
   const suspension = suspensionBehind(error);
   if (suspension) return suspension.wasUncaught();
   if (origin === "unhandledRejection" && takeForAbortedRead(error)) return;
@@ -154,7 +154,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
     const reason = loading ? endReasons.load : endReasons.error;
     runner.end(running, reason.code, errorJson({ ...problem, message }));
   }
-  // The error may have ended the read of an abandoned function, so none of those is confirmed.
+  // The error may have interrupted a read of a suspended function, so do not confirm that those functions are idle.
   leave(message, { confirms: false });
 }
 

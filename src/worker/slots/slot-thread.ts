@@ -4,7 +4,7 @@
 //   and the running command (W7).
 // - It reports an attempt that has been running for a while, which starts the attempt's timeouts.
 // - It sends rows that the main thread could not send because a task is blocking it (rows.ts).
-// - It gives back the attempts that wait behind such a task.
+// - It returns the attempts that are queued behind such a task.
 // - It samples the memory of an attempt that has been running for a while.
 //
 // The main thread updates cells in shared memory, which costs almost nothing per task. This thread polls them

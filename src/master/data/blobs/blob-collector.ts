@@ -1,7 +1,9 @@
-// Decides which copies workers delete (B6), and when old results must make room (B9).
+// The garbage collector for blobs. It decides which copies workers delete (B6), and when old results are evicted to
+// free disk space (B9).
 //
-// - A deletion is decided on a durable state. A batch in flight may remove a name and then be lost.
-// - A copy stops counting when its `free` is sent, so two workers cannot each rely on the other's.
+// - Deletions are decided only on durable state, because an in-flight batch that removes a name may still be lost.
+// - A copy stops counting as soon as its `free` is sent. Otherwise two workers could each delete their copy on the
+//   assumption that the other's remains.
 
 import type { ResultsFreed } from "../../../core/entry.ts";
 import { inBlocks, packHashes } from "../../../protocol/data/hash-block.ts";

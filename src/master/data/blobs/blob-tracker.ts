@@ -1,5 +1,5 @@
-// Tells workers where to fetch a blob or a bundle. Those who fetch the same one are told of each other, so
-// that they pass its chunks on and the source sends about one copy.
+// Tells workers where to fetch a blob or a bundle, like a BitTorrent tracker. Workers that fetch the same one are
+// introduced to each other, so that they exchange its chunks and the source sends only about one copy.
 
 import type { Peer } from "../../../protocol/data/blob-messages.ts";
 import { limits } from "../../../protocol/limits.ts";

@@ -1,6 +1,7 @@
-// Puts blobs into the store, a few at a time (O15). Those that somebody waits for go first.
+// Uploads blobs to the store with bounded concurrency (O15). Blobs that a caller is waiting for take priority.
 //
-// Nothing is retried from here. replication.ts and scan.ts ask again, and a blob that has failed rests for a while.
+// The uploader does not retry. replication.ts and scan.ts request a blob again, and a failed blob has a backoff
+// period.
 
 import type { LocationIndex } from "./location-index.ts";
 

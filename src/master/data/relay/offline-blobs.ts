@@ -1,10 +1,10 @@
-// The blobs in the folders of stopped workers in this master's data directory. On one machine a result stays
-// readable when its workers are stopped, or come back under other ids.
+// Serves offline blobs: those in the folders of stopped workers in this master's data directory. On a single machine,
+// this keeps a result readable when its workers are stopped or restart under other ids.
 //
-// - After the time that a restart may take, the leader links a needed blob that no worker serves into its own
-//   store. From there it is copied like any other.
-// - The leader deletes what nothing needs, and only while it holds the folder's lock.
-// - A data directory may also have a worker of another cluster. Its blobs are never deleted.
+// - If no worker serves a needed blob after a grace period for restarts, the leader links it into its own payload
+//   store. From there it is replicated like any other blob.
+// - The leader deletes unneeded blobs, but only while it holds the folder's lock.
+// - The data directory may also contain a worker of another cluster. Its blobs are never deleted.
 
 import { readdir, stat } from "node:fs/promises";
 import { basename, join } from "node:path";

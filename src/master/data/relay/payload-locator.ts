@@ -1,4 +1,4 @@
-// Finds a payload wherever it is: on this master, on workers, in the store, in the folder of a stopped worker, or on
+// Locates a payload, which may be on this master, on workers, in the store, in the folder of a stopped worker, or on
 // another master. Only the leader knows the workers' copies, so a standby reads those through the leader.
 
 import { createReadStream } from "node:fs";

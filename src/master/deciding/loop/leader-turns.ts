@@ -1,9 +1,13 @@
-// A leader's turns, from top to bottom: decide and apply the waiting requests, place tasks, append the batch,
-// and only then perform it and answer (L1).
+// The leader's main loop. Each turn decides and applies the waiting requests, places tasks and appends the resulting
+// batch. Only when the batch is durable does the leader perform its effects and respond to callers (L1).
 //
-// - One append is in flight at a time. Requests that arrive meanwhile form the next batch.
-// - The state is at most that one batch ahead of the journal. Answers, effects, reads and digests that saw
-//   the batch are held until it is durable.
+// A decision is applied before it is durable, so that each request in a turn sees the effects of the previous ones.
+// The state is therefore speculative while an append is in flight. If the batch is lost, the master does not try to
+// undo it. It discards the state and rebuilds it from snapshot and journal, as it does after a restart.
+//
+// - One append is in flight at a time. Requests that arrive meanwhile form the next batch, which gives group commit.
+// - The state is at most that one batch ahead of the journal. Responses, effects, reads and digests that saw the
+//   batch are held until it is durable.
 // - No caller is told "failed" while the result of an append is unknown (appender.ts).
 
 import { noteAsked, type Actor } from "../../../core/audit.ts";
@@ -26,7 +30,7 @@ import { noBatch, type LoopPorts } from "./loop-ports.ts";
 import { TurnTimer } from "./turn-timer.ts";
 import { wallLookMs, WallWatch } from "./wall-watch.ts";
 
-/** The loop, which decides what happens after a failure. */
+/** The loop that owns these turns. It decides how to recover from a failure. */
 interface Owner {
   /** True while the loop is halted or rebuilding its state. */
   paused(): boolean;
@@ -50,7 +54,7 @@ interface Flight {
   readonly answers: Settle[];
   readonly reads: HeldRead[];
   readonly waiting: Waiting[];
-  /** Set on the last batch of a term: the callback of the hand-over. */
+  /** The hand-over's callback. It is set only on the batch that resigns, which is the last of its term. */
   readonly resigns: ((done: boolean) => void) | null;
   readonly since: number;
 }
@@ -71,7 +75,7 @@ export class LeaderTurns {
   readonly #wallWatch: WallWatch;
   #leads = false;
   #flight: Flight | null = null;
-  /** A requested hand-over whose batch has not been made yet. */
+  /** A hand-over that was requested, but whose `resigned` entry has not been emitted yet. */
   #resigning: PendingResignation | null = null;
   /** The journal's head is beyond this leader's last batch. The next append will show why. */
   #headIsAhead = false;
@@ -114,7 +118,7 @@ export class LeaderTurns {
     return this.#flight?.reads;
   }
 
-  /** The first lease counts from when this master's `elected` was sent. */
+  /** Starts the term's first lease. `at` is the time at which this master sent its `elected` entry. */
   startLease(at: number): void {
     this.#appendAt = this.#goodAt = at;
   }
@@ -185,7 +189,7 @@ export class LeaderTurns {
 
   #openTurn(): Turn {
     const { clock, blobs, retentionClock, jobsMax = Infinity } = this.#ports;
-    // This comes first, so that a pause between the two readings does not look like a clock that was set back.
+    // Read this before the wall clock. Otherwise a pause between the two readings would look like a backward jump.
     const latest = Math.floor(retentionClock?.latest() ?? 0);
     const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
@@ -223,7 +227,10 @@ export class LeaderTurns {
     return this.#appendAt + limits.renewMs - this.#ports.clock.now();
   }
 
-  /** Whether the lease has run out. Another master may lead by now, so nothing is dispatched. */
+  /**
+   * Whether the lease has expired. Another master may be the leader by now, so the turn dispatches no tasks. The
+   * lease does not protect the journal: the engine's fencing rejects the appends of a deposed leader.
+   */
   #lapsed(): boolean {
     return this.#renews && this.#ports.clock.now() - this.#goodAt > limits.leaseMs;
   }
@@ -234,7 +241,13 @@ export class LeaderTurns {
     emit(turn, { kind: "digest", v: 1, digest: this.#machine.digest() });
   }
 
-  /** Fails the request whose decision threw. The rest of the turn is decided again after the rebuild. */
+  /**
+   * Handles an exception during a turn. The state may be partially updated, so it can no longer be used.
+   *
+   * If a request caused the exception, only that request fails. The turn's other requests return to the inbox and are
+   * decided again after the state is rebuilt. An exception anywhere else, such as in placement, has no request to
+   * blame and halts the master.
+   */
   #decisionFailed(error: unknown, at: Waiting | undefined, taken: readonly Waiting[]): void {
     this.#ports.log.error("failed to process a request", { error, request: at?.request.kind });
     if (at === undefined) {
@@ -305,7 +318,7 @@ export class LeaderTurns {
 
   // ── failures ───────────────────────────────────────────────────────────────────────────
 
-  /** Another master leads. The batch is lost, and so is the state that contains it. */
+  /** Steps down after another master has taken over. The state includes the batch in flight, so it is rebuilt. */
   #lostTerm(flight: Flight, why: string, answer: Refusal): void {
     this.#ports.log.warn("lost leadership; now a standby", { why });
     this.depose();
@@ -323,14 +336,17 @@ export class LeaderTurns {
     this.#ports.deposed();
   }
 
-  /** Tells callers that have waited too long that the outcome is unknown. The append continues. */
+  /**
+   * Responds with `outcome_unknown` to callers that have waited too long. Reporting a failure would be wrong, because
+   * the batch may still be stored. The appender keeps trying, and a caller can safely retry with the same key.
+   */
   #giveUpWaiting(flight: Flight): void {
     if (this.#ports.clock.now() - flight.since < limits.outcomeUnknownMs) return;
     flight.answers.length = 0;
     for (const { done } of flight.waiting.splice(0)) done(unknownOutcome());
   }
 
-  /** The journal stored nothing: refuses the batch's requests and rolls the state back. */
+  /** Handles a batch that the journal definitely did not store: rebuilds the state and refuses the requests. */
   #refused(flight: Flight, code: string, why: string): void {
     const answer = journalRefusal(code, why);
     if (code === "too_large") this.#inbox.tooLarge();
@@ -338,7 +354,7 @@ export class LeaderTurns {
     const results = flight.waiting.filter(({ request }) => request.kind === "report");
     const rest = flight.waiting.filter(({ request }) => request.kind !== "report");
     this.#owner.rebuild(`the journal rejected batch ${flight.batch.index}: ${why}`);
-    // Results are never refused (J7). They wait and are retried.
+    // Workers' reports are never refused (J7). They return to the inbox and are retried after a backoff.
     this.#inbox.putBack(results);
     for (const { done } of rest) done(answer);
     this.#timer.backOff();

@@ -1,4 +1,4 @@
-// Notices the changes that have no row in the timeline: new code of a task, and new versions of workers.
+// Detects the changes that have no row in the timeline: new code for a task, and new versions of workers.
 
 import type { Entry, JobCreated, WorkerRegistered } from "../../../core/entry.ts";
 import type { State } from "../../../core/state.ts";

@@ -1,6 +1,6 @@
-// Tells from single waits, such as those for appends, whether something has been slow for a while. One long wait, as
-// after a laptop's sleep, and a burst of a few seconds are not enough. A busy machine often waits a little too long,
-// so that must continue for minutes.
+// Detects sustained high latency from individual samples, such as the durations of appends. A single outlier, as
+// after a laptop's sleep, or a burst of a few seconds does not count. A busy machine is often slightly over the
+// threshold, so mild slowness must persist for minutes.
 
 import { pastLimits } from "../../../protocol/limits/past.ts";
 

@@ -25,7 +25,7 @@ export interface HistogramRow {
 }
 
 export interface MetricCounter {
-  /** Labels must have few values. Never label by job or task. */
+  /** Labels must have low cardinality. Never label by job or task. */
   add(count: number, ...labels: LabelValues): void;
 }
 
@@ -39,7 +39,7 @@ export class Registry {
     return this.#all;
   }
 
-  /** Counts in its own rows, because the library allocates objects and strings on every increment. */
+  /** Keeps the counts outside prom-client, because the library allocates objects and strings on every increment. */
   counter(named: Named): MetricCounter {
     const { labels } = this.#note("counter", named);
     const rows = new Map<string, { readonly values: LabelValues; count: number }>();
@@ -83,7 +83,7 @@ export class Registry {
     this.totals(named, () => [[read()]]);
   }
 
-  /** The same with labels. */
+  /** Like `total`, but with labels. */
   totals(named: Named, read: () => Iterable<GaugeSample>): void {
     const { labels } = this.#note("counter", named);
     const counter: Counter = new Counter({

@@ -1,9 +1,11 @@
-// Lets the calls of running tasks wait for what an operator can fix: a full disk, or an owner without a token
-// (D12). Such a refusal is not the task's fault, and a task that failed of it would lose its saves.
+// Tracks the running tasks whose calls are blocked on a problem that an operator can fix: a full disk, or an owner
+// without a token (D12). Such calls wait instead of failing, because the task is not at fault, and a failed task
+// would lose its checkpoints.
 //
-// - The refusal stays what it is, and only gains `waits`. So an older client fails as it always has.
+// - The refusal keeps its code and only gains the field `waits`, so an older client still fails on it.
 // - A replica does not wait, because the callers of its service would pile up behind it.
-// - Only this master knows who waits. A task asks again within seconds, so a new leader soon knows too.
+// - Blocked tasks are tracked only in this master's memory. They retry within seconds, so a new leader soon finds
+//   them.
 
 import { workerOf } from "../../../core/columns.ts";
 import type { State } from "../../../core/state.ts";

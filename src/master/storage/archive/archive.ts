@@ -37,7 +37,7 @@ export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
   /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
   skipTo(index: number): void;
-  /** False only if no job has this caller's id. It answers at once, and is seldom true for a new id. */
+  /** A synchronous Bloom filter check. False means that no job has this caller's id. False positives are rare. */
   mayHave(caller: CallerRef): boolean;
   /** The ranges of batches that were skipped. */
   readonly lacks: readonly IndexRange[];
@@ -47,7 +47,7 @@ export interface Archive extends ArchiveReads {
   readonly extent: ArchiveExtent;
   /** Bytes in memory that are not on the disk yet. */
   readonly queuedBytes: number;
-  /** The archive recovers from a full disk by itself. After any other trouble it must be reopened. */
+  /** The archive recovers from a full disk automatically. After any other trouble it must be reopened. */
   readonly trouble: StoreError | undefined;
   /** Both methods return a function that unsubscribes. */
   onWatermark(listener: (watermark: number) => void): () => void;
@@ -91,7 +91,7 @@ export interface ArchiveReads extends FactReads, StepReads {
   jobs(query: JobsQuery): Promise<JobsPage>;
   /** For each caller's id, its newest job, unless that was retried. */
   callerJobs(callers: readonly CallerRef[]): Promise<readonly (CallerJob | null)[]>;
-  /** Those of these jobs that are retired, and whose only task this worker ended. It may leave some out. */
+  /** Filters `ids` to the retired single-task jobs whose task ended on this worker. The result may be incomplete. */
   endedBy(worker: string, ids: readonly JobId[]): Promise<readonly JobId[]>;
   jobCounts(terms: JobsQuery["terms"]): Promise<JobCounts>;
   /** One preview for each of these jobs, in their order. */
@@ -142,7 +142,7 @@ export interface JobAdded {
   readonly kind: "job";
   readonly job: JobNumber;
   readonly facts: JobFacts;
-  /** The cluster tells its users apart, so the job's row in the timeline names its submitter. */
+  /** Whether the cluster identifies its users. If so, the job's timeline row names its submitter. */
   readonly audited: boolean;
   /** No master of 0.6.0 or older can run in the cluster, so none will open this archive again. */
   readonly allNew: boolean;
@@ -182,7 +182,7 @@ export interface AttemptEnded {
   readonly micros: number;
   readonly logBytes: number;
   readonly error: Uint8Array | null;
-  /** The task now asks what to do. Only the timeline keeps this. */
+  /** The task is now held for a manual retry. Only the timeline records this. */
   readonly asks?: boolean;
 }
 
@@ -201,7 +201,7 @@ export interface JobRetried {
 }
 
 export interface JobRetired {
-  /** A deleted job loses its rows, and its rows of the timeline except the audit. It has retired before. */
+  /** Deletion follows retirement. It removes the job's rows, and its timeline rows except for the audit trail. */
   readonly kind: "retired" | "deleted";
   readonly job: JobNumber;
 }
@@ -391,7 +391,7 @@ export interface TimelineEvent {
   readonly worker: string;
   readonly queue: string;
   readonly master: string;
-  /** The name of the token that asked for it. Rows that have it are the audit (D8). */
+  /** The name of the token that requested the change. The rows that have one form the audit trail (D8). */
   readonly by?: string;
   readonly trouble?: NonNullable<EventView["trouble"]>;
   readonly facts?: EventFacts;
@@ -434,7 +434,7 @@ export interface PruneQuery {
   readonly endedBefore?: number;
   /** Deletes further retired jobs, earliest end first, until the archive is no larger than this. */
   readonly bytesMax?: number;
-  /** Retired jobs keep this much room, even if the other jobs then take the archive above `bytesMax`. */
+  /** The space that is guaranteed to retired jobs, even if the archive then exceeds `bytesMax`. */
   readonly retiredBytesMin?: number;
 }
 

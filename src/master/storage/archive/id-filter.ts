@@ -1,8 +1,9 @@
-// A Bloom filter of the callers' ids in an archive. It says "never seen" for about 999 of 1,000 new ids, so an
-// enqueue rarely waits for the archive's thread (I2). It never says that of an id that the archive has.
+// A Bloom filter of the caller-supplied ids in an archive. Every enqueue must check whether its id already has a job,
+// and a lookup in the archive means waiting for its thread. The filter avoids that for about 999 of 1,000 new ids
+// (I2). It has no false negatives, and a false positive only costs the lookup.
 //
-// The filter lives only in memory. It is built when the first id comes, and again when it is full, which also
-// drops the ids of pruned jobs.
+// The filter is kept only in memory. It is built on first use and rebuilt when it is full. A Bloom filter cannot
+// delete entries, so the ids of pruned jobs remain until the next rebuild.
 
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 
@@ -15,10 +16,10 @@ export interface FilterBits {
 const bytesPerId = 2;
 const probes = 7;
 const idsMin = 65_536;
-/** The place of a bit must fit into 32 bits. */
+/** A bit's index must fit into 32 bits. */
 const bytesMax = 2 ** 29;
 
-/** An empty filter with room for half as many ids again. */
+/** Creates an empty filter with capacity for 1.5 times this number of ids. */
 export function createBits(ids: number): FilterBits {
   const size = Math.min(bytesMax, bytesPerId * Math.ceil(Math.max(idsMin, 1.5 * ids)));
   return { bytes: new Uint8Array(size), count: 0 };
@@ -58,7 +59,7 @@ function hashOf(text: string, seed: number): number {
 export class IdFilter {
   readonly #read: () => Promise<FilterBits>;
   #bits: FilterBits | undefined;
-  /** During a build: the ids that it may miss. */
+  /** The ids that were added during a build. The build may miss them, so they are added to its result. */
   #meanwhile: CallerRef[] | undefined;
 
   /** `read` returns a filter of all ids that were in the archive when it was called. */
@@ -66,7 +67,7 @@ export class IdFilter {
     this.#read = read;
   }
 
-  /** Call this after the archive has got the id's job. */
+  /** Call this after the id's job has been added to the archive. */
   add(caller: CallerRef): void {
     if (this.#bits) addTo(this.#bits, caller);
     this.#meanwhile?.push(caller);
@@ -93,7 +94,7 @@ export class IdFilter {
         this.#meanwhile = undefined;
       },
       () => {
-        // The archive reports its own trouble. The old filter is still right, and the next id tries again.
+        // The archive reports its own errors. The old filter is still correct, and the next id retries the build.
         this.#meanwhile = undefined;
       },
     );

@@ -1,5 +1,6 @@
-// Keeps Skein's tables in PostgreSQL below `--database-max`, because SQL cannot see free disk space (O19). Old logs
-// give way first, then old history, and then submits are refused. Nothing here ever drops a result.
+// Enforces `--database-max`, the quota for Skein's tables in PostgreSQL. A quota is needed because SQL cannot query
+// free disk space (O19). As usage grows, old logs are deleted first, then old history, and finally submits are
+// refused. Results are never deleted to meet the quota.
 
 import type { TableBytes } from "../../../journal/postgres/usage.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";

@@ -1,4 +1,5 @@
-// One place of the store, as a master calls it. It checks the bytes that pass, and remembers which calls fail (O9).
+// Wraps an object store to monitor a master's calls to it. It verifies the bytes that are transferred, and tracks
+// which operations are failing (O9).
 
 import { createHash } from "node:crypto";
 import { asError } from "../../../lib/as-error.ts";

@@ -1,6 +1,8 @@
-// Keeps one place of the store in step with the journal, for one term. It compares the place with the list (O5), and
-// deletes what has been in the trash for the whole grace (O4). A leader that is deposed and does not know it yet
-// does no harm: it deletes only what is in the durable trash, and the journal takes none of its entries.
+// Reconciles one object store with the journal, for one term. It compares the store's contents with the journal's
+// list of objects (O5), and deletes the objects that have been in the trash for the entire grace period (O4).
+//
+// A deposed leader that has not noticed yet does no harm. It deletes only objects that are durably in the trash, and
+// the journal rejects its entries.
 
 import type { State } from "../../../core/state.ts";
 import { isListed, type StoreLocation } from "../../../core/store/list.ts";

@@ -1,4 +1,4 @@
-// Detects that earlier tasks have left too little memory in a slot for the next one. The slot is then
+// Detects that earlier tasks have left too little memory headroom in a slot for the next one. The slot is then
 // replaced between tasks, so no task fails because of another's leak.
 //
 // Only memory that survives garbage collection counts. A collection pauses the process, so it is forced only

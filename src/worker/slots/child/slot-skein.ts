@@ -1,7 +1,7 @@
 // An attempt's `ctx.skein`. The first call loads the SDK and asks the worker for the attempt's pass, so a task
 // that makes no call pays nothing. This is the only file of a worker that imports the SDK.
 //
-// - A task that returns succeeds only after its submits have been answered. So one without `await` loses nothing.
+// - A task that returns succeeds only after its submits are acknowledged, so an unawaited submit is not lost.
 // - Once the attempt has ended or is aborted, every call fails with `attempt_over`. After a suspension, no call
 //   settles, except those of an app's `wrap`.
 // - Steps are still recorded after an abort, until the attempt ends (Q12).
@@ -29,11 +29,11 @@ export interface SlotSkeinOptions {
   readonly name: string;
   readonly traceparent: string | undefined;
   readonly files: AttemptFiles;
-  /** A replica has none. It does not wait out an outage, because the callers of its service would pile up. */
+  /** Absent for a replica, which does not wait out an outage because its service's callers would pile up. */
   readonly stalls?: AttemptStalls;
-  /** A replica has no result that could keep a file, so its `put` goes to the cluster. */
+  /** A replica has no result that could reference a file, so its `put` uploads to the cluster. */
   readonly isReplica?: boolean;
-  /** Only a retry has invoked children that are retries. Finding that out costs a request for each. */
+  /** Whether the job may be a retry. Only then can its children be retries, which costs a request each to check. */
   readonly mayBeRetry?: boolean;
   /** After a suspension, returns the connection that takes this one's place, if the caller may continue. */
   readonly successor?: () => SlotSkein | undefined;
@@ -51,12 +51,15 @@ export class SlotSkein {
   #stepLink: StepLink | undefined;
   #isSuspended = false;
   #changes = 0;
-  /** Resolves when the saves so far have been made or have failed. */
+  /** Resolves when all earlier saves have succeeded or failed. */
   #saving: Promise<unknown> | undefined;
   #onQuiet: (() => void) | undefined;
-  /** An abort has cut off a change, which may or may not have been made. */
+  /** An abort interrupted a mutating request, so it is unknown whether that request took effect. */
   #isCutOff = false;
-  /** The masters have refused the attempt's pass. A result that follows from catching that must not win (K5). */
+  /**
+   * Set when the masters reject the attempt's pass. The attempt must then fail even if the task catches the error.
+   * The first recorded success wins (K5), so its fallback result could otherwise beat that of a newer attempt.
+   */
   #givenUp: Error | undefined;
 
   constructor(options: SlotSkeinOptions) {
@@ -72,7 +75,7 @@ export class SlotSkein {
     return this.#use(({ client }) => client);
   }
 
-  /** Saves are sent one after the other, because the leader refuses a step that a later one has overtaken. */
+  /** Saves are serialized, because the leader refuses a checkpoint that arrives after a later one. */
   save(step: number, json: Uint8Array): Promise<void> {
     const earlier = this.#saving;
     const saving = this.#use(async ({ client }) => {
@@ -138,7 +141,7 @@ export class SlotSkein {
     return this.#o.stalls?.during(wait, what, isRecording) ?? wait;
   }
 
-  /** Once the link is open, a request needs no further promise. */
+  /** Once the link is open, this calls it directly to avoid an extra promise per request. */
   #onLink<T>(act: (link: StepLink) => Promise<T>): Promise<T> {
     return this.#stepLink ? act(this.#stepLink) : this.#openLink().then(act);
   }
@@ -151,7 +154,7 @@ export class SlotSkein {
     return (this.#stepLink ??= await this.#linking);
   }
 
-  /** Delays the attempt's success until the change has been made or has failed. */
+  /** Delays the attempt's success until this mutating request has settled. */
   readonly track = async <T>(change: Promise<T>): Promise<T> => {
     this.#changes++;
     try {
@@ -166,11 +169,11 @@ export class SlotSkein {
 
   /** Call this when the task has returned. It rejects if the task must not count as succeeded. */
   async settle(): Promise<void> {
-    // Without a reason, Node would make an error with a stack.
+    // Pass a reason, or Node would create an error and capture its stack trace.
     this.#returned.abort("returned");
     do {
       if (this.#changes > 0) await new Promise<void>((resolve) => (this.#onQuiet = resolve));
-      // Node reports an unhandled rejection only now. It must fail this attempt, and not the next one.
+      // Yield so that Node reports any unhandled rejection. It must fail this attempt rather than the next one.
       await setImmediate();
     } while (this.#changes > 0);
     if (this.#givenUp) throw this.#givenUp;
@@ -196,7 +199,7 @@ export class SlotSkein {
     this.#over.abort(new SkeinError("attempt_over", message, { hint }));
   }
 
-  /** The connection that serves the caller, or undefined if a suspension has left the caller behind. */
+  /** The connection that serves the caller, or undefined if the caller is a function abandoned by a suspension. */
   #current(): SlotSkein | undefined {
     return this.#isSuspended ? this.#o.successor?.() : this;
   }
@@ -208,7 +211,7 @@ export class SlotSkein {
       return await act(await this.track(this.#opened()));
     } catch (error) {
       if (!this.#current()) return never();
-      // The slot knows by this error that a call without `await` is not the next attempt's fault.
+      // Throw `attempt_over` instead, which tells the slot not to blame the next attempt for an unawaited call.
       this.#over.signal.throwIfAborted();
       throw error;
     }
@@ -270,7 +273,7 @@ export class SlotSkein {
     return standIn<Skein>(
       {
         client: standIn<Skein["client"]>(
-          // The keys of submits belong to the slot, so this client has no id of its own.
+          // Idempotency keys are scoped to the slot, so this client has no id of its own.
           { clientId: "", hasPass: true },
           {
             outcomes: true,
@@ -283,7 +286,7 @@ export class SlotSkein {
           },
           (act) => this.#use(({ client }) => act(client)),
         ),
-        // One function stands for both signatures.
+        // The cast is needed because one function implements both overloads.
         job: ((first: string, id?: unknown) =>
           typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
         sql: enqueueSql,
@@ -317,7 +320,7 @@ export class SlotSkein {
   }
 }
 
-/** An input may be rejected while the SDK loads. `map` reports that later, so Node must not. */
+/** Suppresses unhandled rejections of inputs while the SDK loads. `map` reports those errors later. */
 function markHandled(inputs: unknown): void {
   if (!Array.isArray(inputs) && !(inputs instanceof Set)) return;
   for (const input of inputs) if (input instanceof Promise) input.catch(() => {});

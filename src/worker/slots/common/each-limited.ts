@@ -1,4 +1,4 @@
-// Runs a step for many files, a few at a time.
+// Runs an asynchronous operation on many files with bounded concurrency.
 
 /** After a failure no step starts. It rejects only when all steps have ended, so the caller can clean up. */
 export async function eachLimited<T>(

@@ -1,7 +1,7 @@
-// What a slot asks its worker about stored files and its pass, on fd 3. Each question gets one answer.
+// The requests that a slot sends to its worker on fd 3, about stored files and its pass. Each gets one response.
 //
-// A task can write to that pipe too. So the worker checks every question, and chooses every path that it
-// writes to by itself.
+// A task can write to that pipe too. The worker therefore validates every request, and never writes to a path that
+// the slot has chosen.
 
 import type { JobEnvironment } from "../../../protocol/compute/environment.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";

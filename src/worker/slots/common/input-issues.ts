@@ -1,4 +1,4 @@
-// Says why a task's schema has refused an input.
+// Describes why an input failed the validation of a task's schema.
 
 export interface InputIssue {
   readonly message: string;

@@ -1,4 +1,4 @@
-// Reads from Linux's /proc what a process and its descendants use. Elsewhere it finds nothing.
+// Reads the resource usage of a process and its descendants from Linux's /proc. Other platforms report nothing.
 
 import { mayHaveChildren, statFields } from "../../../lib/proc.ts";
 import { readProc, treeOf } from "./process-tree.ts";

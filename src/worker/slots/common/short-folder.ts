@@ -1,5 +1,5 @@
-// A slot's folder has too long a path for Unix sockets, which allow 107 bytes. So a slot can have a second
-// folder with a short one. The worker removes it together with the first.
+// The path of a Unix socket is limited to 107 bytes, and that of a slot's folder is too long. A slot can therefore
+// have a second folder with a short path. The worker removes both together.
 
 import { lstatSync, mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";

@@ -28,7 +28,7 @@ import { UseWatch } from "./use-watch.ts";
 import type { SteppingSlots } from "../executor.ts";
 
 const recycleAfterDefault = 100_000;
-/** Very short tasks reach that count every second, and starting slots would take much of the CPU. */
+/** Very short tasks reach that count every second. Without a minimum age, restarting slots would dominate the CPU. */
 const recycleAgeMsDefault = 600_000;
 const closeMs = 10_000;
 const noPipes = "failed to create pipes, so tasks cannot open /dev/stdout; is `mkfifo` installed?";
@@ -61,7 +61,7 @@ export interface ExecutorOptions {
   readonly graceMs?: SlotSupport["graceMs"];
   /** Attempts after which a slot is replaced. */
   readonly recycleAfter?: number;
-  /** A younger slot is not replaced for its number of attempts. */
+  /** The minimum age at which `recycleAfter` applies to a slot. */
   readonly recycleAgeMs?: number;
 }
 
@@ -69,15 +69,15 @@ type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
 
 export interface SlotExecutor extends Executor, SteppingSlots {
   readonly logs: AttemptLogs;
-  /** What the slots share with those of replicas. */
+  /** The facilities that task slots share with replica slots. */
   readonly support: SlotSupport;
-  /** Starts the slot that builds a layer. `own` replaces what it does not share with other slots. */
+  /** Starts a slot that builds a layer. `own` overrides parts of `support` for this slot. */
   startBuild(job: JobDescriptor, handlers: SlotHandlers, own: Partial<SlotSupport>): Slot;
-  /** From now on all slots run at a low priority, also those that exist (V11). */
+  /** Lowers the CPU priority of all current and future task slots (V11). */
   yieldToReplicas(): void;
   /** Kills processes left by a predecessor in this data directory. Call it before the first `start`. */
   killLeftovers(): number;
-  /** Frees the room of unpacked folders and copied inputs that no task uses now. */
+  /** Deletes the unpacked folders and copied inputs that no task is using. */
   removeIdleInputs(): Promise<void>;
   /**
    * Streams a log to `onPart`, awaiting each call, and returns a cancel function. `waits` returns whether an
@@ -107,7 +107,7 @@ class ProcessExecutor implements SlotExecutor {
 
   constructor(options: ExecutorOptions) {
     const { workerId, log, storeResult, sandbox } = options;
-    // A link on the way to the data may itself be hidden, so a sandboxed slot is given real paths.
+    // The sandbox may hide a symlink in the data directory's path, so a sandboxed slot is given resolved paths.
     const dataDir = sandbox ? realpathSync(options.dataDir) : options.dataDir;
     const { forgetResults = () => {}, onUnstored = () => {} } = options;
     const clock = options.clock ?? systemClock;
@@ -175,7 +175,8 @@ class ProcessExecutor implements SlotExecutor {
 
   #start(job: JobDescriptor, id: number, handlers: SlotHandlers, support: SlotSupport): Slot {
     let slot: ProcessSlot | SharedSlot | undefined;
-    // By now the slot has started all its threads, and it has not run a task yet.
+    // Linux keeps a priority per thread, so lower it once the slot has started all its threads, but before any task
+    // runs.
     const onReady = () => {
       this.#lower(slot);
       handlers.onReady();

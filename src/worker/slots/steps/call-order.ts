@@ -1,12 +1,20 @@
-// Keeps a replay in the order of the first run (Q10). Outcomes are delivered in the order of their records. But the
-// function reaches a call only when the reads before it have ended, and those take another time in each attempt.
-// So before an outcome is delivered, the function must have reached the earlier calls that could race with it.
+// Makes a replay resolve races in the same way as the first run (Q10).
 //
-// A call that a deploy has removed is never reached, and looks exactly like one behind a slow read. Each record
-// therefore says how its call came about (`CallFacts`), and which code made it:
+// A call is a use of `ctx.step`, `ctx.sleep` or a similar method, and its outcome is recorded. A read is any other
+// asynchronous work of the task's function. It is not recorded, so it runs again in every attempt.
+//
+// Delivering outcomes in the order of their records is not enough. The function reaches a call only when the reads
+// before it have finished, and their duration varies between attempts. Suppose that two branches race, and the
+// original winner is now delayed by a slow read. Delivering the other branch's outcome would change the winner. So
+// before an outcome is delivered, the function must have reached the earlier calls that could race with it.
+//
+// Always waiting for those calls does not work either. A call that a deploy has removed is never reached, and it is
+// indistinguishable from one behind a slow read. Each record therefore stores what led to its call, and a digest of
+// the code that made it (`CallFacts`):
 //
 // - The same code makes the same calls, so a replay waits for all of them.
-// - Changed code waits only for a call that was seen to win against the outcome. A sequential flow has none.
+// - Changed code waits only for a call that the records show to have won a race against the outcome. A sequential
+//   flow has no such calls, so removing one of its steps causes no delay.
 
 import { nextTick } from "node:process";
 import type { CallFacts, StepRecord } from "../../../protocol/model/steps.ts";
@@ -16,11 +24,11 @@ import type { CallType, StepLog } from "./step-log.ts";
 
 /** The calls that the function makes without yielding to the event loop. */
 export interface Burst {
-  /** As in `CallFacts`. */
+  /** The call whose outcome started this burst. It is empty at the function's start, and undefined after a read. */
   readonly cause: string | undefined;
-  /** The record whose outcome was delivered last. */
+  /** The number of the latest record whose outcome had been delivered when the burst began. */
   readonly delivered: number;
-  /** It follows a read that ran beside an open call, so that read may have begun at any time. */
+  /** The burst follows a read that ran concurrently with an open call, so it is unknown when that read began. */
   readonly isSideBranch: boolean;
   readonly keys: string[];
 }
@@ -34,15 +42,15 @@ export interface RecordedCall {
   readonly facts: CallFacts;
 }
 
-/** A call that the first run made after it had got an error, of which a replay lacks a part. */
+/** A call that the first run made after catching an error that the replay can rebuild only partially. */
 export interface RequiredCall extends RecordedCall {
   readonly gap: Gap;
 }
 
-/** The names of calls. */
+/** The names of the calls that a replay must wait for (`awaited`), and of those that it must skip (`passed`). */
 export type RacingCalls = Record<"awaited" | "passed", string[]>;
 
-/** A `stopWaiting` has the name of its wait. No name has a line break. */
+/** A `stopWaiting` shares the name of its wait, so its key gets a suffix. Names cannot contain line breaks. */
 export function keyOf(type: CallType, name: string): string {
   return type === "stop" ? `${name}\nstop` : name;
 }
@@ -51,18 +59,18 @@ export class CallOrder {
   readonly #log: StepLog;
   readonly #code: string;
   readonly #reached = new Set<string>();
-  /** By cause. */
+  /** This attempt's bursts, keyed by their cause. */
   readonly #bursts = new Map<string, Burst>();
   /** The calls of earlier attempts, in the order of their first records. Nested steps are left out. */
   readonly #recorded = new Map<string, RecordedCall>();
   readonly #unreached = new Map<string, RecordedCall>();
-  /** By key, the recorded calls that its outcome led to. */
+  /** Maps a call's key to its followers: the recorded calls that its outcome directly caused. */
   readonly #followers = new Map<string, string[]>();
   readonly #required = new Map<string, RequiredCall>();
   #burst: Burst | undefined;
   #delivered = 0;
   #isLoaded = false;
-  /** The function has shown that it makes other calls than the same code made before. */
+  /** Set once the function has omitted a call that the same code made in an earlier attempt. */
   #hasDiverged = false;
 
   constructor(log: StepLog, code: string) {
@@ -80,7 +88,7 @@ export class CallOrder {
     return this.#reached.size;
   }
 
-  /** Notes a call. A nested step belongs to no burst, because a finished step is replayed without it. */
+  /** Registers a call. A nested step belongs to no burst, because replaying its finished parent does not run it. */
   reach(key: string, how: "nested" | "first" | "alone" | "beside"): Burst | undefined {
     this.#reached.add(key);
     this.#unreached.delete(key);
@@ -101,7 +109,8 @@ export class CallOrder {
   #beginBurst(cause: string | undefined, isSideBranch: boolean): Burst {
     const burst = { cause, delivered: this.#delivered, isSideBranch, keys: [] };
     if (cause !== undefined) this.#bursts.set(cause, burst);
-    // A tick that is queued from a microtask runs once all microtasks have.
+    // A `nextTick` callback that is queued from a microtask runs after the microtask queue drains, which ends the
+    // burst.
     queueMicrotask(() => nextTick(() => void (this.#burst === burst && (this.#burst = undefined))));
     return (this.#burst = burst);
   }
@@ -115,15 +124,19 @@ export class CallOrder {
   #afterOf(name: string, { delivered, isSideBranch }: Burst): number {
     if (this.#log.find("woken", name)) return 0;
     if (!isSideBranch) return Math.max(delivered, this.#log.inherited ?? 0);
-    // What this attempt has done without must not hold up the next one.
+    // Order this call after the calls that this attempt has not reached, so that the next replay does not wait for
+    // them.
     return Math.max(0, ...this.#unreachedCalls().map((call) => this.#endOf(call) ?? 0));
   }
 
   // ── what it has yet to do ──────────────────────────────────────────────────────────────
 
   /**
-   * The unreached calls that ended before the outcome at record `n`, and may have raced with it. The function must
-   * reach the `awaited` ones first. The others must be skipped, or a replay that reaches them sooner would let them win.
+   * Finds the unreached calls that ended before the outcome at record `n` and may have raced with it.
+   *
+   * The function must reach the `awaited` calls before it gets that outcome. The `passed` calls are not waited for,
+   * but ignoring them is not enough: a later replay that reached them sooner would let them win the race. The caller
+   * therefore records them as skipped, which orders them after this outcome in every later replay.
    */
   rivalsOf(type: CallType, name: string, n: number): RacingCalls {
     const rivals: RacingCalls = { awaited: [], passed: [] };
@@ -145,35 +158,46 @@ export class CallOrder {
   }
 
   /**
-   * The records show no overlap of this call with the `other` one, which ended at record `n`. They may race even so,
-   * because a call that a later attempt records first seems to begin after all records of the earlier attempts.
+   * Classifies a call whose records show no overlap with `other`, the call that ended at record `n`.
+   *
+   * The two may still have raced. When a call is first recorded by a later attempt, it appears to begin after all
+   * records of the earlier attempts, which hides any overlap with them.
    */
   #roleInDoubt(call: RecordedCall, other: CallFacts | undefined, n: number) {
     if (this.#log.find("skipped deploy", call.name)) return this.#roleOfSkipped(call, n);
     if (!call.facts.isConcurrent || !other?.isConcurrent) return undefined;
-    // To wait would stall a step that a deploy has inserted before the call, which looks the same.
+    // Never wait here. A step that a deploy has inserted before this call looks the same, and waiting would stall it.
     return this.#hasWon(call, this.#endOf(call) ?? n, n, other) ? undefined : "passed";
   }
 
-  /** A skipped call races with the rest of the other branch too, unless a follower shows that it has come after all. */
+  /**
+   * Classifies a call that an earlier replay has skipped. It also races with the later calls of the other branch, so
+   * it is skipped again, unless a follower proves that the function reached it after all.
+   */
   #roleOfSkipped(call: RecordedCall, n: number) {
     if (this.#followers.has(call.key)) return "awaited";
-    // A call behind a read may be its follower, and would be unreachable if it stood before it.
+    // A call that was made after a read may depend on this one. Ordering this one after it would make it unreachable.
     const mayFollow = (one: RecordedCall) =>
       one.facts.cause === undefined && one.n > call.n && one.n < n && !this.#reached.has(one.key);
     return [...this.#recorded.values()].some(mayFollow) ? undefined : "passed";
   }
 
-  /** The calls that the function must reach before it may be suspended. Any other one wakes it as a late call. */
+  /**
+   * The calls that the function must reach before it may be suspended. If the abandoned function makes any other call
+   * afterward, that is a late call and wakes the task.
+   */
   awaitedBySuspension(): RecordedCall[] {
     return this.#expected(Infinity).filter((call) => this.#isOfThisCode(call));
   }
 
-  /** Call this when the function looks for what a replayed error lacks. It must then make the calls that it made before. */
+  /**
+   * Call this when the function accesses a part of a replayed error that was not recorded. The function could now
+   * take a different branch than the first run, so it is required to repeat the calls that followed the error.
+   */
   requireCallsAfter(gap: Gap): void {
     this.#load();
     const later = [...this.#recorded.values()].filter(({ facts }) => facts.after >= gap.n);
-    // A deploy may have changed any step, so of other code only the function's next call counts.
+    // A deploy may have changed any later step. If other code recorded the calls, only the next one is required.
     const ahead = later.filter(({ facts }) => facts.after >= this.#delivered);
     const next = ahead.find(({ facts }) => facts.cause === this.#burst?.cause) ?? ahead[0];
     for (const call of later) {
@@ -187,35 +211,41 @@ export class CallOrder {
     return [...this.#required.values()];
   }
 
-  /** The first call of this code that the function has certainly left out. It is returned once in the life of the task. */
+  /**
+   * Returns the first call that the same code recorded and that the function has definitely omitted. A divergence is
+   * reported only once in the task's lifetime.
+   */
   takeDivergence(): RecordedCall | undefined {
     if (this.#hasDiverged || this.#load().size === 0) return undefined;
-    // Only the next few can have been left out so far, and a long replay must not search all for each step.
+    // Only the next few calls can have been omitted so far. Scanning all of them would make a long replay quadratic.
     const near = this.#unreachedCalls(this.#delivered + nearRecords);
     const call = near.find((one) => this.#isOfThisCode(one) && this.isLeftOut(one));
     this.#hasDiverged = call !== undefined;
     return call && !this.#log.find("skipped missed", call.name) ? call : undefined;
   }
 
-  /** The first unreached call of this code, unless the function has ever had two calls open, of which one may lose a race. */
+  /**
+   * Returns the first unreached call that the same code recorded, but only if the function is sequential. With
+   * concurrent calls, an unreached one may simply belong to a branch that lost a race.
+   */
   missedBySequence(): RecordedCall | undefined {
     const [missed] = this.awaitedBySuspension();
     const mayHaveRaced = [...this.#recorded.values()].some(({ facts }) => facts.isConcurrent);
     return mayHaveRaced ? undefined : missed;
   }
 
-  /** Whether the function has made a call that followed this one, or another call in its place. */
+  /** Whether the function has omitted this call: it has made one of its followers, or another call in its place. */
   isLeftOut(call: RecordedCall): boolean {
     const { cause, isConcurrent, code } = call.facts;
     const isNew = (key: string) => {
-      // A late call has shown that it belongs to another branch.
+      // A call that once woke the task belongs to another branch, so it does not replace this one.
       if (this.#log.find("woken", key)) return false;
       const other = this.#recorded.get(key);
       if (!other) return true;
       const isBeside = isSameCode(other.facts.code, code) || other.facts.cause === undefined;
       return other.n > call.n && !(isConcurrent && isBeside);
     };
-    // The same code may make one of several calls later than before, if a cache has missed.
+    // The same code may make one of several concurrent calls later than before, for example after a cache miss.
     const mayComeLate = isConcurrent && isSameCode(code, this.#code);
     const burst = cause === undefined || mayComeLate ? undefined : this.#bursts.get(cause);
     return burst?.keys.some(isNew) === true || this.#hasReachedFollower(call.key);
@@ -226,7 +256,10 @@ export class CallOrder {
     return followers.some((one) => this.#reached.has(one) || this.#hasReachedFollower(one));
   }
 
-  /** The unreached calls before record `n` that may still come. One whose cause is still to come comes with that. */
+  /**
+   * The unreached calls before record `n` that the function may still make. A call is excluded until the outcome that
+   * caused it has been delivered, because the function cannot make it any sooner.
+   */
   #expected(n: number): RecordedCall[] {
     return this.#unreachedCalls(n).filter((call) => {
       const { cause = "" } = call.facts;
@@ -248,10 +281,10 @@ export class CallOrder {
     return [...this.#recorded.values()].some((other) => {
       if (other.facts === ignored) return false;
       const { after, cause } = other.facts;
-      // After a read, nothing shows which of the two the function had waited for.
+      // If both calls followed a read, the records do not show which outcome the function awaited. Assume this one.
       const isUnknown = facts.cause === undefined && cause === undefined;
       if (cause === key || (after >= end && (after < rivalEnd || isUnknown))) return true;
-      // `after` counts all records of earlier attempts, so only the cause shows how early the call came.
+      // `after` includes all records of earlier attempts, so only the position of its cause dates the other call.
       const causing = cause === undefined ? undefined : this.#recorded.get(cause);
       const position = causing && this.#log.positionOf(causing.type, causing.name);
       return position !== undefined && position > end && position < rivalEnd;
@@ -291,7 +324,8 @@ export class CallOrder {
 
   #add(call: RecordedCall): void {
     const { key, facts } = call;
-    // Only an earlier call can be a cause. Changed code may have swapped two, and that must not make a cycle.
+    // Accept only an earlier call as a cause. A deploy may have swapped two calls, which would otherwise form a
+    // cycle.
     if (facts.cause !== undefined && this.#recorded.has(facts.cause))
       this.#followers.set(facts.cause, [...(this.#followers.get(facts.cause) ?? []), key]);
     this.#recorded.set(key, call);
@@ -299,14 +333,20 @@ export class CallOrder {
   }
 }
 
-/** Whether a call ended at record `end` while the other one was open. A step that a deploy has inserted only seems to. */
+/**
+ * Whether a call ended, at record `end`, while the other one was open. The record numbers alone would also match a
+ * step that a deploy has inserted, so the calls must be marked as concurrent too.
+ */
 function overlaps(facts: CallFacts, end: number, other: CallFacts | undefined): boolean {
   return (
     other !== undefined && end > other.after && (facts.isConcurrent ?? other.isConcurrent) === true
   );
 }
 
-/** Each outcome may cost a record per doubtful call. More unreached calls than this are taken for a removed loop. */
+/**
+ * Each outcome may add a `skipped` record for every call whose overlap is in doubt. If more calls than this are
+ * unreached, they are assumed to belong to a loop that a deploy has removed.
+ */
 const doubtfulCallsMax = 8;
 
 /** How far beyond the last delivered outcome a replay looks for a call that was left out. */

@@ -1,13 +1,13 @@
-// The steps and waits of one attempt: `ctx.step`, `ctx.sleep`, `ctx.waitFor`, `ctx.stopWaiting` and `ctx.invoke`.
-// This file decides when a call begins, when it is settled, and when the attempt ends. step-work.ts does the rest.
+// Decides when the calls of one attempt begin and settle, and when the attempt ends. The calls are `ctx.step`,
+// `ctx.sleep`, `ctx.waitFor`, `ctx.stopWaiting` and `ctx.invoke`. step-work.ts executes them.
 //
-// - A call gets its outcome only from a record, and calls are settled one at a time in the order of those records.
-//   So a later attempt sees what the first one saw, also in a race (Q10).
-// - A retryable error or an abort dooms the attempt. Every later call throws it, no step begins, and the attempt
-//   fails with it whatever the function does (Q3, Q12).
-// - The attempt ends, is suspended or is handed over only while no step runs. A halt settles nothing, ever (Q5).
-// - No call hangs once the function has ended. If a step is still running, the open waits reject, because it may
-//   await one. So do the open calls of an app's `wrap`.
+// - An outcome always comes from a record, even in the first run, and calls are settled one at a time in record
+//   order. A replay therefore sees the same outcomes in the same order, and the same call wins each race (Q10).
+// - A retryable error or an abort dooms the attempt. Every later call throws that error, no step begins, and the
+//   attempt fails with it even if the function catches it (Q3, Q12).
+// - The attempt ends or halts (suspension, hand-over) only while no step runs. A halt settles no open call (Q5).
+// - No call hangs once the function has ended. If a step is still running, the open waits are rejected, because that
+//   step may be awaiting one. The open calls of an app's `wrap` are rejected too.
 
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -34,15 +34,15 @@ export class StepRun {
   readonly #patience: SuspensionDelay;
   readonly #errors: StepErrors;
   readonly #work: StepWork;
-  /** The calls that are not settled, and have no step's function running. */
+  /** The unsettled calls, except for the steps whose function is currently running. */
   readonly #calls = new Set<Call>();
-  /** Each rejects a call of the app's `wrap`. */
+  /** Callbacks that reject the calls made by the app's `wrap`. */
   readonly #refusalsOfWrap: (() => void)[] = [];
   /** The steps whose errors have caused a warning. */
   readonly #warned = new Set<string>();
   #doom: { readonly error: unknown } | undefined;
   #refusals = 0;
-  /** Running steps, and requests that record. */
+  /** The number of running steps and in-flight requests for records. */
   #busy = 0;
   #marking: Promise<unknown> | undefined;
   #settled = 0;
@@ -51,7 +51,7 @@ export class StepRun {
   #isPolling = false;
   #drain: Drain | undefined;
   #isAborted = false;
-  /** The function has done nothing for `quietMs`, so no read of it is under way. */
+  /** The function has been inactive for `quietMs`, so it is assumed to have no read in progress. */
   #isQuiet = false;
   #cancelTimer: (() => void) | undefined;
   /** Set once the function has returned or thrown. */
@@ -92,7 +92,7 @@ export class StepRun {
     return this.#work.running.size > 0;
   }
 
-  /** Whether an error of the running step would be its last. Undefined outside a step. */
+  /** Whether the running step is on its last try. Undefined outside a step. */
   get isLastTry(): boolean | undefined {
     return this.#work.isLastTry;
   }
@@ -110,13 +110,13 @@ export class StepRun {
     this.#turnSoon();
   }
 
-  /** While the worker drains, no new call begins. The attempt ends as soon as it would need one. */
+  /** While the worker drains, no new call begins. The attempt is handed over as soon as it needs one. */
   setDrain(drain: Drain | undefined): void {
     this.#drain = drain;
     this.#turnSoon();
   }
 
-  /** Call this when the function has ended. It settles as the attempt must end, and never after a halt. */
+  /** Call this when the function has ended. Settles with the attempt's outcome, or never if the attempt has halted. */
   async finish(end: FunctionEnd): Promise<unknown> {
     if (this.isHalted) {
       if ("error" in end && !suspensionBehind(end.error))
@@ -134,7 +134,7 @@ export class StepRun {
     throw this.#errors.failureOf(end.error);
   }
 
-  /** Call this when a `wrap` calls `next`. The function's end waits for all steps, so none may wait for it. */
+  /** Call this when a `wrap` calls `next`. Inside a step it would deadlock, as the function's end awaits all steps. */
   checkNext(): void {
     const step = this.#work.runningStep;
     if (step) throw texts.nextInsideStep(step.name);
@@ -169,7 +169,7 @@ export class StepRun {
         reject(error);
       }
     });
-    // A call may be awaited later than it fails. The attempt's outcome does not depend on a handler.
+    // The call may be rejected before the function awaits it. That must not count as an unhandled rejection.
     promise.catch(() => {});
     return promise;
   }
@@ -184,7 +184,7 @@ export class StepRun {
     checkStepName(name);
     const key = keyOf(type, name);
     if (this.#order.hasReached(key)) throw texts.usedTwice(name);
-    // Parallel steps would all begin before the first is recorded.
+    // Check the limit locally, because parallel steps would all begin before the leader sees the first record.
     if (this.#order.reached >= limits.stepsMax) throw texts.tooManySteps();
     if (parent && type !== "step") throw texts.waitInsideStep(name, parent.name);
     const others = parent ? [] : this.#openCalls();
@@ -216,7 +216,7 @@ export class StepRun {
     const isStep = call.request.type === "step";
     const ready = isStep && !this.#doom ? this.#host.port.ready?.() : undefined;
     if (ready) await ready;
-    // Nothing is awaited from here to the step's function, so an abort cannot come in between.
+    // There is no `await` between this check and the step's function, so an abort cannot intervene.
     if (this.#doom || this.isHalted) return;
     if (!call.parent && (this.#isHandingOver || this.#order.required.length > 0)) {
       call.state = "held";
@@ -243,7 +243,7 @@ export class StepRun {
     call.reject(this.#doom.error);
   }
 
-  /** A replay could take another branch than an attempt that has caught an irreplaceable error, so that one stays while it can. */
+  /** The hand-over is postponed until it is urgent if the function caught an error that a replay cannot rebuild. */
   get #isHandingOver(): boolean {
     return this.#drain !== undefined && (!this.#errors.isIrreplaceable || this.#drain.isUrgent());
   }
@@ -276,7 +276,7 @@ export class StepRun {
     this.#marking = this.#whileBusy(() => marks);
   }
 
-  /** A loop that catches every error would repeat its calls forever, and block the whole process. */
+  /** Ends the attempt if a loop keeps catching refused calls. It would otherwise spin forever and block the process. */
   #endLoop(): Promise<never> {
     if (!this.#onIdle) this.finish({ error: this.#doom?.error }).catch(this.#host.onFail);
     return never();
@@ -290,7 +290,7 @@ export class StepRun {
   }
 
   #checkEnd(end: FunctionEnd): void {
-    // Any other error may be that of a read, which the next attempt does not meet.
+    // Any other error may come from a read and not recur in the next attempt, so it is no evidence of divergence.
     const mayBeGap =
       "value" in end || this.#errors.isOutcome(end.error) || end.error instanceof TypeError;
     if (mayBeGap && this.#diverge()) return;
@@ -304,11 +304,11 @@ export class StepRun {
     return missing !== undefined;
   }
 
-  /** Handles an error that Skein has raised, and not the function. */
+  /** Handles an error that was raised by Skein rather than by the task's function. */
   #broke(error: unknown): void {
     if (!(error instanceof SkeinError && error.code === "archive_gone"))
       return this.#condemn(finalIfLasting(error));
-    // Without all records, the function would repeat what it has done (Q7).
+    // Replaying an incomplete log would run finished steps again (Q7).
     this.#doom ??= { error };
     this.#halt(lacksRecords(error));
   }
@@ -322,7 +322,7 @@ export class StepRun {
 
   // ── settling ───────────────────────────────────────────────────────────────────────────
 
-  /** Each turn is a task of the event loop, so the function has reacted to one value before it gets the next. */
+  /** Each turn is a separate macrotask, so the function reacts to one outcome before it receives the next. */
   #turnSoon(): void {
     this.#cancelTimer?.();
     if (this.#isTurnDue) return;
@@ -335,7 +335,7 @@ export class StepRun {
 
   #turn(): void {
     if (this.isHalted || this.#isOver) return;
-    // After an abort, only the values of steps are worth waiting for.
+    // After an abort, wait only for the steps whose values can still be recorded.
     if (this.#onIdle && (this.#isAborted ? this.#work.unrecorded.size : this.#busy) === 0) {
       this.#isOver = true;
       return this.#onIdle();
@@ -366,12 +366,12 @@ export class StepRun {
     }
   }
 
-  /** Returns undefined if it has work for this turn. Otherwise it returns the calls that the next outcome waits for. */
+  /** Settles the next outcome. Returns undefined if the turn is done, or else the unreached calls that block it. */
   #settleNext(): string[] | undefined {
     const next = this.#firstEnded(true) ?? this.#firstEnded(false);
     if (!next) return [];
     const { call, n } = next;
-    // A poll may bring a record before the response to its own request does.
+    // A poll can return a call's record before that call's own request completes. Wait for it, to preserve the order.
     const isOvertaken = ({ state, request, name }: Call) =>
       state === "new" && (this.#log.positionOf(request.type, name) ?? n) < n;
     if ([...this.#calls, ...this.#work.unrecorded].some(isOvertaken)) return undefined;
@@ -407,7 +407,7 @@ export class StepRun {
     });
   }
 
-  /** The function has ended, so nothing polls any more. A step that is cut off has not failed. */
+  /** Rejects the open waits, which are no longer polled. A step that this interrupts does not count as failed. */
   #cutOffWaits(): void {
     if (this.#work.running.size === 0) return;
     const error = this.#work.cutOff();
@@ -426,7 +426,7 @@ export class StepRun {
     this.#setTimer(this.#host.lingerMs, () => this.#suspend());
   }
 
-  /** Gives the function time to end its reads, and then gives up on the calls that it has not reached. */
+  /** Waits `quietMs` for the function's reads to finish, and then skips the calls that it still has not reached. */
   #awaitReads(names: readonly string[]): void {
     const giveUp = () => {
       if (this.#diverge()) return;
@@ -437,7 +437,7 @@ export class StepRun {
     this.#setTimer(this.#host.quietMs, giveUp, texts.awaitedText(names));
   }
 
-  /** Puts calls behind the outcome at `position`. Nothing is settled until that is durable. */
+  /** Records that these calls are ordered after the outcome at `position`. Nothing settles until that is durable. */
   #skip(names: readonly string[], value: SkipCause, position: number): void {
     if (names.length === 0) return;
     const call = { code: this.#host.code ?? "", after: Math.ceil(position) };
@@ -449,7 +449,7 @@ export class StepRun {
     void this.#whileBusy(() => Promise.all(asks).then(() => (this.#isSettling = false)));
   }
 
-  /** Calls `fire` unless something happens first. With `why`, the time does not count toward the attempt's timeouts. */
+  /** Calls `fire` unless a new turn is scheduled first. With `why`, the attempt's timeouts are paused meanwhile. */
   #setTimer(ms: number, fire: () => void, why?: string): void {
     this.#poll();
     if (this.#cancelTimer) return;
@@ -472,7 +472,7 @@ export class StepRun {
     const { count } = this.#log;
     const onAnswer = () => {
       this.#isPolling = false;
-      // A poll without news must not restart the time that the attempt stays.
+      // `#turnSoon` cancels the timer. An empty poll must not do so, or it would keep postponing the suspension.
       if (this.#log.count > count) this.#turnSoon();
       else if (!this.#isTurnDue) this.#turn();
     };
@@ -493,7 +493,7 @@ export class StepRun {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
     this.#cancelTimer?.();
-    // Nothing here may keep the abandoned function in memory.
+    // Drop the references to the abandoned function, so that it can be garbage collected.
     this.#calls.clear();
     this.#host.onHalt(halt);
   }

@@ -1,5 +1,8 @@
-// Decides whether an attempt may suspend at once, or must first wait for the read that an earlier suspension has
-// cut off (Q11). Only a task that was woken for such a read ever waits.
+// Decides whether an attempt may suspend immediately, or must delay its suspension (Q11).
+//
+// A suspension can interrupt a read: asynchronous work outside a step, which Skein cannot observe. If the abandoned
+// function later shows activity, the task is woken. Suspending again at the same point would interrupt the same read,
+// so the next attempt first waits for it to finish. Only a task that was woken in this way is ever delayed.
 
 import type { NumberedRecord, StepLog } from "./step-log.ts";
 import type { Call } from "./step-work.ts";

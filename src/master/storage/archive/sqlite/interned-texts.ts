@@ -1,5 +1,5 @@
-// A table of texts that many jobs share, with the number of those jobs in each state. A text is found by its
-// content, so its number means nothing outside this archive. It is deleted with its last job.
+// Interns the strings that many jobs share: each is stored once, with the number of its jobs in each state. A string
+// is looked up by content, so its number is meaningless outside this archive. It is deleted with its last job.
 
 import { hash } from "node:crypto";
 import type { ArchiveConnection } from "./connection.ts";

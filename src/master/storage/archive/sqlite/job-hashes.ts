@@ -1,14 +1,15 @@
 // The index that finds jobs by id, by the value of a label, or by a trait. An entry is one integer:
 //
-//     span (20 bits)   hash (27 bits)   the job's place in its span (16 bits)
+//     span (20 bits)   hash (27 bits)   the job's offset in its span (16 bits)
 //
-// A span is 65,536 consecutive job numbers. A plain index of random values would rewrite a page for each entry
-// once it is large. With the span in front, inserting touches only the newest pages, and pruning only the
-// oldest. A lookup asks each span.
+// An ordinary B-tree index on random values has no write locality: once it is large, each insert rewrites a different
+// page. This index is therefore partitioned into spans of 65,536 consecutive job numbers, with the span in the key's
+// high bits. Inserts touch only the newest pages and pruning only the oldest, however large the archive grows. The
+// cost is that a lookup needs one range scan per span.
 //
 // - An entry is only a hint. Hashes collide, and entries outlive their jobs, so a reader must check the row.
 // - The entries of deleted jobs are swept out of a span when they far outnumber the others.
-// - The hash functions are a storage format.
+// - The hash functions are part of the on-disk format. Changing one would invalidate existing indexes.
 
 import type { Labels } from "../../../../protocol/model.ts";
 import { ownTraits, retryOfIn } from "../job-traits.ts";
@@ -35,7 +36,7 @@ export function hashOfId(id: string): number {
   return Number.parseInt(id.slice(0, 7), 16) >>> 2;
 }
 
-/** FNV-1a, in the upper half of the hashes. The names of labels are left out, so a value alone can be found. */
+/** FNV-1a, mapped to the upper half of the hash space. A label's name is not hashed, so a value alone can be found. */
 export function hashOfValue(value: string): number {
   let hash = 0x81_1c_9d_c5;
   for (let i = 0; i < value.length; i++)
@@ -43,12 +44,12 @@ export function hashOfValue(value: string): number {
   return hashCount / 2 + ((hash ^ (hash >>> 26)) & (hashCount / 2 - 1));
 }
 
-/** It differs from the hash of a label with the same value, which thousands of jobs may have. */
+/** The prefix avoids a collision with a label of the same value, which thousands of jobs may have. */
 export function hashOfCallerId(id: string): number {
   return hashOfValue(`\n${id}`);
 }
 
-/** SQL that is true for the entries of a span from one hash to another. */
+/** An SQL condition that matches a span's entries with hashes from `first` to `last`, inclusive. */
 export function inHashes(span: string, first: string, last = first): string {
   return `key BETWEEN (${span} << 43) | (${first} << 16) AND (${span} << 43) | (${last} << 16) | 65535`;
 }
@@ -112,7 +113,7 @@ export class JobHashes {
   flush(): void {
     const { insert, setSpan } = this.#statements;
     for (const [{ span, jobs, stale, times, counts }, entries] of this.#changed) {
-      // One statement for all entries costs a fraction of one for each, and sorted ones fill page after page.
+      // A bulk insert is much cheaper than one statement per entry, and sorted keys fill the pages sequentially.
       if (entries.length > 0) insert.run(span, `[${Float64Array.from(entries).sort().join()}]`);
       setSpan.run(span, jobs, stale, JSON.stringify(times));
       counts.clear();
@@ -120,7 +121,7 @@ export class JobHashes {
     this.#changed.clear();
   }
 
-  /** Loads what is committed. */
+  /** Discards the uncommitted changes, and reloads the spans from the database. */
   drop(): void {
     this.#spans.clear();
     this.#changed.clear();

@@ -1,5 +1,5 @@
-// Counts the jobs that were submitted to each queue and that ended there, in steps of time. Only the steps that
-// a series shows are kept, so a queue has a few hundred rows at most.
+// The table of queue activity: how many jobs were submitted to each queue and how many ended, per time bucket (a
+// `step` in the code). Only the buckets that a series shows are kept, so a queue has a few hundred rows at most.
 
 import type { JobCounts } from "../summary-reads.ts";
 import { activityOf, activitySpans, type ActivityQuery } from "../queue-activity.ts";

@@ -1,4 +1,4 @@
-// Derives timeline rows from archive events (see docs/reference/events.md). The only state is the number of recent rows
+// Builds timeline rows from archive events (see docs/reference/events.md). The only state is the number of recent rows
 // of each kind, which is committed with the watermark.
 
 import { eventKinds, isEventKind, type EventKind } from "../../../../protocol/event.ts";
