@@ -132,7 +132,7 @@ export class LeaderTurns {
   }
 
   resign(to: string | null, done: (done: boolean) => void, actor?: Actor): void {
-    if (!this.#leads || this.#resigning !== null) return done(false);
+    if (!this.#leads || this.#resigning !== null || this.#flight?.resigns) return done(false);
     this.#resigning = { to, done, actor };
     this.#timer.soon();
   }
