@@ -26,6 +26,7 @@ import {
   checkNotes,
   checkOwnName,
   checkSkippedTests,
+  checkWordList,
 } from "./tidy/words.ts";
 
 const sources = readRepository(fileURLToPath(new URL("..", import.meta.url)));
@@ -49,6 +50,7 @@ const rules: ReadonlyMap<string, Rule> = new Map([
   ["no test is focused, left open, or skipped without a reason", checkSkippedTests],
   ["only the silent first contact accepts any certificate", checkCertificateChecks],
   ["nothing asks the registry for a package named skein", checkOwnName],
+  ["the source and the documents use the field's terms", checkWordList],
   ["the lock names no registry", checkLock],
   ["every document has one title", checkTitles],
   ["links between documents lead somewhere", checkLinks],

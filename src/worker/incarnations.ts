@@ -27,7 +27,7 @@ export interface RunningWorker extends AsyncDisposable {
 }
 
 /** One incarnation of a worker. */
-export interface RunningIncarnation extends RunningWorker {
+export interface Life extends RunningWorker {
   /** This life ended so that a new one can start. */
   readonly restarts: boolean;
 }
@@ -38,7 +38,7 @@ export interface LivesOptions {
   readonly outcomes: readonly string[];
   /** The directory that those files are moved to. */
   readonly asideDir: string;
-  readonly begin: () => Promise<RunningIncarnation>;
+  readonly begin: () => Promise<Life>;
   /** Released at the very end. */
   readonly lock: AsyncDisposable;
 }
@@ -46,10 +46,10 @@ export interface LivesOptions {
 export class Incarnations implements RunningWorker {
   readonly closed: Promise<WorkerExit>;
   readonly #o: LivesOptions;
-  #life: RunningIncarnation;
+  #life: Life;
   #isLeaving = false;
 
-  constructor(first: RunningIncarnation, options: LivesOptions) {
+  constructor(first: Life, options: LivesOptions) {
     this.#o = options;
     this.#life = first;
     this.closed = this.#live();

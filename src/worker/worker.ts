@@ -21,12 +21,7 @@ import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Environments } from "./environments/environments.ts";
 import { Health } from "./health.ts";
 import { infoOf, slotsMaxOf } from "./info.ts";
-import {
-  type RunningIncarnation,
-  Incarnations,
-  type RunningWorker,
-  type WorkerExit,
-} from "./incarnations.ts";
+import { Incarnations, type Life, type RunningWorker, type WorkerExit } from "./incarnations.ts";
 import { LogPush } from "./logs/log-push.ts";
 import { LogRequests } from "./logs/log-requests.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
@@ -84,7 +79,7 @@ export async function startWorker(options: WorkerOptions): Promise<RunningWorker
   }
 }
 
-async function beginLife(options: WorkerOptions, app: Parts["app"]): Promise<RunningIncarnation> {
+async function beginLife(options: WorkerOptions, app: Parts["app"]): Promise<Life> {
   const incarnation = randomBytes(8).toString("hex");
   const opened: AsyncDisposable[] = [];
   try {
@@ -134,7 +129,7 @@ interface Parts {
   readonly opened: readonly AsyncDisposable[];
 }
 
-class WorkerProcess implements RunningIncarnation {
+class WorkerProcess implements Life {
   restarts = false;
   readonly agent: Agent;
   readonly closed: Promise<WorkerExit>;

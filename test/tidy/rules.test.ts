@@ -31,6 +31,7 @@ import {
   checkNotes,
   checkOwnName,
   checkSkippedTests,
+  checkWordList,
 } from "./words.ts";
 
 const manifest = {
@@ -272,6 +273,10 @@ describe("rules about documents", () => {
     expect(
       found(checkOwnName, { "docs/a.md": bad + good, "README.md": "npx skein up" }),
     ).toHaveLength(3);
+  });
+  it("find paraphrases from the word list, but not inside other words", () => {
+    const text = "It goes on, and fails for good.\nWe recommend that it goes online.\n";
+    expect(found(checkWordList, { "docs/a.md": text, "src/a.test.ts": text })).toHaveLength(2);
   });
   it("ask for exactly one title", () => {
     expect(found(checkTitles, { "a.md": "# A\n\n# B\n", "b.md": "## B\n" })).toHaveLength(2);

@@ -23,6 +23,25 @@ export const checkMachinePaths: Rule = (sources) =>
     remedy: "resolve from import.meta.url, os.tmpdir() or an option.",
   }));
 
+const paraphrase =
+  /\b([Gg]o(es|ing)? on|went on|for good|anew|in vain|goes before|[Mm]end(s|ed)?)\b/g;
+/** These quote test titles, or messages that released versions wrote. */
+const quoting = /^(docs\/internals\/(style|behaviours)\.md|src\/protocol\/old-messages\.ts)$/;
+
+/** The phrases of the style guide's word list that are never right. */
+export const checkWordList: Rule = (sources) => {
+  const checked = sources
+    .filter(({ path }) => /^(src\/.*\.ts|dashboard\/src\/.*|docs\/.*\.md|[A-Z]+\.md)$/.test(path))
+    .filter(({ path }) => !isTest(path) && !quoting.test(path))
+    // Older masters parse this reason for the loss of a worker.
+    .map((source) => ({ ...source, text: source.text.replace('"it started anew"', "") }));
+  return textFindings(checked, paraphrase, (phrase) => ({
+    rule: "word list",
+    what: `“${phrase}” is not the field's term.`,
+    remedy: "see the word list in docs/internals/style.md.",
+  }));
+};
+
 const byName = /\bnpx (-\S+ )*skein@|\bnpm (install|i|exec)( -\S+)* skein(?![\w./-])/g;
 const byNpx = /\bnpx (-y |--yes )?skein /g;
 

@@ -97,7 +97,8 @@ export function LogView(props: {
       </header>
       {log.isCut ? (
         <p className="note partial">
-          These are the last {plural(log.lines.length, "line")}; the command above prints all of them.
+          These are the last {plural(log.lines.length, "line")}; the command above prints all of
+          them.
         </p>
       ) : null}
       {log.missing.map((text) => (

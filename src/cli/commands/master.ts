@@ -82,7 +82,9 @@ export function defineMaster(master: Command, cli: Cli): void {
         // For the further masters of `skein up --listen`.
         .addOption(new Option("--next-port", "use the next free port if it is taken").hideHelp())
         // For `skein up --remove-data`. A signal may reach its masters before it could ask them.
-        .addOption(new Option("--tell-unfinished", "on exit, report how much work is left").hideHelp())
+        .addOption(
+          new Option("--tell-unfinished", "on exit, report how much work is left").hideHelp(),
+        )
         .option("--id <name>", "master id (default: m1, or from the host name with --journal)")
         .option(
           "--join <urls>",

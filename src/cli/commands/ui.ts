@@ -21,11 +21,7 @@ export function defineUi(ui: Command, cli: Cli): void {
   ]);
   clusterOptions(jsonOption(ui))
     .option("--no-open", "do not open a browser")
-    .option(
-      "--port <n>",
-      "tunnel port on 127.0.0.1 (default: a free one)",
-      wholeNumber(1, 65_535),
-    )
+    .option("--port <n>", "tunnel port on 127.0.0.1 (default: a free one)", wholeNumber(1, 65_535))
     .action((options: UiOptions) => runUi(options, cli));
 }
 

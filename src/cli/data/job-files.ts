@@ -106,7 +106,10 @@ export class JobFiles {
       cli.sayNext(text, ["one directory per task", command]);
     }
     if (this.#unsaved > 0)
-      cli.sayNext(`${fail} Files from ${plural(this.#unsaved, "task")} are missing.`, this.step(job));
+      cli.sayNext(
+        `${fail} Files from ${plural(this.#unsaved, "task")} are missing.`,
+        this.step(job),
+      );
     if (this.#moved + this.#unsaved > 0) cli.exitCode = exitCodes.failed;
   }
 

@@ -102,7 +102,11 @@ function protection(given: Given, env: Environment) {
     }
   };
   if (env["SKEIN_JOURNAL_CA"] && env["SKEIN_JOURNAL_CA_FILE"]) {
-    throw unusable(address, "both SKEIN_JOURNAL_CA and SKEIN_JOURNAL_CA_FILE are set", "Unset one of them");
+    throw unusable(
+      address,
+      "both SKEIN_JOURNAL_CA and SKEIN_JOURNAL_CA_FILE are set",
+      "Unset one of them",
+    );
   }
   const hasSystemRoots = query.get("sslrootcert") === "system";
   const key = read("sslkey");

@@ -142,7 +142,8 @@ class Source implements Disposable {
   /** The last buffer is full only when the body has ended, because a body may check its hash there. */
   async fill(buffer: Buffer, signal: AbortSignal | undefined): Promise<void> {
     for (let at = 0; at < buffer.length;) {
-      if (!(await this.#hasMore(signal))) throw new Error("The object is shorter than its declared size.");
+      if (!(await this.#hasMore(signal)))
+        throw new Error("The object is shorter than its declared size.");
       const piece = this.#rest.subarray(0, buffer.length - at);
       buffer.set(piece, at);
       at += piece.length;

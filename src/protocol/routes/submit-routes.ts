@@ -37,7 +37,9 @@ const namedWaitSchema = z
     id: z.string(),
     waits: z.literal(false).optional().meta({ description: "Reports the current state instead." }),
   })
-  .meta({ description: "A named job. Its line includes the result. Producers may list only these." });
+  .meta({
+    description: "A named job. Its line includes the result. Producers may list only these.",
+  });
 
 /** What a member says about its job is validated later, so that a bad member fails by itself. */
 const memberSchema = groupedSubmitSchema.omit({ body: true }).extend({

@@ -381,8 +381,7 @@ function hintFor(first: Message | undefined): string | undefined {
   const [, inside] = /.*node_modules\/(.*)/.exec(location?.file ?? "") ?? [];
   const [, missing] = /^Could not resolve "([^./].*)"/.exec(text) ?? [];
   if (inside !== undefined) {
-    const optional =
-      missing && ` If it never uses ${missing}, list just that name there.`;
+    const optional = missing && ` If it never uses ${missing}, list just that name there.`;
     return `The package ${packageOf(inside)} cannot be bundled. ${installHint(packageOf(inside))}${optional ?? ""}`;
   }
   if (text.startsWith("Could not resolve")) {

@@ -42,8 +42,7 @@ export function packagesLayer(
       throw invalid(`skein.install lists ${name}, which is not installed in ${project}.`, hint);
     }
     if (versions.length > 1) {
-      const hint =
-        "Use one version, or add the package that imports the other to skein.install.";
+      const hint = "Use one version, or add the package that imports the other to skein.install.";
       throw invalid(`The bundle imports ${name} ${versions.join(" and ")}.`, hint);
     }
     packages[name] = folders[0];

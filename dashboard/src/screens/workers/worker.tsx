@@ -218,8 +218,8 @@ function Actions({ worker }: { readonly worker: WorkerDetailView }) {
       ) : null}
       <Dialog title={`Drain ${id}`} open={asks === "drain"} onClose={close}>
         <p>
-          It accepts no new tasks. {plural(worker.running, "running task")} may take up to an
-          hour to finish, and then the worker exits.
+          It accepts no new tasks. {plural(worker.running, "running task")} may take up to an hour
+          to finish, and then the worker exits.
         </p>
         <Choice verb="Drain" onLeave={close} onGo={() => void send(() => client.drainWorker(id))} />
       </Dialog>

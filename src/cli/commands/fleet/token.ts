@@ -43,14 +43,18 @@ interface CreateOptions extends ClusterOptions {
 }
 
 function defineCreate(create: Command, cli: Cli): void {
-  described(create, "Create a token for a client, and print the two environment variables it needs.", [
-    "skein token create ci --for 90d",
-    "skein token create prometheus --role viewer --json | jq -r .token",
-    "skein token create web --role producer",
-    "skein token create gw --role gateway",
-    "skein token create workers-2 --role worker --shared",
-    "skein token create ci --via https://skein.example.com",
-  ]);
+  described(
+    create,
+    "Create a token for a client, and print the two environment variables it needs.",
+    [
+      "skein token create ci --for 90d",
+      "skein token create prometheus --role viewer --json | jq -r .token",
+      "skein token create web --role producer",
+      "skein token create gw --role gateway",
+      "skein token create workers-2 --role worker --shared",
+      "skein token create ci --via https://skein.example.com",
+    ],
+  );
   jsonOption(create)
     .argument("<name>", "shown on its jobs and in events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")

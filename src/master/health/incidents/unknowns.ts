@@ -32,7 +32,9 @@ export function unknownsOf(
     ...[...new Set(unexplained)].slice(0, unexplainedMax),
     ...unrecorded(findings),
     ...(isLate
-      ? [`${now.own} is not the leader, so it takes a minute longer to learn that a problem has ended.`]
+      ? [
+          `${now.own} is not the leader, so it takes a minute longer to learn that a problem has ended.`,
+        ]
       : []),
   ];
 }

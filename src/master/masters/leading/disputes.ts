@@ -46,9 +46,7 @@ export class DigestDisputes {
     if (doubting.length === 0) return;
     const who = doubting.map(({ id }) => id).join(", ");
     if (doubting.length * 2 > live.length + 1) {
-      return halt(
-        new Error(`this leader's state differs from the majority's (${who}); stopping`),
-      );
+      return halt(new Error(`this leader's state differs from the majority's (${who}); stopping`));
     }
     const index = Math.max(...doubting.map(({ doubts }) => doubts));
     if (this.#folding || index <= this.#upheld) return;

@@ -251,7 +251,7 @@ export const timelineCases: readonly ArchiveCase[] = [
     },
   },
   {
-    name: "an archive that went on without what came before has a floor there",
+    name: "an archive that continued without what came before has a floor there",
     async run({ open }) {
       const archive = await open();
       archive.add(1, 1, [noteEvent("w1")]);

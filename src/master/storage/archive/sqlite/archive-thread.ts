@@ -388,10 +388,10 @@ async function prune(query: PruneQuery): Promise<Pruned> {
   return pruned;
 }
 
-function isNeeded({ jobs, records }: ArchiveStore, job: number): boolean {
+function isNeeded({ jobs, steps }: ArchiveStore, job: number): boolean {
   const row = (ref: number | string) =>
     (typeof ref === "number" ? jobs.byNumber(ref) : jobs.byPrefix(ref))[0];
-  return isNeededChild({ row, invokers: (child) => records.invokers(child) }, job);
+  return isNeededChild({ row, invokers: (child) => steps.invokers(child) }, job);
 }
 
 function clearSlice(store: ArchiveStore): boolean {
