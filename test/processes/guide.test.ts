@@ -11,7 +11,7 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.compile()).toBe("");
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2 });
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: cluster.token };
-  expect(await project.run("duplicates.ts", env)).toBe("8 files, 8 different ones\n");
+  expect(await project.run("duplicates.ts", env)).toBe("8 files, 8 unique\n");
   expect(await project.run("follow.ts", env)).toBe("0 Gans\n1 swan\n");
   expect(await project.run("retry.ts", env)).toBe("failed 1\n3 true\n");
   expect(await project.run("files.ts", env)).toMatch(/^0 \d+\n$/);

@@ -37,7 +37,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
   ]);
   clusterOptions(
     logs
-      .argument("<job[/task]>", "a task, or a job or a service to merge all its lines by time")
+      .argument("<job[/task]>", "a task, job or service; logs are merged by timestamp")
       .option("-f, --follow", "keep printing until the task or job finishes")
       .option("--attempt <n>", "show this attempt (default: the latest)", wholeNumber(1))
       .option(

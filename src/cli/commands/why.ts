@@ -126,7 +126,7 @@ async function taskInstead(
       hint: `\`skein job list --filter task:${name}\` lists its jobs, and \`skein app list\` counts its workers.`,
     });
   }
-  const message = `${error.message} Apps have these tasks: ${listed(tasks, tasksShown)}.`;
+  const message = `${error.message} Available app tasks: ${listed(tasks, tasksShown)}.`;
   return new SkeinError(error.code, message, {
     hint: `If this is a caller's id, \`skein job list --filter callerId:${name}\` finds the job id that commands expect.`,
   });

@@ -84,7 +84,7 @@ export class Bundles {
     if (answer.kind !== "ok") {
       throw new SkeinError(
         "payload_missing",
-        `The bundle ${hash} is not stored: ${answer.message}`,
+        `Could not fetch bundle ${hash}: ${answer.message}`,
       );
     }
     if (hashOf(answer.value) !== hash) {

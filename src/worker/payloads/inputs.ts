@@ -339,7 +339,7 @@ export async function fetchPieces(
       if (sum.digest("hex") !== hash) throw new Error(`payload hash mismatch: expected ${hash}`);
     });
     if (answer.kind !== "ok") {
-      const message = `Part of the command's stdin is not stored: ${answer.message}`;
+      const message = `Could not fetch part of the command's stdin: ${answer.message}`;
       throw new SkeinError("payload_missing", message);
     }
     start += size;

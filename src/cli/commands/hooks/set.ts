@@ -53,7 +53,7 @@ export function defineSet(set: Command, cli: Cli): void {
     if (options.json) return cli.json(hook);
     const what = `${name} ${hook.changed ? "is set" : "is unchanged"}`;
     const paused = hook.paused ? " It is paused." : "";
-    const text = `${what}: on ${hook.on.join(", ")} it ${targetText(hook)}.${paused}`;
+    const text = `${what}: it ${targetText(hook)} on ${hook.on.join(", ")}.${paused}`;
     cli.sayNext(`${cli.err.symbols.ok} ${text}`, [
       "its jobs",
       `skein job list --label hook=${name}`,

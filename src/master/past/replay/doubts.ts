@@ -118,7 +118,7 @@ export function assumptions(recorder: Recorder, really: Measured, state: State):
     seen.unfollowed.size > 0 &&
       `${plural(seen.unfollowed.size, "job")} had a wait, a change of time or priority, or a manually set outcome. The replay does not model those, so its results may be inaccurate.`,
     seen.skipped > 0 &&
-      `Unique names caused ${plural(seen.skipped, "submit")} to be skipped. The replay skips the same ones.`,
+      `The cluster skipped ${plural(seen.skipped, "submission")} because the unique name was in use. The replay does the same.`,
     seen.hasBlobs &&
       "Tasks read or returned blobs. The replay ignores where the blobs were stored.",
     overhead > pastLimits.replayErrorShare &&
