@@ -16,6 +16,19 @@ test("who waits for a master that answers nothing is told, all of them, once", a
   for (const watch of watches) watch.end();
 });
 
+test("a call that is sent again during a probe is told when that probe fails", async () => {
+  const probes: ((error: Error) => void)[] = [];
+  const liveness = new LivenessMonitor(() => new Promise((_, reject) => probes.push(reject)));
+  const first = liveness.watch("m1", () => {});
+  await expect.poll(() => probes.length).toBe(1);
+  first.end();
+  let told = false;
+  const second = liveness.watch("m1", () => (told = true));
+  probes[0]?.(new Error("no response"));
+  await expect.poll(() => told).toBe(true);
+  second.end();
+});
+
 test("a master that answers probes is waited for, however long the call takes", async () => {
   let told = false;
   let answers = 0;

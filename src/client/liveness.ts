@@ -41,8 +41,8 @@ export class LivenessMonitor {
     }
     const { waiting } = watched;
     const found = watched;
-    // Time without a waiting call does not count as silence.
-    if (waiting.size === 0) found.heardAt = performance.now();
+    // Time without a waiting call does not count as silence. But a new call must not void the probe in flight.
+    if (waiting.size === 0 && !found.asking) found.heardAt = performance.now();
     // Wrap the callback, because two callers may pass the same function.
     const tell = () => lost();
     waiting.add(tell);
