@@ -15,7 +15,7 @@ import { SkeinError } from "../protocol/errors.ts";
 import type { EndedLine, WaitLine, NamedWait, ResultLine } from "../protocol/job-lines.ts";
 import { hasGivenUp, OlderMasters, onGone, type Participant } from "./participant.ts";
 import { backoffMs, namedRetries, retryDelayMs } from "./retry.ts";
-import type { OpenWait, WaitBody } from "./wait-stream.ts";
+import { firstLineLate, type OpenWait, type WaitBody } from "./wait-stream.ts";
 import { abortReason, pause, timerMsMax } from "./wait.ts";
 
 /** A copy of the master's limit, to keep the table of limits out of the producer. A test checks that they match. */
@@ -166,6 +166,8 @@ export class WaitMultiplexer {
     this.#streams.add(stream);
     const failure = await this.#read(stream, carrier, opened);
     if (stream.name === undefined && !signal.aborted) this.#fail(stream, carrier, failure);
+    // A request that failed while this stream was open was not the start of an outage.
+    if (stream.name !== undefined) this.#failingSince = undefined;
     if (this.#newest === stream) this.#newest = undefined;
     // Only the first line of the next request shows whether it has taken this stream over.
     if (stream.name === undefined) opened();
@@ -203,7 +205,7 @@ export class WaitMultiplexer {
       this.#isPolling = true;
       // Do not take over the open stream, because the poll would then last as long as that stream.
       this.#newest = undefined;
-      stream.stop.abort();
+      stream.stop.abort(firstLineLate);
     };
     const timer = this.#isPolling ? undefined : setTimeout(startPolling, firstLineMs);
     let openedAt: number | undefined;

@@ -13,6 +13,9 @@ interface WaitOptions {
   readonly signal: AbortSignal;
 }
 
+/** The reason with which a request is aborted if its first line is late. */
+export const firstLineLate: Error = new Error("the first line is late");
+
 /** Receives the lines that have arrived together. */
 export type OnLines = (lines: readonly WaitLine[]) => void;
 

@@ -10,7 +10,12 @@
 import { atLimit, type NamedRequest } from "../client/named/tries.ts";
 import { producerPaths } from "../client/paths.ts";
 import { failsOver } from "../client/retry.ts";
-import { jobLineParser, type OnLines, type OpenWait } from "../client/wait-stream.ts";
+import {
+  firstLineLate,
+  jobLineParser,
+  type OnLines,
+  type OpenWait,
+} from "../client/wait-stream.ts";
 import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { isPlainLoopback, type ClusterAddress } from "./place.ts";
 
@@ -43,13 +48,17 @@ export function sendByFetch({ origins, token }: ClusterAddress): FetchSend {
     const over = new AbortController();
     const ms = (request.waitMs ?? 0) + silenceMs * 2 ** Math.min(silences, 5);
     const forget = atLimit({ ms, signal }, () => over.abort());
+    let response: Response | undefined;
     try {
-      const answer = await read(origin, await open(origin, token, request, over.signal), onLines);
+      response = await open(origin, token, request, over.signal);
+      const answer = await read(origin, response, onLines);
       silences = 0;
       return answer;
     } catch (thrown) {
+      // A proxy that holds back the headers also looks silent. That costs one detour, because short polls follow.
+      const isSilent = !response && signal.reason === firstLineLate;
       // A caller may abort a wait for a result, which says nothing about the master.
-      if (signal.aborted && request.waitMs) throw thrown;
+      if (signal.aborted && request.waitMs && !isSilent) throw thrown;
       if (over.signal.aborted && !signal.aborted) silences++;
       const error =
         thrown instanceof SkeinError ? thrown : unreachable(origin, thrown, over.signal);

@@ -444,6 +444,42 @@ describe("waits for results", () => {
     expect(await results([answer], ["1"], { url: `${a},${b}` })).toEqual(["1"]);
   });
 
+  test("leave a silent address in time for a short callTimeout", async () => {
+    const answer: Answer = (one) => (one.origin === a ? silent(one) : all(one));
+    const jobs = producer([answer], { url: `${a},${b}`, callTimeout: "2s" });
+    expect(await ended(jobs.job("t", "1").result({ timeout: 0 }))).toBe("1");
+  });
+
+  const headersOnly: Answer = ({ signal }) =>
+    ndjson(
+      new ReadableStream({
+        start: (out) => signal.addEventListener("abort", () => out.error(new Error("aborted"))),
+      }),
+    );
+
+  test.each([
+    ["the only address, if a proxy holds back the headers", a, silent],
+    ["an address whose proxy holds back only the body", `${a},${b}`, headersOnly],
+  ])("stay on %s", async (_, url, buffered) => {
+    expect(await results([buffered, all], ["1"], { url })).toEqual(["1"]);
+    expect(sent.map(({ origin }) => origin)).toEqual([a, a]);
+  });
+
+  test("keep their retries if an earlier request failed while their stream was open", async () => {
+    const { readable, writable } = new TransformStream();
+    const writer = writable.getWriter();
+    const answers = [() => ndjson(readable), broken];
+    const jobs = producer(answers);
+    const long = jobs.job("t", "1").result();
+    await writer.write(Buffer.from(textOf(opened)));
+    expect(await ended(jobs.job("t", "2").result())).toMatchObject({ code: "unreachable" });
+    await vi.advanceTimersByTimeAsync(10_000);
+    sent = [];
+    answers.splice(0, 2, broken, all);
+    await writer.close();
+    expect(await ended(long)).toBe("1");
+  });
+
   test("give up during an outage after their own callTimeout, without a request each", async () => {
     let isDown = true;
     const jobs = producer([(one) => (isDown ? broken(one) : all(one))]);
