@@ -291,6 +291,12 @@ test("waits that no master takes over keep their own streams, and are not asked 
   expect(sentTo("POST /v1/jobs:wait")).toHaveLength(3);
 });
 
+test.each([0, 50])("a wait with a timeout of %i ms opens no stream", async (timeout) => {
+  const id = await world.submit([1]);
+  expect(await program().job(id).wait({ timeout }).catch(codeOf)).toBe("wait_expired");
+  expect(new Set(sent.map(routeOf))).toEqual(new Set([`GET /v1/jobs/${id}`]));
+});
+
 test("the master stops waiting when the last caller has aborted", async () => {
   const stop = new AbortController();
   const result = (await program().submit(echo, 1)).result({ signal: stop.signal });

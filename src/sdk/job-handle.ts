@@ -99,6 +99,8 @@ export interface Submitted {
 
 /** The longest time one request waits for a job's end. */
 const waitMsMax = 25_000;
+/** A shorter wait only polls, because a multiplexed wait that expires drops its connection. */
+const multiplexedMsMin = 1_000;
 /** Extra time for the response that is sent when a wait expires. */
 const graceMs = 500;
 /** The longest delay that setTimeout supports. */
@@ -200,10 +202,9 @@ export class JobHandle<out Output> {
     try {
       const endAt = performance.now() + ms;
       const waiting = { signal: over.signal, timeoutMs: ms };
+      const calls = ms < multiplexedMsMin ? undefined : multiplexed(this.#client);
       // The poll below retries an outage for the rest of the timeout, and reports an abort.
-      await multiplexed(this.#client)
-        ?.wait(this.id, waiting)
-        .catch(() => {});
+      await calls?.wait(this.id, waiting).catch(() => {});
       const job = await this.#untilEnded(endAt - performance.now(), { signal: over.signal });
       if (isEndState(job.state)) return job;
       throw new SkeinError("wait_expired", `Job ${this.id} is ${job.state} after ${timeout}.`);
