@@ -3,10 +3,11 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
-import { running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
+import { fail, running, viewOf } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { holder, passOf } from "../src/master/api/tokens/holders.fixture.ts";
 import { createProducer, type Producer } from "../src/producer/index.ts";
 import { SkeinError, toProblem } from "../src/protocol/errors.ts";
+import { defer } from "../src/sdk/deferred.ts";
 import { openForAttempt } from "../src/sdk/flows/attempt-client.ts";
 import { connect } from "../src/sdk/index.ts";
 
@@ -109,13 +110,39 @@ test("waits that time out together need no request each, and timeout 0 gets a re
   await expect.poll(waitedFor).toBe(0);
 });
 
-test("results that exceed the master's buffer arrive in several responses", async () => {
+test("results that exceed the master's buffer arrive in one response, and each is read once", async () => {
   const jobs = createProducer(place);
   const input = "x".repeat(15_000);
   const enqueued = await jobs.enqueueMany(upTo(100).map(() => ({ task: "echo", input })));
   await Promise.all(enqueued.map(({ jobId }) => world.work(w1, jobId)));
+  using reads = vi.spyOn(world.master.hub, "recent");
+  requests = [];
   const results = await Promise.all(enqueued.map(({ id }) => jobs.job("echo", id).result()));
-  expect([new Set(results), longPolls()]).toEqual([new Set([input]), []]);
+  expect(new Set(results)).toEqual(new Set([input]));
+  expect([requests.length, reads.mock.calls.length]).toEqual([1, 100]);
+});
+
+test("a wait after a retry does not get the replaced job's failure from a slow read", async () => {
+  const jobs = createProducer(place);
+  const { jobId } = await jobs.enqueue("echo", 7, { id: "7", retry: { attempts: 1 } });
+  await fail(world, jobId);
+  await expect.poll(async () => (await viewOf(world, jobId)).state).toBe("failed");
+  world.master.hub.missed();
+  const [slow, read] = [defer<void>(), world.archive.task.bind(world.archive)];
+  using reads = vi.spyOn(world.archive, "task").mockImplementationOnce(async (...task) => {
+    await slow.promise;
+    return read(...task);
+  });
+  const job = jobs.job("echo", "7");
+  const before = job.result().catch(codeOf);
+  await expect.poll(() => reads.mock.calls.length).toBe(1);
+  const retry = await job.retry();
+  const after = job.result().catch(codeOf);
+  await expect.poll(waitedFor).toBe(1);
+  slow.resolve();
+  expect(await before).toBe("task_failed");
+  await world.work(w1, retry.id);
+  expect(await after).toBe(7);
 });
 
 test("behind a proxy that buffers responses, a slow job does not hold up a fast one", async () => {

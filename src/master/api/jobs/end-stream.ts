@@ -10,7 +10,7 @@ import type { FastifyReply } from "fastify";
 import type { Job } from "../../../core/state.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { WaitLine } from "../../../protocol/job-lines.ts";
+import type { NamedWait, WaitLine } from "../../../protocol/job-lines.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { EndState } from "../../../protocol/model.ts";
 import type { BodyStream } from "../http/body-stream.ts";
@@ -32,8 +32,15 @@ interface EndedJob {
   readonly tasks: number;
 }
 
+interface PendingResult {
+  readonly callerId: string;
+  readonly read: () => Promise<WaitLine>;
+}
+
 /** A full stream is not taken over, so the client opens another one. */
 const jobsMax = 100 * limits.waitJobsMax;
+/** Results that are read at the same time. */
+const resultReadsMax = 16;
 const headers = { "cache-control": "no-store", "x-accel-buffering": "no" };
 
 export class EndStream {
@@ -42,6 +49,11 @@ export class EndStream {
   readonly #listening = new Map<number | string, () => void>();
   /** The reads of the archive that are under way. */
   #reads = 0;
+  /** The results that are due, but whose read has not begun. */
+  readonly #queued = new Set<PendingResult>();
+  readonly #reading = new Set<PendingResult>();
+  /** The body that the queued results wait for. */
+  #draining: BodyStream | undefined;
   #text = "";
   #reader: Reader | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -51,8 +63,14 @@ export class EndStream {
     this.#context = context;
   }
 
-  get hasRoom(): boolean {
-    return !this.#isOver && this.#listening.size < jobsMax;
+  /**
+   * Whether a request that adds these named jobs may take the stream over. A retry inherits the caller's id, so a
+   * pending result for one of them may be that of a replaced job, and must not appear in the new response.
+   */
+  mayTakeOver(named: readonly NamedWait[]): boolean {
+    if (this.#isOver || this.#listening.size + this.#queued.size >= jobsMax) return false;
+    const ids = new Set(named.map(({ id }) => id));
+    return ![...this.#reading, ...this.#queued].some(({ callerId }) => ids.has(callerId));
   }
 
   say(line: WaitLine): void {
@@ -72,16 +90,13 @@ export class EndStream {
 
   /** Writes the line from `read` when the job has ended, or now if there is no job. Call it like `follow`. */
   followResult(
+    callerId: string,
     number: number | undefined,
     read: (ended: EndState | undefined) => Promise<WaitLine>,
   ): void {
     const tell = (ended: EndState | undefined) => {
-      const telling = read(ended).then((line) => {
-        // A reader that has fallen behind asks again for the remaining jobs (E1).
-        if (this.#isBehind()) this.stop();
-        else this.say(line);
-      });
-      this.#read("", telling);
+      if (this.#queued.size === 0) queueMicrotask(this.#flush);
+      this.#queued.add({ callerId, read: () => read(ended) });
     };
     const job = this.#context.master.loop.peek(({ jobs }) => jobs.get(number ?? 0));
     if (job?.ended === "") this.#listen(`result ${job.number}`, job, tell);
@@ -106,7 +121,7 @@ export class EndStream {
   readonly stop = (): void => {
     this.#isOver = true;
     clearTimeout(this.#timer);
-    if (this.#listening.size === 0) return;
+    if (this.#listening.size === 0 && this.#queued.size === 0) return;
     for (const stop of this.#listening.values()) stop();
     queueMicrotask(this.#flush);
   };
@@ -148,10 +163,40 @@ export class EndStream {
     const { body, done } = this.#reader;
     if (this.#text !== "" && !body.over) body.push(Buffer.from(this.#text));
     this.#text = "";
-    if (this.#listening.size > 0 || this.#reads > 0) return;
+    this.#readResults(body);
+    if (this.#listening.size > 0 || this.#queued.size > 0 || this.#reads > 0) return;
     this.stop();
     done();
   };
+
+  /** Reads the queued results at the pace of the reader (E1). */
+  #readResults(body: BodyStream): void {
+    // The client asks again for the remaining jobs.
+    if (body.over || (this.#isOver && this.#isBehind())) this.#queued.clear();
+    for (const result of this.#queued) {
+      if (this.#reading.size === resultReadsMax) return;
+      if (this.#isBehind()) return this.#flushWhenDrained(body);
+      this.#queued.delete(result);
+      this.#reading.add(result);
+      const telling = result.read().then((line) => this.say(line));
+      const next = () => {
+        this.#reading.delete(result);
+        this.#flush();
+      };
+      this.#read("", telling.finally(next));
+    }
+  }
+
+  #flushWhenDrained(body: BodyStream): void {
+    if (this.#draining === body) return;
+    this.#draining = body;
+    const resume = () => {
+      if (this.#draining === body) this.#draining = undefined;
+      this.#flush();
+    };
+    // If the reader has gone, the flush discards the queue or continues with the next reader.
+    void body.drained().then(resume, resume);
+  }
 
   async #findRetired(id: string): Promise<void> {
     const [row] = await this.#context.master.archive.job(id);

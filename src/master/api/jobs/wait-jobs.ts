@@ -32,7 +32,7 @@ export function handleWaitJobs(findNamed: FindNamed): Handler<"waitJobs"> {
     const open = () => {
       const earlier = streams.get(body.takeOver ?? "");
       streams.delete(body.takeOver ?? "");
-      const stream = earlier?.hasRoom ? earlier : new EndStream(context);
+      const stream = earlier?.mayTakeOver(named) ? earlier : new EndStream(context);
       streams.set(name, stream);
       for (const job of jobs) {
         if (typeof job === "string") stream.follow(job);

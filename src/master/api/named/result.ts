@@ -63,7 +63,8 @@ export async function findNamedWaits(
   return (stream) => {
     for (const [i, job] of waits.entries()) {
       const found = all[i];
-      stream.followResult(job.waits === false ? undefined : found?.number, async (ended) => {
+      const number = job.waits === false ? undefined : found?.number;
+      stream.followResult(job.id, number, async (ended) => {
         const now = found && { ...found, state: ended ?? found.state };
         // A job that was retired or deleted since the lookup has no known end.
         const isKnown = now && (job.waits === false || isEndState(now.state));
