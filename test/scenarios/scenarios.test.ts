@@ -4,9 +4,10 @@
 
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { runScript } from "./run-script.ts";
 import { renderScript } from "./script.ts";
+import { World } from "./world.ts";
 
 const folder = new URL(".", import.meta.url);
 const update = process.env["UPDATE_GOLDEN"] === "1";
@@ -22,4 +23,21 @@ describe("scenarios", () => {
       else expect(now).toBe(text);
     });
   }
+});
+
+it("a step-down while another is being recorded is refused, and does not end the next term", () => {
+  const world = new World();
+  const { loop, journal } = world;
+  const answers: string[] = [];
+  const append = journal.append.bind(journal);
+  vi.spyOn(journal, "append").mockImplementationOnce((...batch) => {
+    loop.resign(null, (done) => answers.push(`second: ${done}`));
+    return append(...batch);
+  });
+  loop.resign(null, (done) => answers.push(`first: ${done}`));
+  world.settle();
+  expect.soft(answers).toEqual(["second: false", "first: true"]);
+  loop.campaign();
+  world.settle();
+  expect(loop.leads).toBe(true);
 });
