@@ -65,7 +65,7 @@ const files = {
     "src/sdk/{laptop,bundling/*}.test.ts",
     "src/testing/*.test.ts",
     "src/worker/{worker,replicas/*-replica}.test.ts",
-    "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,shared/real-pipes}.test.ts",
+    "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
     "test/{deploy,package,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],
   /** Everything else. These tests may start no process. */

@@ -129,8 +129,8 @@ describe("a start loads little:", () => {
   test.each([
     ["--help", 16],
     ["job --help", 32],
-    ["status", 48],
-    ["job list", 54],
+    ["status", 50],
+    ["job list", 57],
   ])("skein %s: at most %d files", async (line, filesMax) => {
     // A flag before the command makes the CLI load the modules, which are also what a bundle runs.
     const loaded = await loadedBy(["--ascii", ...line.split(" ")]);

@@ -6,7 +6,7 @@
 //   under "<client id>.1", ".2", and so on, until the first id has room again.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
+import { clientLimits } from "../protocol/limits/clients.ts";
 import { clientIdPattern, clientKeyText } from "../protocol/headers/own-headers.ts";
 import { onAbort, abortReason } from "./wait.ts";
 
@@ -63,8 +63,8 @@ export class IdempotencyKeys {
   }
 
   #room(): Lane | undefined {
-    if (this.#inFlight >= limits.clientWindow) return undefined;
-    const open = this.#lanes.find(({ next, lowest }) => next - lowest < limits.clientWindow);
+    if (this.#inFlight >= clientLimits.clientWindow) return undefined;
+    const open = this.#lanes.find(({ next, lowest }) => next - lowest < clientLimits.clientWindow);
     if (open || this.#lanes.length >= lanesMax) return open;
     const count = this.#lanes.length;
     const id = count === 0 ? this.#clientId : `${this.#clientId}.${count}`;

@@ -9,7 +9,7 @@
 //   be reachable at another configured address, such as a forwarded port.
 
 import { SkeinError } from "../protocol/errors.ts";
-import { limits } from "../protocol/limits.ts";
+import { clientLimits } from "../protocol/limits/clients.ts";
 
 export class MasterList {
   #urls: readonly string[];
@@ -66,9 +66,9 @@ export class MasterList {
   /** Switches to the leader that `from` named. Returns false if that is `from` itself or is unusable. */
   follow(from: string, leader: string): boolean {
     this.#failed.delete(from);
-    const mayDrop = this.#comeAndGo || this.size >= limits.mastersKnownMax;
+    const mayDrop = this.#comeAndGo || this.size >= clientLimits.mastersKnownMax;
     if (mayDrop && this.#usable([leader]).some((url) => !this.#urls.includes(url))) {
-      const room = Math.max(1, limits.mastersKnownMax - this.#given.size - 1);
+      const room = Math.max(1, clientLimits.mastersKnownMax - this.#given.size - 1);
       this.keepOnly(this.#urls.filter((url) => !this.#failed.has(url)).slice(-room));
     }
     const [origin] = this.learn([leader]);
@@ -83,7 +83,7 @@ export class MasterList {
     const usable = this.#usable(urls);
     this.#urls = [...new Set([...this.#urls, ...usable])].slice(
       0,
-      Math.max(this.#given.size, limits.mastersKnownMax),
+      Math.max(this.#given.size, clientLimits.mastersKnownMax),
     );
     return usable.filter((origin) => this.#urls.includes(origin));
   }

@@ -5,6 +5,7 @@
 // is limited and why, and `@reached` says what happens at the limit. `@user` also lists it in docs/reference/limits.md.
 
 import { apiLimits } from "./limits/api.ts";
+import { clientLimits } from "./limits/clients.ts";
 import { computeLimits } from "./limits/compute.ts";
 import { flowLimits } from "./limits/flows.ts";
 import { jobLimits } from "./limits/jobs.ts";
@@ -24,6 +25,7 @@ export const limits = {
   ...workerLimits,
   ...logLimits,
   ...apiLimits,
+  ...clientLimits,
   ...masterLimits,
   ...serviceLimits,
   ...scalingLimits,

@@ -52,7 +52,7 @@ describe("a duration", () => {
   it.each([
     ["3600", "3600s, 3600m or 3600ms"],
     ["01:30", "1h30m or 1m30s"],
-    ["2M", "2m, or 60d"],
+    ["2M", "2m if you meant minutes, or as 60d"],
     ["1 month", "30d"],
     ["P1M", "30d"],
   ])("%j has two meanings, and is refused with %j", (text, forms) => {

@@ -23,7 +23,7 @@ test.each([
   ["gpu 0 is listed twice", ["gpu=0,1", "gpu=0"]],
   ["share the variable SKEIN_DEVICES_A_B", ["a-b=0", "a.b=1"]],
   ["gpu has 65", [`gpu=${numbers(65).join()}`]],
-  ["at most 64 kinds", numbers(65).map((n) => `k${n}=0`)],
+  ["at most 64 device kinds", numbers(65).map((n) => `k${n}=0`)],
 ])("bad devices are a usage error: %s", (words, device) => {
   const error = { code: "usage", message: expect.stringContaining(words) };
   expect(() => devicesOf({ device })).toThrow(expect.objectContaining(error));

@@ -38,8 +38,8 @@ test("one that was cut or changed is told, with the age of the newest sound one"
   const flipped = Buffer.from(bytes);
   flipped[2_500] = 0;
   for (const [damaged, why] of [
-    [bytes.subarray(0, 3_000), /ends too early/],
-    [bytes.subarray(0, -1), /ends too early/],
+    [bytes.subarray(0, 3_000), /is truncated/],
+    [bytes.subarray(0, -1), /is truncated/],
     [flipped, /hash of history\/part/],
   ] as const) {
     writeFileSync(file, damaged);

@@ -219,6 +219,8 @@ describe("rows of JSON", () => {
       'comma.json is not valid JSON: there is a trailing comma on line 2, after "[\\n{\\"a\\":1}"',
     );
     await expect(saved("lines.ndjson", '{"a":1},\n')).rejects.toThrow(/there is a trailing comma/);
-    await expect(saved("inner.json", '{\n"items": [1]}')).rejects.toThrow(/its "items" is a list/);
+    await expect(saved("inner.json", '{\n"items": [1]}')).rejects.toThrow(
+      /whose "items" field is a list/,
+    );
   });
 });

@@ -192,11 +192,6 @@ export const jobLimits = {
   // Requests and idempotency keys
 
   /**
-   * Number of recent idempotency keys remembered per SDK client.
-   * @reached An older request is rejected with `key_expired`.
-   */
-  clientWindow: 1_024,
-  /**
    * Maximum number of submits batched in one request.
    * @reached `invalid`. The SDK sends another request.
    */

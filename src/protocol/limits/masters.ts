@@ -168,11 +168,6 @@ export const masterLimits = {
    */
   electionsMax: 1_000,
   /**
-   * Maximum number of master addresses that a client remembers, whether configured or discovered.
-   * @reached Further discovered addresses are ignored. Configured addresses are always retained.
-   */
-  mastersKnownMax: 16,
-  /**
    * How long a new master tries to reach other masters to copy their data.
    * @reached It starts with the data it has and reports what is missing.
    */

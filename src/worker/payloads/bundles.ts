@@ -82,10 +82,7 @@ export class Bundles {
       (body) => body.bytes(),
     );
     if (answer.kind !== "ok") {
-      throw new SkeinError(
-        "payload_missing",
-        `Could not fetch bundle ${hash}: ${answer.message}`,
-      );
+      throw new SkeinError("payload_missing", `Could not fetch bundle ${hash}: ${answer.message}`);
     }
     if (hashOf(answer.value) !== hash) {
       throw new SkeinError("payload_differs", `Bundle ${hash} does not match its hash`);

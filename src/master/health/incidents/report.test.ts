@@ -132,7 +132,7 @@ describe("a leader", () => {
 describe("advice", () => {
   test.each([
     ["sqlite", /^Check what else writes .* probably/],
-    ["etcd", /^Check the disks of etcd.* probably/],
+    ["etcd", /^The journal is stored in etcd\. Check its disks.* probably/],
   ])(
     "on a slow journal in %s names the engine, and an action before its guess",
     async (engine, words) => {

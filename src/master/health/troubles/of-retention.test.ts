@@ -16,7 +16,7 @@ test("a full archive is a trouble only for the queues that it keeps for less tha
   cluster.setQueue({ keepMs: hour, keepFailedMs: 48 * hour }, null, "mail");
   expect(found(3)).toMatchObject([
     {
-      text: expect.stringContaining("queue mail for only 3h"),
+      text: expect.stringContaining("queue mail are retained for only 3h"),
       troubles: [{ name: "RetentionCut" }],
     },
   ]);
