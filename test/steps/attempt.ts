@@ -236,7 +236,7 @@ export class Attempt {
         const from = clock.now;
         return () => void (stage.heldMs += clock.now - from);
       },
-      warn: (text: string) => void (text.includes("is ignored") || stage.faults.push(text)),
+      warn: (text: string) => void (text.startsWith("Ignored an error") || stage.faults.push(text)),
       onProgress,
       // Version 0.7.0 has this name for it.
       onFinished: onProgress,

@@ -32,7 +32,7 @@ export function findNode(major: number): string {
   });
   if (runs(binary)) return binary;
   const why = npm.error?.message ?? npm.stderr.trim();
-  throw new Error(`Node ${major} cannot be had: npm ${args.join(" ")}\n${why}`);
+  throw new Error(`Node ${major} could not be installed: npm ${args.join(" ")}\n${why}`);
 }
 
 function runs(binary: string): boolean {
