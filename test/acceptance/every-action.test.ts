@@ -25,8 +25,8 @@ const withoutCommand: Readonly<Record<string, string>> = {
   putSmallPayloads: "the same",
   smallPayloads: "`skein data get` asks for it by itself",
   submitJobs: "a command submits one job",
-  waitJobs: "a command follows one job",
-  namedResults: "the same",
+  namedResult: "`skein enqueue --wait` uses waitJobs, and this only for a large result",
+  namedResults: "a command follows one job",
   namedJob:
     "`skein job list --filter callerId:ID` finds the job, and the other commands take its own id",
   cancelNamedJob: "the same",

@@ -27,9 +27,7 @@ describe.skipIf(!mayMount)("a disk without a free page (only root may mount one)
     );
     await until(async () => (await job.view()).counts.succeeded > 2);
     disk?.fill();
-    await until(async () =>
-      (await job.why(count - 1)).verdict.includes("No work is being started"),
-    );
+    await until(async () => (await job.why(count - 1)).verdict.includes("No tasks can start"));
     expect(await job.why(count - 1)).toMatchObject({ forecast: null, change: [] });
     const before = (await job.view()).counts.succeeded;
     const refused = skein.client.submit({ spec: command, inputs: [null] }, { retryMs: 0 });

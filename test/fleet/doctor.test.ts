@@ -46,7 +46,7 @@ describe.skipIf(!mayNetwork)("skein doctor (needs root and namespaces)", () => {
 
   test("names a firewall", async () => {
     network.drop(`iifname ${laptop.port} tcp dport 7420`);
-    expect((await doctor(laptop))["masters"]).toMatch(/^bad.*firewall blocking TCP port 7420/);
+    expect((await doctor(laptop))["masters"]).toMatch(/^bad.*firewall block TCP port 7420/);
   });
 
   test("names the MTU and the direction, and its advice helps", async () => {

@@ -47,7 +47,7 @@ describe("an invitation", () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     const line = await cluster.invite("ana");
     await desk.says(line, 0);
-    await new Desk().says(line, 4, /used[^]*skein invite/);
+    await new Desk().says(line, 4, /no uses left[^]*skein invite/);
     await desk.says(`${line} --as film`, 0, "SKEIN_URL=film");
     expect(desk.files()).toEqual([".config/skein/film.json"]);
     expect(await cluster.holders()).toEqual(["ana"]);
@@ -197,7 +197,11 @@ describe("a person", () => {
     await desk.says(await cluster.invite("ana --role admin"), 0);
     await desk.says("token create nightly", 0);
     const job = (await desk.skein("run --detach -- true")).stdout.slice(0, 8);
-    await cluster.desk.says("token revoke ana", 0, new RegExp(`1 job of ana[^]*${job}[^]*nightly`));
+    await cluster.desk.says(
+      "token revoke ana",
+      0,
+      new RegExp(`1 job owned by ana[^]*${job}[^]*nightly`),
+    );
     await cluster.desk.says("job list --filter by:ana", 0, job);
     await cluster.desk.says("token list --all", 0, /ana +admin +token.*revoked by/);
     await desk.says("leave", 0);
@@ -227,7 +231,7 @@ describe("a program's token", () => {
   test("is stored as it is by `skein join`", async () => {
     const [cluster, desk] = [await listeningCluster(), new Desk()];
     const token = await cluster.token("token create board --role viewer --for 90d");
-    await desk.says(`join ${cluster.address} ${token}`, 0, "board may watch");
+    await desk.says(`join ${cluster.address} ${token}`, 0, "board can now watch");
     await desk.says("job list", 0);
     await cluster.desk.says("token list", 0, /board +viewer/);
   });
