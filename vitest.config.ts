@@ -26,11 +26,13 @@ const files = {
   ],
   /** The dashboard of a real cluster in Chromium. */
   browser: ["test/{browser,acceptance}/**/*.test.ts"],
-  /** Real masters and workers that are killed, cut off and given bad disks. */
+  /** Real masters and workers that are killed, cut off and given bad disks, and what is too slow for `npm test`. */
   clusters: [
     "test/{processes,faults,operations,fleet,fuzz}/**/*.test.ts",
     "test/incidents/round.test.ts",
-    "src/cli/up.test.ts",
+    "src/{cli/up,journal/sqlite,testing/step-retries,testing/undos}.test.ts",
+    "src/worker/{replicas/module-replica,slots/slot-outage}.test.ts",
+    "test/package.test.ts",
   ],
   /** The simulator's mutants and longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
   "simulator-long": [
@@ -52,7 +54,7 @@ const files = {
   processes: [
     "src/cli/{compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
-    "src/journal/{sqlite,sqlite/files}.test.ts",
+    "src/journal/sqlite/files.test.ts",
     "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",
     "src/master/api/{http/package-download,incidents/incidents,past/moments,services/services}.test.ts",
     "src/master/api/tokens/{passes,roles}.test.ts",
@@ -66,7 +68,7 @@ const files = {
     "src/testing/*.test.ts",
     "src/worker/{worker,replicas/*-replica}.test.ts",
     "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
-    "test/{deploy,package,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
+    "test/{deploy,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],
   /** Everything else. These tests may start no process. */
   unit: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],
