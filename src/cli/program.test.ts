@@ -63,7 +63,7 @@ describe("a command line that is not understood", () => {
 
   test.each([
     ["order", /order is an app's task.*--filter\s+task:order/s],
-    ["odrer", /these\s+tasks:\s+greet,\s+order.*--filter\s+callerId:odrer/s],
+    ["odrer", /app\s+tasks:\s+greet,\s+order.*--filter\s+callerId:odrer/s],
   ])("of why with the name %s points to the jobs of an app", async (name, advice) => {
     await using cluster = await fakeCluster({
       [`GET /v1/services/${name}/why`]: () => problem("unknown_service", "Nothing answers."),
