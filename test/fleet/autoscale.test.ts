@@ -67,7 +67,7 @@ describe.skipIf(!mayNetwork)("a pool of hosts (needs root and namespaces)", () =
     const [b, c] = [await network.add("borealis"), await network.add("cygnus")];
     const first = await boot("gpu-1", b);
     const again = await c.skein(["join", "--pool", "gpu"], first.line);
-    expect(again.stderr).toMatch(/invitation .*used/);
+    expect(again.stderr).toMatch(/invitation has no uses left/);
     const second = await boot("gpu-2", c);
     await expect.poll(places).toEqual(["gpu-1 ready", "gpu-1 ready", "gpu-2 ready"]);
 
