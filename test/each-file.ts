@@ -1,9 +1,10 @@
 // Runs before each test file, in a process that the files share.
 
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync } from "node:fs";
 import { relative } from "node:path";
 import fc from "fast-check";
 import { afterAll, expect } from "vitest";
+import { statFields } from "../src/lib/proc.ts";
 
 // Every property test has the same seed, so that a run can be repeated. SKEIN_SEED tries another.
 const seed = Number(process.env["SKEIN_SEED"] ?? 1);
@@ -25,7 +26,7 @@ if (cpuLog !== undefined) {
 
 /** Includes the descendants that were waited for, so not the slots of a worker that was killed. Linux only. */
 function cpuSeconds(): number {
-  const fields = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)?.split(" ") ?? [];
+  const fields = statFields(process.pid) ?? [];
   // utime, stime, cutime and cstime, in hundredths of a second.
   return fields.slice(11, 15).reduce((sum, ticks) => sum + Number(ticks), 0) / 100;
 }
