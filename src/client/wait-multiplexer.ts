@@ -51,8 +51,9 @@ interface Waiter {
   readonly retryMs: number;
   readonly resolve: (line: Waited<EndedLine | ResultLine>) => void;
   readonly reject: (error: Error) => void;
-  among: Set<Waiter>;
-  /** The number of the stream that it was last sent with. */
+  /** The set that contains it: the unsent waiters, or those of one stream. */
+  owner: Set<Waiter>;
+  /** The number of the stream that it was last sent with, or 0 if it has never been sent. */
   stream: number;
 }
 
@@ -82,7 +83,9 @@ export class WaitMultiplexer {
   /** Whether the master may still be watching a job whose caller has stopped waiting. */
   #hasLeftovers = false;
   #isPolling = false;
+  /** The number of consecutive short streams, which determines the backoff. */
   #shortStreams = 0;
+  /** When requests began to fail. Undefined once a stream has opened. */
   #failingSince: number | undefined;
   #carrier: WaitParticipant | undefined;
 
@@ -105,14 +108,17 @@ export class WaitMultiplexer {
     let timer: ReturnType<typeof setTimeout> | undefined;
     try {
       return await new Promise((resolve, reject) => {
-        const [since, among] = [performance.now(), this.#unsent];
-        const waiter = { participant, job, key, since, retryMs, resolve, reject, among, stream: 0 };
-        among.add(waiter);
+        const since = performance.now();
+        const owner = this.#unsent;
+        const waiter = { participant, job, key, since, retryMs, resolve, reject, owner, stream: 0 };
+        owner.add(waiter);
         this.#byKey.set(key, (this.#byKey.get(key) ?? new Set<Waiter>()).add(waiter));
         this.#sendSoon();
         const leave = (outcome?: "timeout") => {
           this.#hasLeftovers = true;
-          this.#remove(waiter);
+          // A master reports a job's current state immediately, so only then does a timeout suggest that it is silent.
+          const isLate = outcome === "timeout" && typeof job !== "string" && job.waits === false;
+          this.#remove(waiter, isLate ? firstLineLate : undefined);
           if (signal?.aborted) reject(abortReason(signal));
           else resolve(outcome);
         };
@@ -126,15 +132,16 @@ export class WaitMultiplexer {
     }
   }
 
-  #remove(waiter: Waiter): void {
-    waiter.among.delete(waiter);
+  /** Removing the last waiter may abort the streams, with `reason`. */
+  #remove(waiter: Waiter, reason?: Error): void {
+    waiter.owner.delete(waiter);
     const others = this.#byKey.get(waiter.key);
     others?.delete(waiter);
     if (others?.size === 0) this.#byKey.delete(waiter.key);
     if (this.#byKey.size > 0) return;
     this.#carrier = undefined;
     // An open response or a backoff would keep the program from exiting.
-    if (this.#hasLeftovers) for (const { stop } of this.#streams) stop.abort();
+    if (this.#hasLeftovers) for (const { stop } of this.#streams) stop.abort(reason);
     this.#hasLeftovers = false;
   }
 
@@ -226,6 +233,7 @@ export class WaitMultiplexer {
     }
   }
 
+  /** Moves as many unsent waiters to the stream as fit in one request, and returns their jobs. */
   #take(stream: Stream, carrier: WaitParticipant): WaitBody["jobs"] {
     const jobs: WaitBody["jobs"] = [];
     let chars = 0;
@@ -238,7 +246,7 @@ export class WaitMultiplexer {
       const needsPass = typeof job === "string" && participant !== carrier;
       jobs.push(needsPass ? { job, pass: participant.pass } : job);
       this.#unsent.delete(waiter);
-      waiter.among = stream.waiters.add(waiter);
+      waiter.owner = stream.waiters.add(waiter);
       waiter.stream = stream.number;
     }
     return jobs;
@@ -283,8 +291,7 @@ export class WaitMultiplexer {
     const isDown = hasGivenUp(carrier, error);
     for (const waiter of [...waiters, ...this.#unsent]) {
       const { participant, job, since, retryMs } = waiter;
-      // An attempt that waits for a named job is not sleeping, so its own client must see the outage and account for
-      // it.
+      // An attempt that waits for a named job is not sleeping, so its own client must account for the outage.
       if (participant !== carrier && typeof job === "string" && !this.#older.areKnown) continue;
       // Keep a waiter that arrived after this request began, or whose own retry period has not elapsed.
       if (isDown && (since > began || now < Math.max(since, failingSince) + retryMs)) continue;
@@ -308,6 +315,6 @@ function keyOf(job: string | NamedWait): string {
 }
 
 function move(from: Set<Waiter>, to: Set<Waiter>): void {
-  for (const waiter of from) waiter.among = to.add(waiter);
+  for (const waiter of from) waiter.owner = to.add(waiter);
   from.clear();
 }

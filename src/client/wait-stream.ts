@@ -8,24 +8,24 @@ export interface WaitBody {
   readonly takeOver: string | undefined;
 }
 
-interface WaitOptions {
+interface StreamOptions {
   readonly waitMs: number;
   readonly signal: AbortSignal;
 }
 
-/** The reason with which a request is aborted if its first line is late. */
+/** The reason with which a request is aborted if its first line is late. A producer then fails over. */
 export const firstLineLate: Error = new Error("the first line is late");
 
 /** Receives the lines that have arrived together. */
 export type OnLines = (lines: readonly WaitLine[]) => void;
 
 /** Resolves when the response ends, and rejects if it does not begin or is cut off. */
-export type OpenWait = (body: WaitBody, options: WaitOptions, onLines: OnLines) => Promise<void>;
+export type OpenWait = (body: WaitBody, options: StreamOptions, onLines: OnLines) => Promise<void>;
 
 export interface WaitingClient {
   waitJobs(
     body: WaitBody,
-    options: WaitOptions & { readonly retryMs: number | undefined },
+    options: StreamOptions & { readonly retryMs: number | undefined },
   ): AsyncIterable<readonly WaitLine[]>;
 }
 

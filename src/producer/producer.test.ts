@@ -450,6 +450,22 @@ describe("waits for results", () => {
     expect(await ended(jobs.job("t", "1").result({ timeout: 0 }))).toBe("1");
   });
 
+  test.each([0, 300])(
+    "leave a silent address for the next call if callTimeout expires first (timeout %i)",
+    async (timeout) => {
+      const answer: Answer = (one) => (one.origin === a ? silent(one) : all(one));
+      const job = producer([answer], { url: `${a},${b}`, callTimeout: "1s" }).job("t", "1");
+      expect(await ended(job.result({ timeout }))).toMatchObject({ code: "unreachable" });
+      expect(await ended(job.result({ timeout }))).toBe("1");
+    },
+  );
+
+  test("stay on a slow address if only their timeout expires", async () => {
+    const job = producer([silent, all], { url: `${a},${b}` }).job("t", "1");
+    expect(await ended(job.result({ timeout: 10 }))).toBe("1");
+    expect(sent.map(({ origin }) => origin)).toEqual([a, a]);
+  });
+
   const headersOnly: Answer = ({ signal }) =>
     ndjson(
       new ReadableStream({
