@@ -1,7 +1,9 @@
 // The one file that parses Skein's own sentences. Versions up to 0.6.0 stored and sent some facts only as
-// English, and this file recovers them. All other code reads fields, so a message may be reworded freely.
+// English, and this file recovers them. All other code reads fields, so any other message may be reworded freely.
 //
-// The patterns match what those versions wrote. Never adapt one to a new wording.
+// The patterns match what those versions wrote. Never adapt one to a new wording. Masters must also keep writing
+// these phrases for as long as they support 0.6.0: its masters and clients parse them, and while one of its masters
+// is in the cluster, journal entries have no fields for these facts.
 
 import { SkeinError } from "./errors.ts";
 import type { EventFacts } from "./event.ts";

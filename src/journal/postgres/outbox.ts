@@ -2,6 +2,7 @@
 //
 // - A row is known by a random id, because a restored sequence would repeat its numbers. `place` only orders rows.
 // - The type `json` keeps the caller's text. `jsonb` would refuse a zero character, and reorder the keys.
+// - The function is created once, with the schema. A change, even to a message, would not reach existing databases.
 
 import type { Database } from "./database.ts";
 import { sql, type Sql } from "./sql.ts";

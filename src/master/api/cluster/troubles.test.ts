@@ -73,7 +73,7 @@ test("the status tells of a missing master only once it has been away for longer
   expect((await overview()).attention).toEqual([
     {
       level: "warn",
-      text: "Master m2 is down: the leader cannot reach it. No other master stands by.",
+      text: "Master m2 is down: the leader cannot reach it. No standby remains.",
       hint: "skein master list",
       link: "/masters",
     },

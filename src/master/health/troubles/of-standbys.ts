@@ -21,7 +21,7 @@ export function ofStandbys(
 ): Problem[] {
   const here = new Set([leader?.id, ...live.map(({ id }) => id)]);
   const away = [...masters.keys()].filter((id) => !here.has(id));
-  const left = here.size === 1 ? "No other master stands by" : `${here.size} masters remain`;
+  const left = here.size === 1 ? "No standby remains" : `${here.size} masters remain`;
   const absences = away.map((about) => {
     const excuse = excuseOf(about);
     const facts = { wasStopped: excuse === "stopped", leavesNoStandby: here.size === 1 };
@@ -30,8 +30,12 @@ export function ofStandbys(
       ? "was stopped, and has not come back"
       : "is down: the leader cannot reach it";
     const problem = warn(`Master ${about} ${what}. ${left}.`, "skein master list", link);
+    // While a master of 0.6.0 is in the cluster, the facts are parsed from the recorded text (old-messages.ts).
+    const text = facts.leavesNoStandby
+      ? `Master ${about} ${what}. No other master stands by.`
+      : problem.text;
     const patienceMs = excuse ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
-    return asTrouble(patient(problem), { name: "MasterAway", about, facts, patienceMs });
+    return asTrouble(patient(problem), { name: "MasterAway", about, facts, text, patienceMs });
   });
   return [...live.flatMap(sentBy), ...absences, ...ofClocks(leader?.id ?? "", live)];
 }

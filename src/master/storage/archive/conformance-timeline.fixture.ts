@@ -92,7 +92,7 @@ export const timelineCases: readonly ArchiveCase[] = [
             3_000,
             "attempt.failed",
             "bad",
-            "0000000000000001/1 failed in attempt 1 on w1: its command exited with a code other than 0: dark",
+            "0000000000000001/1 failed in attempt 1 on w1: its command exited with a nonzero code: dark",
           ],
           ["3.2", 3_000, "job.ended", "bad", "Job 0000000000000001 failed: 3 tasks, 1 failed"],
         ],
