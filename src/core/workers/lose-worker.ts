@@ -87,7 +87,7 @@ export function loseWorker(turn: Turn, worker: Worker, loss: Loss): void {
 function isPoison(state: State, number: number, deaths: readonly number[]): boolean {
   const job = state.jobs.get(number);
   if (!job || deaths.length < limits.deathsMax) return false;
-  if (deaths.length >= 3 * limits.deathsMax) return true;
+  if (deaths.length >= limits.deathsTotalMax) return true;
   let live = 0;
   for (const worker of state.workers.values()) {
     if (worker.state === "lost" || worker.state === "gone") continue;

@@ -182,12 +182,19 @@ export const jobLimits = {
    */
   outcomeUnknownMs: 5_000,
   /**
-   * Maximum number of workers that can die while running the same task. This stops one task from taking down every
-   * worker.
+   * Maximum number of different workers that can die while running the same task. This stops one task from taking
+   * down every worker.
    * @reached The task fails with `poison`.
    * @user
    */
   deathsMax: 3,
+  /**
+   * Maximum number of worker deaths per task, including repeated deaths of the same worker. A task keeps returning to
+   * one worker while the others are cordoned or reserved.
+   * @reached The task fails with `poison`.
+   * @user
+   */
+  deathsTotalMax: 9,
 
   // Requests and idempotency keys
 

@@ -13,7 +13,7 @@ export const storageLimits = {
   finishedJobsMax: 1_000,
   /**
    * Maximum number of finished tasks held in memory.
-   * @reached The oldest are retired to the archive.
+   * @reached The oldest finished jobs are retired to the archive.
    */
   finishedTasksMax: 2_000_000,
   /**
@@ -35,7 +35,7 @@ export const storageLimits = {
   keepMsMin: 3_600_000,
   /**
    * Maximum number of retired jobs whose stored inputs and results are retained. Each uses memory on the masters.
-   * @reached The oldest job's inputs and results are freed before the 30 days have passed.
+   * @reached The oldest job's inputs and results are freed before its retention period ends.
    * @user
    */
   keptJobsMax: 1_000_000,
@@ -52,7 +52,7 @@ export const storageLimits = {
   timelineRowsMax: 100,
   /**
    * Length of the window for `timelineRowsMax`.
-   * @reached Further events are counted, and one row reports how many were omitted.
+   * @reached A new window begins, and the row counts are reset.
    */
   timelineWindowMs: 10_000,
   /**

@@ -20,7 +20,7 @@ export const triggerLimits = {
   scheduleEveryMinMs: 1_000,
   /**
    * How late a run can start before it counts as missed, so that a failover does not skip a run.
-   * @reached With `missed: "none"`, a later run is skipped.
+   * @reached With `missed: "none"`, the missed run is skipped.
    * @user
    */
   scheduleLateMs: 60_000,
