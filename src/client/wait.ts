@@ -4,13 +4,13 @@ import type { SkeinError } from "../protocol/errors.ts";
 
 /** Lets the calls of a task wait out an outage, and keeps that time from counting against the task. */
 export interface OutageTolerance {
-  /** Settles like the promise, which waits for the cluster. */
+  /** Wraps a promise that waits for the cluster, and settles with it. */
   during<T>(wait: Promise<T>): Promise<T>;
-  /** Called with a sentence each time that a request fails due to an outage. */
+  /** Called with a description of the cause whenever a request fails because of an outage. */
   failed(cause: string): void;
 }
 
-/** A timer of more than this fires immediately. */
+/** The longest delay that `setTimeout` supports. A longer timer fires immediately. */
 export const timerMsMax: number = 2 ** 31 - 1;
 
 /** Resolves after `ms`; rejects with the signal's reason as soon as it is aborted. */
@@ -63,7 +63,7 @@ function listenTo(signal: AbortSignal): Set<() => void> {
   return all;
 }
 
-/** Returns an `onRefused` that says why a call waits, once for each kind of refusal. */
+/** Returns an `onRefused` that reports why a call is waiting, once per error code. */
 export function onceWaiting(say: (text: string) => void): (error: SkeinError) => void {
   const said = new Set<string>();
   return ({ code, message, details }) => {

@@ -13,7 +13,7 @@ export interface Manifest {
 /** An exported task and its policy, with all defaults filled in. */
 export interface ManifestTask extends Pick<JobSpec, PolicyField> {
   readonly name: string;
-  /** The defaults that the definition states itself. As a child, the task does not inherit these from its parent. */
+  /** The fields that the definition explicitly sets to their defaults. A child does not inherit these from its parent. */
   readonly statedDefaults?: readonly ("queue" | "priority")[] | undefined;
 }
 

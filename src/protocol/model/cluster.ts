@@ -1,4 +1,4 @@
-// What belongs to the cluster as a whole: journal positions, queue settings, roles and the facts of troubles.
+// Cluster-wide types: journal positions, queue settings, roles and the facts of troubles.
 
 import type { Rate } from "../model.ts";
 
@@ -14,15 +14,15 @@ export interface JournalPosition {
 }
 
 export interface QueueSettings {
-  /** Share of the cluster relative to other queues, in thousandths; 1000 is one. */
+  /** The queue's share of the cluster relative to other queues, in thousandths. A weight of 1 is stored as 1000. */
   readonly weight: number;
-  /** Attempts assigned at once; 0 means no limit. */
+  /** The maximum number of concurrently assigned attempts. 0 means no limit. */
   readonly runningMax: number;
   /** Submits get 429 while this many tasks are waiting. The last accepted one may exceed it. 0 means no limit. */
   readonly queuedMax: number;
-  /** Its jobs are deleted this long after their end. Without it, only the archive's limits count. */
+  /** How long finished jobs are retained. If it is absent, only the archive's limits apply. */
   readonly keepMs?: number | undefined;
-  /** The same for failed jobs, which otherwise follow `keepMs`. */
+  /** How long failed jobs are retained. Defaults to `keepMs`. */
   readonly keepFailedMs?: number | undefined;
   readonly rate?: Rate | undefined;
 }

@@ -5,7 +5,7 @@ import type { JobId } from "../ids.ts";
 /** The queue of a drill's tasks, and the pool of its workers. Users' names cannot begin with a colon. */
 export const drillQueue = ":drill";
 
-/** Whether a drill has started the worker with this id. What happens to it is no trouble and no incident. */
+/** Whether the worker with this id belongs to a drill. Such workers never raise troubles or incidents. */
 export function isDrillWorker(id: string): boolean {
   return id.startsWith(drillQueue);
 }
@@ -20,7 +20,7 @@ export function drillOf(worker: string): JobId {
   return worker.split("-")[1] ?? "";
 }
 
-/** The only amount that a drill's workers offer and its tasks need. So two drills do not share their workers. */
+/** The only amount that a drill's workers offer and its tasks need. It keeps two drills from sharing workers. */
 export function drillAmount(drill: JobId): string {
   return `drill-${drill}`;
 }

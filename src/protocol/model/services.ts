@@ -6,21 +6,21 @@ export const servicesQueue = ":services";
 /** The first version of the session protocol whose workers run replicas. */
 export const replicasProtocol = 3;
 
-/** Where browsers reach a service. An empty host means `localhost` and the gateway's own addresses. */
+/** The host and path at which a gateway exposes a service. An empty host means `localhost` and the gateway's own addresses. */
 export interface ServiceRoute {
   readonly host: string;
-  /** It begins with a slash. Only "/" also ends with one. */
+  /** It begins with a slash, and has no trailing slash unless it is "/". */
   readonly path: string;
 }
 
 /** A task that a module exports, and that `skein.call` can run. */
 export interface ServedFunction {
   readonly name: string;
-  /** Its `retry.attempts` is above 1, so a gateway may send a broken call again. */
+  /** Whether `retry.attempts` is above 1, which allows a gateway to retry an interrupted call. */
   readonly repeatable: boolean;
 }
 
-/** Where a replica takes calls. */
+/** The addresses at which a replica accepts calls. */
 export interface ReplicaPlace {
   /** On its own machine: "127.0.0.1:PORT" for a command, or the absolute path of a module's Unix socket. */
   readonly local: string;
@@ -30,7 +30,7 @@ export interface ReplicaPlace {
   readonly pin: string;
 }
 
-/** A replica is `waiting` for room or for its restart, and `starting` until its worker calls it ready. */
+/** A replica is `waiting` for capacity or for a restart, and `starting` until its worker reports it ready. */
 export const replicaStates = [
   "waiting",
   "starting",

@@ -1,6 +1,6 @@
 // The records of a task's steps and waits, and what a worker reports when it suspends a task.
 
-/** A wait is for a time, for an event, or for a child. */
+/** A task can wait for a time, an event or a child. */
 const waitTypes = ["sleep", "wait", "child"] as const;
 export type WaitType = (typeof waitTypes)[number];
 
@@ -34,15 +34,15 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * One line in the log of a task's steps. Its `value` depends on its type:
  *
  * - `value` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
- * - `failed` is a try of a step that will be retried, and `exhausted` is its last one. `error` follows that once
- *   the function has continued past it. All three have the error as JSON. `reset` forgets the other two.
+ * - `failed` is a failed try of a step that will be retried, and `exhausted` is the last try. `error` follows once
+ *   the function has continued past the step. All three contain the error as JSON. `reset` clears the first two.
  * - `began` is a step that was still running when the function continued, as after a race. It is empty.
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
- * - `received` is a `waitFor` whose event was there already, and `stopped` is a `stopWaiting`. Both are empty.
+ * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty.
  * - `woken` ends a provisional suspension, and has a `WakeCause`. Its name is that of the late call, or empty.
- * - `skipped` names a recorded call that a replay continued without, and has a `SkipCause`. Its outcome now stands
- *   just behind the record `call.after`.
+ * - `skipped` names a recorded call that a replay did not reach, and has a `SkipCause`. The call's outcome is then
+ *   ordered directly after the record `call.after`.
  * - `defaults` has the values that the task's schema added to its input.
  * - `invoked` has the id of an invoke's first child, so that a retry finds it (Q14). Attempts ignore it.
  * - `undo` has the id of the job that undoes the task. Each retry of that job adds another. Its name is empty.
@@ -51,32 +51,32 @@ export interface StepRecord {
   readonly type: StepType;
   readonly name: string;
   readonly value: string;
-  /** Absent if the leader wrote the record by itself, or a worker before 0.8.0 asked for it. */
+  /** Absent if the leader initiated the record, or if a worker older than 0.8.0 requested it. */
   readonly call?: CallFacts | undefined;
 }
 
-/** How the function came to make a call. A replay restores the order of outcomes from this (Q10). */
+/** The context in which the function made a call. A replay restores the order of outcomes from this (Q10). */
 export interface CallFacts {
   /** A digest of the code and its configuration. */
   readonly code: string;
-  /** The call began after the records up to this number. It is 0 in a side branch, which may have begun any time. */
+  /** The call began after the records up to this number. It is 0 in a side branch, which may begin at any time. */
   readonly after: number;
-  /** The call whose outcome led to this one at once. It is empty for the function's start, and absent after a read. */
+  /** The call whose outcome directly triggered this one. It is empty at the function's start, and absent after a read. */
   readonly cause?: string | undefined;
-  /** Another call was open beside it. */
+  /** Set if another call was pending at the same time. */
   readonly isConcurrent?: true | undefined;
   /** The step that it is nested in. */
   readonly parent?: string | undefined;
-  /** With `failed` and `exhausted`: how often the step has thrown, this time included. */
+  /** With `failed` and `exhausted`: the number of times that the step has thrown, including this one. */
   readonly tries?: number | undefined;
   /** With `value`: why the step's value could not be recorded. */
   readonly unusable?: string | undefined;
 }
 
-/** The abandoned function has made a late call, or its process has not confirmed that it was idle. */
+/** Why a task was woken: its abandoned function made a late call, or its process did not confirm that it was idle. */
 export type WakeCause = "late" | "unconfirmed";
 
-/** The same code has not reached a call, or a deploy may have removed it. */
+/** Why a call was skipped: unchanged code did not reach it, or a deploy may have removed it. */
 export type SkipCause = "missed" | "deploy";
 
 export const valueAskTypes = [
@@ -106,13 +106,13 @@ export type StepAsk = Pick<StepRecord, "name" | "call"> &
 export interface Suspension {
   /** The number of records that the attempt has read. */
   readonly seen: number;
-  /** The function may still be busy outside its steps, so a `FollowUp` is to come (Q11). */
+  /** The function may still be busy outside its steps, so a `FollowUp` will be sent (Q11). */
   readonly isProvisional?: boolean | undefined;
 }
 
 export const followUpKinds = ["idle", "late", "unconfirmed"] as const;
 
-/** What became of the function that a provisional suspension has abandoned. */
+/** Reports what the abandoned function did after a provisional suspension. */
 export interface FollowUp {
   readonly job: number;
   readonly task: number;
@@ -125,5 +125,5 @@ export interface FollowUp {
 export const eventOutcomes = ["accepted", "duplicate", "late"] as const;
 export type EventOutcome = (typeof eventOutcomes)[number];
 
-/** The label of a child that `ctx.invoke` has made. Its value is the name of the step. */
+/** The label of a child that `ctx.invoke` created. Its value is the name of the step. */
 export const stepLabel = "skein.step";

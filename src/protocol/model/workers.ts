@@ -1,11 +1,11 @@
-// What a worker reports about itself, and the states that the leader gives it.
+// What a worker reports about itself, and the states that the leader assigns to it.
 
 import type { Incarnation, WorkerId } from "../ids.ts";
 import type { Amounts, Labels } from "../model.ts";
 
 /**
- * A `suspect` worker is silent and gets no new work. A `cordoned` worker takes no new work and stays. A
- * `draining` worker takes no new work and leaves when done. A `lost` worker's tasks start elsewhere.
+ * A `suspect` worker is unresponsive and gets no new work. A `cordoned` worker gets no new work but stays in the
+ * cluster. A `draining` worker gets no new work and leaves when done. A `lost` worker's tasks restart elsewhere.
  */
 export const workerStates = [
   "active",
@@ -18,7 +18,7 @@ export const workerStates = [
 ] as const;
 export type WorkerState = (typeof workerStates)[number];
 
-/** Which jobs a worker takes. It takes any that no field rules out. */
+/** Restricts the jobs that a worker accepts. An absent field imposes no restriction. */
 export interface Takes {
   readonly queues?: readonly string[] | undefined;
   readonly priorityMin?: number | undefined;
@@ -43,11 +43,11 @@ export interface WorkerInfo {
   readonly network?: string;
   readonly amounts: Amounts;
   readonly devices?: Devices;
-  /** The most attempts that it runs at once, however little they need. Absent before 0.7.0. */
+  /** The maximum number of concurrent attempts, regardless of their needs. Absent before 0.7.0. */
   readonly slotsMax?: number;
   /** Absent if it accepts jobs of every queue and priority. */
   readonly takes?: Takes;
-  /** The version of an app that it runs. The manifest is stored once, apart from its workers. */
+  /** The version of an app that it runs. The manifest is stored once per version, not per worker. */
   readonly app?: { readonly name: string; readonly version: string };
   readonly labels: Labels;
   readonly pool: string;
@@ -55,11 +55,11 @@ export interface WorkerInfo {
   readonly by: string;
 }
 
-/** The names of the units of some amounts, such as `{ gpu: ["0", "1"] }`. */
+/** The names of the individual devices behind an amount, such as `{ gpu: ["0", "1"] }`. */
 export type Devices = Readonly<Record<string, readonly string[]>>;
 
 /**
- * How the leader found that a worker was lost. `silence`: it gave no sign for too long. `exit`: its session and its
- * port closed. `absence`: it had no session, and its port was closed. `restart`: a new process took its place.
+ * How the leader detected that a worker was lost. `silence`: it was unresponsive for too long. `exit`: its session and
+ * its port closed. `absence`: it had no session, and its port was closed. `restart`: a new process replaced it.
  */
 export type LossCause = "silence" | "exit" | "absence" | "restart";

@@ -1,3 +1,5 @@
+# Serves the bundle of workerd.js on a free port. Its `fetch` can reach only this machine, and trusts the test's certificate.
+
 using Workerd = import "/workerd/workerd.capnp";
 
 const config :Workerd.Config = (

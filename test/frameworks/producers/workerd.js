@@ -11,7 +11,7 @@ async function square(n) {
 export default {
   async fetch(request) {
     const n = Number(new URL(request.url).pathname.slice(1));
-    // This request ends while its wait is still open.
+    // Leave a wait open when this request ends. Other requests would hang if they shared its stream.
     const later = await jobs.enqueue("square", n, { delay: "1h", callTimeout: "60s" });
     const abandoned = jobs.job("square", later.id);
     abandoned.result().catch(() => {});
