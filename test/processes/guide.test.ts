@@ -15,6 +15,6 @@ test("the programs in the guide compile and run as they stand there", async () =
   expect(await project.run("follow.ts", env)).toBe("0 Gans\n1 swan\n");
   expect(await project.run("retry.ts", env)).toBe("failed 1\n3 true\n");
   expect(await project.run("files.ts", env)).toMatch(/^0 \d+\n$/);
-  expect(await project.run("tasks.test.ts", {})).toContain("# pass 1");
+  expect(await project.run("tasks.test.ts", {})).toMatch(/^[#ℹ] pass 1$/m);
   expect(await project.run("count.test.ts", {})).toBe("");
 });

@@ -4,11 +4,11 @@
 
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { findNode, nodeMajors } from "../tools/find-node.ts";
+import { findNewestNode } from "../tools/find-node.ts";
 
 function newestNode(): string {
   try {
-    return findNode(Math.max(...nodeMajors));
+    return findNewestNode();
   } catch (error) {
     console.log(`${(error as Error).message}\nThe seeds run on ${process.version} instead.`);
     return process.execPath;

@@ -35,6 +35,10 @@ export function findNode(major: number): string {
   throw new Error(`Node ${major} could not be installed: npm ${args.join(" ")}\n${why}`);
 }
 
+export function findNewestNode(): string {
+  return findNode(Math.max(...nodeMajors));
+}
+
 function runs(binary: string): boolean {
   return spawnSync(binary, ["--version"], { stdio: "ignore" }).status === 0;
 }

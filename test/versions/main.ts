@@ -24,24 +24,14 @@ const layers = [
   "worker/logs",
 ];
 const layerFolders = layers.map((layer) => `src/${layer}/`);
-/** Between releases, these stand for the tests with processes: each kind of slot, bundles, and SQLite's addon. */
-const processSample = [
-  "src/worker/slots/function-slot.test.ts",
-  "src/worker/slots/command-slot.test.ts",
-  "src/worker/slots/shared-slot.test.ts",
-  "src/sdk/bundling/bundle.test.ts",
-  "src/testing/steps.test.ts",
-  "src/journal/sqlite/files.test.ts",
-];
 
 interface Step {
   readonly name: string;
   readonly args: readonly string[];
-  /**
-   * "others" skips the current version, and "newest" skips all but the newest too. "once" uses only the current version, for a step that starts the
-   * others itself.
-   */
-  readonly on: "all" | "others" | "newest" | "once";
+  /** "others" skips the current version. "once" uses only the current version, for a step that starts the others itself. */
+  readonly on: "all" | "others" | "once";
+  /** Between releases, the step runs only when it is named, because CI's cluster tests cover the newest version. */
+  readonly isForRelease?: boolean;
   /** Extracts the output that must be identical on all versions. */
   readonly same?: (output: string) => string;
   /** Treats Node's warnings as failures. Set it for steps that run only Skein's own code. */
@@ -67,13 +57,15 @@ const steps: readonly Step[] = [
   },
   {
     name: "processes",
-    args: [...vitest, "--project=processes", ...(isRelease ? layerFolders : processSample)],
-    on: isRelease ? "others" : "newest",
+    args: [...vitest, "--project=processes", ...layerFolders],
+    on: "others",
+    isForRelease: true,
   },
   {
     name: "film",
     args: [...tsx, "examples/film/film.ts", "--frames", "3", "--output", join(out, "film.gif")],
-    on: isRelease ? "others" : "newest",
+    on: "others",
+    isForRelease: true,
     quiet: true,
   },
   { name: "mixed", args: [...vitest, "--project", "versions"], on: "once" },
@@ -123,15 +115,16 @@ function main(): number {
   const nodes = findNodes();
   const missing = nodeMajors.filter((major) => !nodes.has(major));
   let failed = missing.length > 0 && forbidsSkips ? 1 : 0;
-  for (const step of steps.filter(({ name }) => chosen.length === 0 || chosen.includes(name))) {
+  const isChosen = ({ name, isForRelease = false }: Step) =>
+    chosen.length > 0 ? chosen.includes(name) : isRelease || !isForRelease;
+  for (const step of steps.filter(isChosen)) {
     if (step.on === "once") {
       // This step needs every version.
       if (missing.length === 0 && !runStep(step, process.execPath)) failed++;
       continue;
     }
-    for (const [major, node] of nodes) {
+    for (const node of nodes.values()) {
       if (step.on !== "all" && node === process.execPath) continue;
-      if (step.on === "newest" && major !== Math.max(...nodeMajors)) continue;
       if (!runStep(step, node)) failed++;
     }
   }
