@@ -88,7 +88,7 @@ class SlowFirst extends BaseSequencer {
 /** One extra worker keeps the cores busy while a test waits. */
 const maxWorkers = Math.min(availableParallelism(), 4) + 1;
 const noProcessLeft = ["test/processes/no-process-left.ts"];
-/** These tests depend on timing, so they get a core each. */
+/** These tests depend on timing, so by default they get a core each. */
 const longTests = {
   globalSetup: noProcessLeft,
   maxWorkers: 2,

@@ -5,7 +5,7 @@ import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";
-import { ProcessCluster } from "./process-cluster.ts";
+import { ProcessCluster, until } from "./process-cluster.ts";
 
 const kills = repeats({ always: 8, release: 50 });
 
@@ -19,7 +19,13 @@ test(`a master killed ${kills} times at any moment loses nothing and restarts no
     killedAt.push(Date.now());
     await cluster.killMaster();
   };
-  while (killedAt.length < kills) {
+  const ranThroughKill = () =>
+    readLedger(ledger).filter(({ startedAt, endedAt = Infinity }) =>
+      killedAt.some((at) => startedAt < at && at < endedAt),
+    );
+  // On a busy machine, all kills could otherwise precede the first task.
+  await until(() => readLedger(ledger).length > 0);
+  while (killedAt.length < kills || ranThroughKill().length === 0) {
     await sleep(between(50, 1_000));
     await kill();
     if (between(1, 5) === 1 && killedAt.length < kills) {
@@ -43,9 +49,7 @@ test(`a master killed ${kills} times at any moment loses nothing and restarts no
   expect(startedTwice).toEqual([]);
   expect(runs.length).toBe(load.tasks);
   const { term } = (await skein.client.status()).master;
-  const through = runs.filter(({ startedAt, endedAt = Infinity }) =>
-    killedAt.some((at) => startedAt < at && at < endedAt),
-  );
+  const through = ranThroughKill();
   expect(through.length).toBeGreaterThan(0);
   expect(cluster.errors).toEqual([]);
   console.log(

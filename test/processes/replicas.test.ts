@@ -137,7 +137,7 @@ test("a worker that keeps no blobs opens its port for its replicas", async () =>
   });
 });
 
-test("a replica that prints without end leaves the disks small, and its log can be followed", async () => {
+test("a replica that prints without end leaves the disks small, and its log can be followed (release only)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
   await deploy(cluster);
