@@ -59,7 +59,7 @@ const files = {
     "src/master/api/{http/package-download,incidents/incidents,past/moments,services/services}.test.ts",
     "src/master/api/tokens/{passes,roles}.test.ts",
     "src/master/past/past-client.test.ts",
-    "src/master/storage/{archive/archive,archive/sqlite/sqlite-archive,backup/quiet-days,disk/data-dir}.test.ts",
+    "src/master/storage/{archive/archive,archive/sqlite/sqlite-archive,backup/backup,backup/quiet-days,disk/data-dir}.test.ts",
     "src/master/{two-masters,worker-clones,wrong-clock,masters/keying}.test.ts",
     "src/payloads/payload-store.test.ts",
     "src/producer/size.test.ts",

@@ -1,7 +1,7 @@
 // On PostgreSQL a master's folder is only a cache. This file connects it to what the database keeps.
 
 import { existsSync } from "node:fs";
-import { rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { olderCheckpoint } from "../../journal/postgres/checkpoints.ts";
 import { databaseOf, type Database } from "../../journal/postgres/database.ts";
@@ -36,9 +36,6 @@ export async function attachFolder(
   given: GivenSizes,
 ): Promise<Sizes> {
   database.trimBound = olderCheckpoint(database.schema);
-  for (const name of ["incoming", "outgoing"]) {
-    await rm(join(dir, name), { recursive: true, force: true });
-  }
   const memos = await readMemos(database);
   const [clock, clockFile] = [memos.get("clock"), join(dir, "clock")];
   if (clock && !existsSync(clockFile)) await writeFile(clockFile, clock, { mode: 0o600 });

@@ -182,16 +182,18 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     const dataDir = cluster.newFolder();
     const steps = [
       "select encode.substr",
-      "^rm .*m1/archive.db$",
       "^rename .*incoming/archive.db",
       "^rename .*incoming/snapshot.*skein",
+      "^rename .*installing.draft$",
+      "^rm .*m1/archive.db-wal",
+      "^rename .*installing/archive.db",
       "^rename .*history/0",
       "^rm .*outgoing/archive.db",
       "insert into \\S+parts",
       "insert into \\S+checkpoints",
       "set trimmed",
     ];
-    for (const step of steps.filter((one) => isRelease || /incoming.archive|insert/.test(one))) {
+    for (const step of steps.filter((one) => isRelease || /installing.draft|insert/.test(one))) {
       const end = await once(cluster.spawn({ dataDir }, step), "exit");
       expect(end, step).toEqual([null, "SIGKILL"]);
     }
@@ -202,7 +204,9 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       await cluster.untilCheckpoint();
       await cluster.untilNoLeftovers();
       await master.stop();
-      expect(readdirSync(join(folder, "masters", "m1")).join()).not.toMatch(/incoming|outgoing/);
+      expect(readdirSync(join(folder, "masters", "m1")).join()).not.toMatch(
+        /incoming|outgoing|installing/,
+      );
     }
   });
 

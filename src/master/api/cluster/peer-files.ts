@@ -2,7 +2,7 @@
 // use them, so they are not in the route table or the OpenAPI document.
 //
 //   GET /v1/peer/snapshot       the newest valid snapshot; a range resumes an interrupted copy
-//   GET /v1/peer/archive        a copy of the archive, made for this request
+//   GET /v1/peer/archive        a copy of the archive, made for this request after earlier ones are served
 //   GET /v1/peer/history        {"files": [{name, first, last, bytes}], "snapshots": [name]}
 //   GET /v1/peer/history/:file  one of those files
 //   GET /v1/peer/position       {"position": {term, incarnation, index}}: the newest durable batch
@@ -37,7 +37,10 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
     return send(context, await files.snapshot(), request, reply);
   });
   router.get(peerFilePaths.archive, backup, async (request, reply) => {
-    return send(context, await files.archive(), request, reply);
+    const left = new AbortController();
+    const why = new SkeinError("overloaded", "The archive is already being copied.");
+    reply.raw.once("close", () => left.abort(why));
+    return send(context, await files.archive(left.signal), request, reply);
   });
   // Snapshots have a field of their own, because earlier versions refuse a list with unknown names.
   router.get(peerFilePaths.history, backup, async () => ({
@@ -88,6 +91,8 @@ async function send(
     ...(range && { "content-range": `bytes ${start}-${end - 1}/${size}` }),
   };
   const options = { reply, type: "application/octet-stream", status: range ? 206 : 200, headers };
+  // A reader that has stalled must not keep the archive's copy from the next one.
+  reply.raw.setTimeout(stalledMs, () => reply.raw.destroy());
   try {
     await streamResponse(context, options, async (body) => {
       if (start === end) return;
@@ -102,5 +107,6 @@ async function send(
   return reply;
 }
 
+const stalledMs = 60_000;
 const pieceBytes = 256 * 1024;
 const sliceHashes = 5_000;

@@ -1,25 +1,40 @@
-// Downloads files from other masters into a staging folder. An interrupted download resumes if the next
-// response is for the same file.
+// Downloads another master's files into a staging folder, for a master that catches up or for a backup. An
+// interrupted download resumes if the next response is for the same file.
+//
+// A failure of the other master or the connection is a SkeinError. Any other error comes from the local disk.
 
-import { mkdir, open, rm, stat, type FileHandle } from "node:fs/promises";
+import { mkdir, open, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { asError } from "../../../lib/as-error.ts";
+import { fromProblem, SkeinError, type Problem } from "../../../protocol/errors.ts";
 import {
+  drop,
   fileNameHeader,
   getFromPeer,
+  peerFilePaths,
   type PeerAnswer,
-  type PeerAccess,
+  type PeerGet,
 } from "../../masters/peers/peer-http.ts";
+import { isKeptName } from "../../storage/history/kept-snapshots.ts";
+import type { HistoryFile } from "./peer-files.ts";
 
-export interface DownloadGet extends PeerAccess {
+export interface DownloadGet extends Omit<PeerGet, "range"> {
   /** Set only if a file with a given name never changes. */
-  readonly resume: boolean;
-  readonly beginMs?: number;
+  readonly resume?: boolean;
+  /** A larger file is refused with `too_large`. */
+  readonly bytesMax?: number;
+  /** Skips the fsync, for a file that will not be installed. */
+  readonly isTemporary?: boolean;
 }
 
 interface Part {
   readonly name: string;
   readonly file: string;
 }
+
+/** The other master copies its entire archive before it sends the first byte. */
+const archiveBeginMs = 10 * 60_000;
 
 export class PeerDownload {
   readonly #dir: string;
@@ -33,7 +48,7 @@ export class PeerDownload {
 
   static async open(dir: string): Promise<PeerDownload> {
     await rm(dir, { recursive: true, force: true });
-    await mkdir(dir, { recursive: true });
+    await mkdir(dir, { recursive: true, mode: 0o700 });
     return new PeerDownload(dir);
   }
 
@@ -42,18 +57,23 @@ export class PeerDownload {
     const before = get.resume ? this.#partials.get(path) : undefined;
     const have = before ? (await stat(before.file)).size : 0;
     const range = have > 0 ? { start: have } : undefined;
-    const answer = await getFromPeer(address, path, { ...get, range });
+    const beginMs = path === peerFilePaths.archive ? archiveBeginMs : undefined;
+    const answer = await getFromPeer(address, path, { beginMs, ...get, range }).catch(
+      gone(address),
+    );
     const name = String(answer.headers[fileNameHeader] ?? "");
     const isOngoing = answer.status === 206 && name === before?.name;
-    if (answer.status !== 200 && !isOngoing) {
-      drop(answer);
-      await this.#forget(path);
-      throw new Error(`${path} returned status ${answer.status}`);
-    }
     if (!isOngoing) await this.#forget(path);
+    if (!isOngoing && answer.status !== 200) throw await refusalIn(answer, address, path);
+    if (Number(answer.headers["content-length"]) > (get.bytesMax ?? Infinity)) {
+      drop(answer.body);
+      throw new SkeinError("too_large", `${path} is larger than ${get.bytesMax} bytes.`);
+    }
     const file = before && isOngoing ? before.file : join(this.#dir, String(++this.#count));
+    await using handle = await open(file, "a", 0o600);
     this.#partials.set(path, { name, file });
-    await write(file, isOngoing ? have : 0, answer);
+    for await (const piece of piecesOf(answer, address)) await handle.appendFile(piece);
+    if (!get.isTemporary) await handle.sync();
     this.#partials.delete(path);
     return file;
   }
@@ -73,24 +93,64 @@ export class PeerDownload {
   }
 }
 
-async function write(file: string, from: number, { body, headers }: PeerAnswer): Promise<void> {
-  const handle: FileHandle = await open(file, from > 0 ? "a" : "w");
+/** Lists the history of another master: its segments, oldest first, and the names of its snapshots. */
+export async function historyOf(
+  address: string,
+  access: PeerGet,
+): Promise<{ files: readonly HistoryFile[]; snapshots: readonly string[] }> {
+  const path = peerFilePaths.history;
+  const answer = await getFromPeer(address, path, access).catch(gone(address));
+  if (answer.status !== 200) throw await refusalIn(answer, address, path);
+  // Both fields are checked below.
+  const { files, snapshots } = (await json(piecesOf(answer, address))) as Record<string, unknown>;
+  if (!Array.isArray(files) || !files.every(isHistoryFile)) {
+    throw new SkeinError("unreachable", `${address} returned an invalid list of history files.`);
+  }
+  // An earlier version lists no snapshots, and a later one may list kinds that this one cannot read.
+  return {
+    files: files.toSorted((a, b) => a.first - b.first),
+    snapshots: Array.isArray(snapshots) ? snapshots.map(String).filter(isKeptName) : [],
+  };
+}
+
+/** The names become local file names, so only segment names are accepted. */
+function isHistoryFile(file: unknown): file is HistoryFile {
+  if (typeof file !== "object" || file === null || !("name" in file)) return false;
+  const { name, first, last } = file as Partial<HistoryFile>;
+  return /^[\d-]+\.(gz|plain)$/.test(String(name)) && Number(first) <= Number(last);
+}
+
+/** A 401 may come from a stranger at a stale address, so only a 403 is reported as a refused token. */
+async function refusalIn({ status, body }: PeerAnswer, address: string, path: string) {
+  if (status < 400) drop(body);
+  // `fromProblem` expects that fields are missing.
+  const problem = ((await json(body).catch(() => null)) ?? {}) as Partial<Problem>;
+  if (problem.code === "forbidden") return fromProblem(problem);
+  const { detail, hint } = problem;
+  const message = `${address} returned status ${status} for ${path}${detail ? `: ${detail}` : "."}`;
+  return new SkeinError(
+    status === 404 ? "not_found" : "unreachable",
+    message,
+    hint ? { hint } : {},
+  );
+}
+
+/** undici rejects a body that ends before its content-length. */
+async function* piecesOf({ body }: PeerAnswer, address: string): AsyncGenerator<Uint8Array> {
   try {
-    let bytes = 0;
-    for await (const piece of body) {
-      // A stream without an encoding gives buffers.
-      await handle.appendFile(piece as Uint8Array);
-      bytes += (piece as Uint8Array).length;
-    }
-    const length = Number(headers["content-length"] ?? bytes);
-    if (bytes !== length) throw new Error(`it ended after ${bytes} of ${length} bytes`);
-    await handle.sync();
-  } finally {
-    await handle.close();
+    // A stream without an encoding yields buffers. An error of the consumer does not reach the `catch`.
+    for await (const piece of body) yield piece as Uint8Array;
+  } catch (cause) {
+    gone(address)(cause);
   }
 }
 
-function drop({ body }: PeerAnswer): void {
-  body.on("error", () => {}); // the rest of the body is not needed
-  body.destroy();
+export const lookAtMasters = "`skein master list` shows which masters are running.";
+
+function gone(address: string): (cause: unknown) => never {
+  return (cause) => {
+    if (cause instanceof SkeinError) throw cause;
+    const message = `The master at ${address} is not responding: ${asError(cause).message}`;
+    throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
+  };
 }

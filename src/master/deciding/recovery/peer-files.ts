@@ -1,9 +1,9 @@
-// The files that a new master copies from this one: the newest valid snapshot, a consistent copy of the
-// archive, and the history's segments and snapshots. Callers ask by names that this master listed, never
-// by path.
+// The files that another master or a backup copies from this one: the newest valid snapshot, a consistent copy of
+// the archive, and the history's segments and snapshots. Callers ask by names that this master listed, never by path.
 
-import { mkdir, readdir, rm, stat } from "node:fs/promises";
+import { mkdir, rm, stat } from "node:fs/promises";
 import { basename, join } from "node:path";
+import { delay } from "../../../lib/abort.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { listSegments } from "../../storage/history/history-folder.ts";
@@ -33,15 +33,15 @@ export interface PeerFilesOptions {
   readonly archive: Archive;
 }
 
+const waitMs = 100;
+
 export class PeerFiles {
   readonly #options: PeerFilesOptions;
-  readonly #copies: string;
   #copying = false;
   #count = 0;
 
   constructor(options: PeerFilesOptions) {
     this.#options = options;
-    this.#copies = join(options.dir, "archive-copies");
   }
 
   async snapshot(): Promise<PeerFile | undefined> {
@@ -50,22 +50,18 @@ export class PeerFiles {
     return found && fileAt(found.file);
   }
 
-  /** Makes one copy at a time, because each is as large as the archive and blocks the archive's thread. */
-  async archive(): Promise<PeerFile> {
-    const { archive } = this.#options;
+  /** Keeps one copy at a time, because each is as large as the archive. Waits for its turn until `signal` aborts. */
+  async archive(signal?: AbortSignal): Promise<PeerFile> {
+    const { dir, archive } = this.#options;
     if (!archive.copyTo) throw new SkeinError("not_found", "This master's archive has no file.");
-    if (this.#copying) {
-      const words = "The archive is already being copied to another master.";
-      throw new SkeinError("overloaded", words, { retryAfter: 5 });
-    }
+    while (this.#copying) await delay(waitMs, signal);
     this.#copying = true;
-    const file = join(this.#copies, `archive.${process.pid}.${++this.#count}.db`);
-    const done = async () => {
-      this.#copying = false;
-      await rm(file, { force: true });
-    };
+    const folder = join(dir, "archive-copies");
+    const file = join(folder, `archive.${process.pid}.${++this.#count}.db`);
+    const done = () =>
+      rm(folder, { recursive: true, force: true }).finally(() => (this.#copying = false));
     try {
-      await this.#clear();
+      await mkdir(folder, { recursive: true });
       await archive.copyTo(file);
       return { ...(await fileAt(file)), done };
     } catch (error) {
@@ -95,14 +91,6 @@ export class PeerFiles {
     if (!isPlainName(name)) return undefined;
     const found = (await listSegments(dir)).find(({ file }) => basename(file) === name);
     return found && { ...(await fileAt(found.file)), size: found.bytes };
-  }
-
-  /** Removes copies that a crash left behind. */
-  async #clear(): Promise<void> {
-    await mkdir(this.#copies, { recursive: true });
-    for (const name of await readdir(this.#copies)) {
-      await rm(join(this.#copies, name), { force: true });
-    }
   }
 }
 

@@ -22,6 +22,7 @@ import type { Log } from "../../../lib/log.ts";
 import type { Agreed } from "../../storage/archive/archive.ts";
 import { openArchive, type ArchiveFile } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
+import { recoverInstall } from "../../storage/install.ts";
 import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import { latestUsable, listSnapshots } from "../../storage/snapshots/snapshots.ts";
 import { OwnHistory } from "./own-history.ts";
@@ -40,6 +41,7 @@ export interface ReconcileOptions {
 /** Returns the archive, if there is one. It had to be opened to learn its last index. */
 export async function reconcileFolder(options: ReconcileOptions): Promise<ArchiveFile | undefined> {
   const { dir, journal } = options;
+  await recoverInstall(dir);
   const history = await OwnHistory.open(join(dir, "history"));
   await giveBack(options, history);
   const common = await lastInBoth(options, history);

@@ -56,7 +56,10 @@ export interface Archive extends ArchiveReads {
   flush(): Promise<void>;
   /** Works in slices, so other calls are not blocked. Never deletes a job that is not retired, or that a retry may need. */
   prune(query: PruneQuery): Promise<Pruned>;
-  /** Writes everything added so far to a new file, for another master. An archive in memory lacks this. */
+  /**
+   * Copies everything added so far to a durable file, while other calls continue. The copy is checked, and has no
+   * bytes of deleted jobs. An archive in memory lacks this.
+   */
   copyTo?(path: string): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }

@@ -7,24 +7,16 @@
 // A backup that lacks needed payloads is written all the same, because the rest of it may be the only rescue.
 
 import { existsSync } from "node:fs";
-import { mkdir, open, rm, stat } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import type { Readable } from "node:stream";
-import { json } from "node:stream/consumers";
+import { mkdir, rename, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
 import type { State } from "../../../core/state.ts";
-import { asError } from "../../../lib/as-error.ts";
 import { delay } from "../../../lib/abort.ts";
 import { version } from "../../../lib/version.ts";
-import { fromProblem, SkeinError, type ErrorCode, type Problem } from "../../../protocol/errors.ts";
-import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
+import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
+import { inspectArchive } from "../archive/sqlite/sqlite-archive.ts";
+import { historyOf, lookAtMasters, PeerDownload } from "../../deciding/recovery/peer-download.ts";
 import type { HistoryFile } from "../../deciding/recovery/peer-files.ts";
-import {
-  drop,
-  getFromPeer,
-  openFromPeer,
-  peerFilePaths,
-  type PeerAccess,
-} from "../../masters/peers/peer-http.ts";
+import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
 import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
@@ -65,8 +57,6 @@ export interface BackedUp extends BackupEnd {
   readonly gaps?: readonly Gap[];
 }
 
-/** The master copies its whole archive before it starts to respond. */
-const archiveBeginMs = 10 * 60_000;
 /** The metadata must stay below a megabyte, or no restore could read it. */
 const lacksMax = 10_000;
 const historyTries = 100;
@@ -77,10 +67,9 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   const failures: SkeinError[] = [];
   try {
     for (const source of options.addresses) {
-      await rm(work, { recursive: true, force: true });
-      await mkdir(join(work, "history"), { recursive: true, mode: 0o700 });
+      const download = await PeerDownload.open(work);
       try {
-        return await collect({ ...options, source }, work);
+        return await collect({ ...options, source, download }, work);
       } catch (error) {
         // Files from two masters do not fit together, so start over with the next master.
         if (!(error instanceof SkeinError && another.has(error.code))) throw error;
@@ -98,11 +87,11 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
 
 /** The errors after which another master is tried. */
 const another: ReadonlySet<ErrorCode> = new Set(["unreachable", "stalled"]);
-const lookAtMasters = "`skein master list` shows which masters are running.";
 
 interface Source extends BackupOptions {
   /** The address of the master that supplies the files. */
   readonly source: string;
+  readonly download: PeerDownload;
   readonly relayed?: boolean;
   /** A larger file is refused with `too_large`. */
   readonly bytesMax?: number;
@@ -112,29 +101,22 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
   const { journalId, onStep = () => {} } = options;
   const files = new Map<string, string>();
   onStep("state");
-  const snapshot = join(work, "snapshot.skein");
-  const hasSnapshot = await fetchTo(options, peerFilePaths.snapshot, snapshot);
-  if (hasSnapshot) files.set("snapshot.skein", snapshot);
+  const snapshot = await fetchFile(options, peerFilePaths.snapshot);
+  if (snapshot) files.set("snapshot.skein", snapshot);
   onStep("archive");
-  const path = join(work, "archive.db");
-  await fetchTo(options, peerFilePaths.archive, path, archiveBeginMs);
-  const archive = await openArchive({ path, journalId });
-  const { added } = archive;
-  await archive[Symbol.asyncDispose]();
+  const path = await fetchFile(options, peerFilePaths.archive);
+  if (!path) throw new SkeinError("unreachable", `${options.source} has no archive.`);
+  const { added } = await inspectArchive({ path, journalId });
   files.set("archive.db", path);
   onStep("history");
-  const from = hasSnapshot ? (await readSnapshot(snapshot)).index : 1;
+  const from = snapshot ? (await readSnapshot(snapshot)).index : 1;
   for (const name of await takeHistory(options, join(work, "history"), from, added)) {
     files.set(`history/${name}`, join(work, "history", name));
   }
-  const { state, last } = await foldAll({
-    snapshot: hasSnapshot ? snapshot : undefined,
-    history: join(work, "history"),
-    journalId,
-  });
+  const { state, last } = await foldAll({ snapshot, history: join(work, "history"), journalId });
   onStep("payloads");
   const before = files.size;
-  const { missing, leftOut } = await takePayloads(options, state, join(work, "payloads"), files);
+  const { missing, leftOut } = await takePayloads(options, state, files);
   const { index, term, wall } = last;
   const end: BackupEnd = {
     format: 1,
@@ -162,7 +144,9 @@ async function takeHistory(
   upTo: number,
 ): Promise<string[]> {
   for (let tries = 0; tries < historyTries; tries++) {
-    const listed = (await historyOf(options)).filter(({ last }) => last >= from);
+    const listed = (await historyOf(options.source, options)).files.filter(
+      ({ last }) => last >= from,
+    );
     // Sealing renames a segment. If that happens during the copy, list the segments again.
     if ((listed.at(-1)?.last ?? 0) >= upTo && (await takeSegments(options, folder, listed))) {
       return listed.map(({ name }) => name);
@@ -178,38 +162,30 @@ async function takeSegments(
   listed: readonly HistoryFile[],
 ): Promise<boolean> {
   await rm(folder, { recursive: true, force: true });
+  await mkdir(folder);
   for (const { name } of listed) {
-    const path = `${peerFilePaths.history}/${name}`;
-    if (!(await fetchTo(options, path, join(folder, name)))) return false;
+    const file = await fetchFile(options, `${peerFilePaths.history}/${name}`);
+    if (!file) return false;
+    await rename(file, join(folder, name));
   }
   return true;
 }
 
-async function historyOf({ source, token, dialer }: Source): Promise<readonly HistoryFile[]> {
-  const { history } = peerFilePaths;
-  const body = await openFromPeer(source, history, { token, dialer }).catch(gone(source));
-  const pieces: Uint8Array[] = [];
-  for await (const piece of piecesOf(body, source)) pieces.push(piece);
-  const { files } = JSON.parse(Buffer.concat(pieces).toString()) as { files: HistoryFile[] };
-  const safe = files.filter(({ name }) => /^[\d-]+\.(gz|plain)$/.test(name));
-  return safe.toSorted((a, b) => a.first - b.first);
-}
-
 async function takePayloads(
-  options: BackupOptions,
+  options: Source,
   state: State,
-  folder: string,
   files: Map<string, string>,
 ): Promise<{ missing: string[]; leftOut: string[] }> {
   const missing: string[] = [];
   const leftOut: string[] = [];
   const take = async (hash: string, bytesMax: number): Promise<number> => {
-    const path = join(folder, hash);
-    const got =
-      bytesMax > 0 ? await fetchPayload({ ...options, bytesMax }, hash, path) : "too large";
-    if (got === "fetched") files.set(`payloads/${hash}`, path);
-    else (got === "missing" ? missing : leftOut).push(hash);
-    return got === "fetched" ? (await stat(path)).size : got === "missing" ? 0 : bytesMax;
+    const got = bytesMax > 0 ? await fetchPayload({ ...options, bytesMax }, hash) : "too large";
+    if (typeof got === "string") {
+      (got === "missing" ? missing : leftOut).push(hash);
+      return got === "missing" ? 0 : bytesMax;
+    }
+    files.set(`payloads/${hash}`, got.file);
+    return (await stat(got.file)).size;
   };
   const optional = optionalBlobs(state);
   for (const hash of new Set([...neededPayloads(state), ...state.payloads.keys()])) {
@@ -223,14 +199,13 @@ async function takePayloads(
 }
 
 async function fetchPayload(
-  options: Omit<Source, "source">,
+  options: Source,
   hash: string,
-  path: string,
-): Promise<"fetched" | "missing" | "too large"> {
+): Promise<{ file: string } | "missing" | "too large"> {
   for (const source of options.addresses) {
     try {
-      const from = { ...options, source, relayed: true };
-      if (await fetchTo(from, `/v1/payloads/${hash}`, path)) return "fetched";
+      const file = await fetchFile({ ...options, source, relayed: true }, `/v1/payloads/${hash}`);
+      if (file) return { file };
     } catch (error) {
       if (error instanceof SkeinError && error.code === "too_large") return "too large";
       if (!(error instanceof SkeinError && another.has(error.code))) throw error;
@@ -239,68 +214,12 @@ async function fetchPayload(
   return "missing";
 }
 
-/** Returns false if the master has no such file. Rejects if the download is cut short. */
-async function fetchTo(
-  { source, token, dialer, relayed, bytesMax = Infinity }: Source,
-  path: string,
-  to: string,
-  beginMs?: number,
-): Promise<boolean> {
-  const get = { token, dialer, relayed, ...(beginMs === undefined ? {} : { beginMs }) };
-  const answer = await getFromPeer(source, path, get).catch(gone(source));
-  const { status, headers, body } = answer;
-  if (status === 401 || status === 403) throw await refusalIn(body, source);
-  if (status !== 200) {
-    drop(body);
-    if (status === 404 || status === 503) return false;
-    throw new SkeinError("unreachable", `${source} returned status ${status} for ${path}.`);
-  }
-  if (Number(headers["content-length"]) > bytesMax) {
-    drop(body);
-    throw new SkeinError("too_large", `${path} is larger than ${bytesMax} bytes.`);
-  }
-  await mkdir(dirname(to), { recursive: true });
-  const handle = await open(to, "w", 0o600);
+/** Returns undefined if the master has no such file. */
+async function fetchFile(from: Source, path: string): Promise<string | undefined> {
   try {
-    let bytes = 0;
-    for await (const piece of piecesOf(body, source)) {
-      await handle.appendFile(piece);
-      bytes += piece.length;
-    }
-    if (bytes === Number(headers["content-length"] ?? bytes)) return true;
-    throw new SkeinError("unreachable", `${path} was truncated after ${bytes} bytes.`);
-  } finally {
-    await handle.close();
-  }
-}
-
-/** A 401 may come from a stranger at a stale address, so only a 403 keeps the next master from being tried. */
-async function refusalIn(body: Readable, source: string): Promise<SkeinError> {
-  // `fromProblem` expects that fields are missing.
-  const refusal = fromProblem((await json(body).catch(() => ({}))) as Partial<Problem>);
-  if (refusal.code === "forbidden") return refusal;
-  return new SkeinError("unreachable", `${source} rejected the request: ${refusal.message}`);
-}
-
-/** Wraps connection errors, so that they are not mistaken for errors of the local disk. */
-function gone(source: string): (cause: unknown) => never {
-  return (cause) => {
-    if (cause instanceof SkeinError) throw cause;
-    const why = asError(cause).message;
-    const message = `The master at ${source} is not responding: ${why}`;
-    throw new SkeinError("unreachable", message, { cause, hint: lookAtMasters });
-  };
-}
-
-async function* piecesOf(body: Readable, source: string): AsyncGenerator<Uint8Array> {
-  const pieces = body[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>; // The stream has no encoding.
-  try {
-    for (;;) {
-      const next = await pieces.next().catch(gone(source));
-      if (next.done) return;
-      yield next.value;
-    }
-  } finally {
-    body.destroy();
+    return await from.download.get(from.source, path, { ...from, isTemporary: true });
+  } catch (error) {
+    if (error instanceof SkeinError && error.code === "not_found") return undefined;
+    throw error;
   }
 }

@@ -3,12 +3,12 @@
 // journal. If the old cluster comes back, the two can never mix.
 //
 // - The directory must be empty or missing, and a failed restore leaves it empty.
-// - The journal is created last, so its presence means that everything else is in place.
+// - Its work folder is removed last. While that exists, no master starts here, and another restore starts over.
 // - The result is verified by loading it the way a master does.
 
 import { createReadStream, existsSync, readdirSync } from "node:fs";
-import { mkdir, readdir, rename, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { mkdir, readdir, rm } from "node:fs/promises";
+import { basename, join } from "node:path";
 import { tokenStatus } from "../../../core/tokens/token-table.ts";
 import { createDigestMemory, digest } from "../../../core/digest.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
@@ -20,6 +20,8 @@ import type { StoredBatch } from "../../../journal/journal.ts";
 import { openJournal } from "../../../journal/engines.ts";
 import { beginSqliteJournal } from "../../../journal/sqlite/begin.ts";
 import { silentLog } from "../../../lib/log.ts";
+import { takeFileLock } from "../../../lib/files/file-lock.ts";
+import { syncFolder } from "../../../lib/files/whole-file.ts";
 import { makeDir } from "../../../lib/files/make-dir.ts";
 import { mastersDir } from "../../../lib/master-addresses.ts";
 import { openPayloadStore, type PayloadStore } from "../../../payloads/payload-store.ts";
@@ -28,6 +30,8 @@ import { outboxName, ownTokenName } from "../../../protocol/model/cluster.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { reassignArchive } from "../archive/sqlite/connection.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
+import { restoreFolder } from "../disk/data-dir.ts";
+import { install } from "../install.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
 import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
@@ -63,32 +67,45 @@ export interface Restored {
 
 export async function restore(options: RestoreOptions): Promise<Restored> {
   const { dataDir, id } = options;
-  if (existsSync(dataDir) && readdirSync(dataDir).length > 0) {
-    throw new SkeinError("conflict", `${dataDir} is not empty.`, {
-      hint: "Specify a new or empty directory. A restore never overwrites existing data.",
-    });
-  }
+  const work = restoreFolder(dataDir);
   makeDir(dataDir, 0o700);
+  const isLeftOver = (name: string) => existsSync(work) && /^(masters$|journal\.db)/.test(name);
+  const contents = () => readdirSync(dataDir).filter((name) => name !== basename(work));
+  const clear = async () => {
+    for (const name of contents()) await rm(join(dataDir, name), { recursive: true, force: true });
+  };
+  if (!contents().every(isLeftOver)) throw notEmpty(`${dataDir} is not empty.`);
+  makeDir(work, 0o700);
+  const lock = takeFileLock(join(work, "lock"));
+  if (!lock.taken) throw notEmpty(`Another restore is writing to ${dataDir}: ${lock.by}.`);
   try {
+    await clear();
     return await restoreTo(options, join(mastersDir(dataDir), id));
   } catch (error) {
-    for (const name of await readdir(dataDir)) {
-      await rm(join(dataDir, name), { recursive: true, force: true });
-    }
+    await clear();
     throw error;
+  } finally {
+    await rm(work, { recursive: true }).finally(() => lock.release());
+    await syncFolder(dataDir);
   }
+}
+
+function notEmpty(message: string): SkeinError {
+  const hint = "Specify a new or empty directory. A restore never overwrites existing data.";
+  return new SkeinError("conflict", message, { hint });
 }
 
 async function restoreTo(options: RestoreOptions, own: string): Promise<Restored> {
   const { file, dataDir, onStep = () => {} } = options;
-  const parts = join(dataDir, "parts");
+  const parts = join(restoreFolder(dataDir), "parts");
+  await rm(parts, { recursive: true, force: true });
   onStep("files");
   const from = checkEnd(await unpack(file, parts), file);
   onStep("state");
   const journalId = newJournalId();
   await mkdir(own, { recursive: true, mode: 0o700 });
   const path = join(own, "archive.db");
-  await rename(join(parts, "archive.db"), path);
+  await install(own, { "archive.db": join(parts, "archive.db") });
   reassignArchive(path, { from: from.journalId, to: journalId });
   const snapshot = join(parts, "snapshot.skein");
   const archive = await openArchive({ path, journalId });

@@ -1,7 +1,6 @@
 // Fills a master's folder from the cluster checkpoints (O13), at its start or when a trim has overtaken it.
 //
-// - A file leaves `incoming/` only when all hashes are right, and the snapshot leaves last. After a crash the folder
-//   is therefore still behind the trim point, and the download begins again.
+// - The snapshot and the archive are installed together, and only when all hashes are right.
 // - The history follows in the background, from its newest file to its oldest.
 
 import { createWriteStream } from "node:fs";
@@ -16,16 +15,17 @@ import { writeMemo } from "../../../journal/postgres/memos.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import { delay, linkAbortController } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
-import { renameDurably } from "../../../lib/files/whole-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { StoreUnavailable, type ObjectStores } from "../../../lib/objects/object-store.ts";
 import type { ArchiveFile } from "../archive/sqlite/sqlite-archive.ts";
+import { checkRoom } from "../free-space.ts";
 import type { History } from "../history/history.ts";
+import { install } from "../install.ts";
 import { snapshotName } from "../snapshots/snapshots.ts";
 import { diskError, StoreError } from "../store-error.ts";
 import { checkBucket } from "../store/store.ts";
 import { checked, isDamage } from "../store/monitored-store.ts";
-import { checkRoom, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
+import { readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
 
 export interface DownloadOptions {
   /** The master's own folder. */
@@ -133,10 +133,11 @@ export class Downloads implements AsyncDisposable {
     const bytes = stored.snapshot.size + (isBehind ? stored.archive.size : 0);
     await checkRoom(dir, bytes);
     log.info("downloading a cluster checkpoint", { index, bytes });
-    const snapshot = await this.#get(stored.snapshot, snapshotName(index));
-    if (isBehind) await archive.replaceWith(await this.#get(stored.archive, "archive.db"));
-    await mkdir(join(dir, "snapshots"), { recursive: true });
-    await renameDurably(snapshot, join(dir, "snapshots", snapshotName(index)));
+    const name = snapshotName(index);
+    const snapshot = { [`snapshots/${name}`]: await this.#get(stored.snapshot, name) };
+    if (isBehind)
+      await archive.replaceWith(await this.#get(stored.archive, "archive.db"), snapshot);
+    else await install(dir, snapshot);
   }
 
   async #takeHistory(): Promise<void> {

@@ -11,10 +11,11 @@ import type { Head } from "../../../journal/journal.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { ObjectBody } from "../../../lib/objects/object-store.ts";
 import type { ArchiveFile } from "../archive/sqlite/sqlite-archive.ts";
+import { checkRoom } from "../free-space.ts";
 import { zipInSlices } from "../history/segment.ts";
 import { latestUsableFile } from "../snapshots/snapshots.ts";
 import { rangesText, StoreError } from "../store-error.ts";
-import { checkRoom, filesOf, type Checkpoint, type StoredFile } from "./manifest.ts";
+import { filesOf, type Checkpoint, type StoredFile } from "./manifest.ts";
 import { historyUpTo, type HistorySources } from "./stored-history.ts";
 
 export interface CheckpointSources extends HistorySources {
@@ -77,7 +78,7 @@ async function storeAll(making: CheckpointSources): Promise<Checkpoint> {
   if (!newest) throw new Error("this master has no usable snapshot");
   const snapshot = await zipped(making, newest.file);
   const copy = join(outgoing, "archive.db");
-  await archive.checkedCopy(copy);
+  await archive.copyTo(copy);
   const packed = await zipped(making, copy);
   await rm(copy);
   const history = await historyUpTo(making, newest.index);

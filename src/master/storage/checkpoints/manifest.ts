@@ -1,15 +1,11 @@
 // What a cluster checkpoint consists of. Its row in the database holds this as JSON, so fields may only be added.
 
-import { statfs } from "node:fs/promises";
 import { checkpointRows } from "../../../journal/postgres/checkpoints.ts";
 import type { Database } from "../../../journal/postgres/database.ts";
 import type { StorePlace } from "../../../lib/objects/object-store.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { sizeText } from "../../../protocol/text.ts";
 import type { IndexRange } from "../archive/archive.ts";
 import type { KeptSnapshot } from "../history/kept-snapshots.ts";
 import type { Segment } from "../history/segment.ts";
-import { StoreError } from "../store-error.ts";
 
 /** `hash` and `bytes` are those of the compressed file. */
 export interface StoredFile {
@@ -44,16 +40,4 @@ export async function readCheckpoints(database: Database): Promise<Checkpoint[]>
 
 export function filesOf({ snapshot, archive, segments, kept }: Checkpoint): StoredFile[] {
   return [snapshot, archive, ...segments, ...kept];
-}
-
-/** Throws unless the folder's disk can take these bytes, and still has its reserve for the live archive. */
-export async function checkRoom(dir: string, bytes: number): Promise<void> {
-  const { bavail, bsize } = await statfs(dir);
-  const needed = Math.ceil(bytes) + limits.diskReserveBytes;
-  if (needed <= bavail * bsize) return;
-  throw new StoreError("full", {
-    what: `The disk containing ${dir} is too small for the cluster checkpoint`,
-    why: `it needs ${sizeText(needed)}, but only ${sizeText(bavail * bsize)} is free`,
-    todo: "Free up space there, or give this master a larger disk",
-  });
 }

@@ -6,7 +6,7 @@
 //     <data>/journal.db             the journal, unless --journal names another
 //     <data>/masters/<id>/          lock, address, archive.db, payloads, history, snapshots
 
-import { rmSync } from "node:fs";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import {
   waitForFileLock,
@@ -59,6 +59,11 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   const own = join(mastersDir(root), id);
   const journal = join(root, "journal.db");
   checkOwner(root, id);
+  if (existsSync(restoreFolder(root))) {
+    throw new SkeinError("data_unusable", `The restore into ${root} has not finished.`, {
+      hint: "If it was interrupted, run `skein restore` again.",
+    });
+  }
   makePrivateDir(mastersDir(root));
   makePrivateDir(own);
   makeDatabasePrivate(journal);
@@ -80,6 +85,11 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
     lock.release();
     throw error;
   }
+}
+
+/** The work folder of `skein restore`, which exists only while the data directory is incomplete. */
+export function restoreFolder(root: string): string {
+  return join(root, "restore.unfinished");
 }
 
 function checkOwner(root: string, id: string): void {

@@ -17,7 +17,12 @@ import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
 import { EndsCache } from "../pictures/ends-cache.ts";
 import { taskStreamPicture } from "../pictures/task-stream.ts";
 import type { PlainStoreError } from "../../store-error.ts";
-import { archiveTrouble, openArchiveConnection, type ArchiveOptions } from "./connection.ts";
+import {
+  archiveTrouble,
+  closeArchiveConnection,
+  openArchiveConnection,
+  type ArchiveOptions,
+} from "./connection.ts";
 import { ArchiveStore } from "./store.ts";
 import { JobLists } from "./job-lists.ts";
 import type { TaskReads } from "./task-reads.ts";
@@ -77,12 +82,8 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   skip: (range) => accept({ skip: range }),
   flush,
   prune,
-  copyTo(path) {
-    // VACUUM cannot run inside a transaction. Batches that arrive meanwhile wait.
-    flush();
-    opened().store.connection.db.prepare("VACUUM INTO ?").run(path);
-  },
-  copyStill(path) {
+  async copyStill(path) {
+    while (opened().store.eraser.isHeld) await sleep(commitMs);
     flush();
     return copyStill(opened().store, path);
   },
@@ -90,8 +91,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   close() {
     commit();
     clearTimeout(timer);
-    database?.store.connection.db.close();
-    database?.store.eraser.close();
+    if (database) closeArchiveConnection(database.store.connection);
     database = undefined;
   },
 
@@ -195,7 +195,7 @@ function open(options: ArchiveOptions) {
     eraseSoon();
     return { watermark: store.added, lacks, extent: store.extent };
   } catch (cause) {
-    connection.db.close();
+    closeArchiveConnection(connection);
     throw cause;
   }
 }

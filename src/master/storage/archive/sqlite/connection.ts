@@ -4,6 +4,7 @@
 //   them, and using a statement of a collected database crashes the process.
 // - Only one process opens the file. The exclusive lock also lets the WAL work without shared memory.
 
+import { closeSync, openSync } from "node:fs";
 import { DatabaseSync, type DatabaseSyncInstance } from "@photostructure/sqlite";
 import { checkJournalId } from "../../../../journal/batch.ts";
 import {
@@ -28,6 +29,8 @@ import { describeCause, StoreError } from "../../store-error.ts";
 export interface ArchiveConnection {
   readonly db: DatabaseSyncInstance;
   readonly path: string;
+  /** The file's only descriptor besides SQLite's own. It still works after the folder is deleted. */
+  readonly fd: number;
 }
 
 export interface ArchiveOptions {
@@ -51,11 +54,17 @@ export function openArchiveConnection(options: ArchiveOptions): ArchiveConnectio
     checkOwner(db, options.path);
     configure(db, options);
     createOrCheck(db, options);
-    return { db, path: options.path };
+    return { db, path: options.path, fd: openSync(options.path, "r+") };
   } catch (cause) {
     if (db?.isOpen) db.close();
     throw archiveTrouble(cause, `The archive ${options.path} cannot be opened`, options.path);
   }
+}
+
+/** Closing any descriptor of a file releases the process's locks on it, so the database is closed first. */
+export function closeArchiveConnection({ db, fd }: ArchiveConnection): void {
+  db.close();
+  closeSync(fd);
 }
 
 function checkOwner(db: DatabaseSyncInstance, path: string): void {

@@ -11,8 +11,8 @@ import type { Archive, ArchiveEvent } from "../archive.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent } from "../job-events.fixture.ts";
 import { kinOf } from "../job-kin.ts";
-import { openArchiveConnection, single } from "./connection.ts";
-import { openArchive } from "./sqlite-archive.ts";
+import { closeArchiveConnection, openArchiveConnection, single } from "./connection.ts";
+import { inspectArchive, openArchive } from "./sqlite-archive.ts";
 import { ArchiveStore } from "./store.ts";
 
 let dir = "";
@@ -88,8 +88,7 @@ test("a sweep leaves no byte of deleted jobs among rows that have grown and move
   for (const job of kept) {
     expect(Buffer.from(store.reads.inputs(job, 0, 1).bytes).toString()).toBe(`"${textOf(job)}"\n`);
   }
-  connection.db.close();
-  store.eraser.close();
+  closeArchiveConnection(connection);
 });
 
 async function withJobs(folder: string): Promise<Archive> {
@@ -128,7 +127,7 @@ test("a master that is killed before its sweep does it after the restart", async
   store.add({ index: 2, wall: 2, events: [deleted(49)] });
   store.commit();
   cpSync(first, second, { recursive: true });
-  connection.db.close();
+  closeArchiveConnection(connection);
   expect(traces(second)).toEqual([49]);
   await using archive = await openArchive(optionsOf(second));
   await expect.poll(() => traces(second)).toEqual([]);
@@ -157,7 +156,7 @@ test("a checked copy is whole although writes go on, has no deleted job, and lea
   add([deleted(7), deleted(49)]);
   const [folder, { added }] = [join(dir, "copy"), archive];
   mkdirSync(folder);
-  const copying = archive.checkedCopy(optionsOf(folder).path);
+  const copying = archive.copyTo(optionsOf(folder).path);
   // This is more than SQLite would leave in the WAL.
   large(51, 20 << 20);
   await copying;
@@ -181,9 +180,7 @@ test("the copy of an archive with a damaged page is refused", async () => {
   bytes.writeUInt32BE(3, bytes.length - 16_384);
   writeFileSync(path, bytes);
   await using archive = await openArchive(optionsOf(dir));
-  await expect(archive.checkedCopy(join(dir, "copy"))).rejects.toThrow(
-    "copy of the archive is corrupt",
-  );
+  await expect(archive.copyTo(join(dir, "copy"))).rejects.toThrow("copy of the archive is corrupt");
 });
 
 test("an archive that is replaced answers from the new file, also about callers' ids", async () => {
@@ -203,4 +200,24 @@ test("an archive that is replaced answers from the new file, also about callers'
   expect(meanwhile).toHaveLength(1);
   expect(mayHave()).toBe(true);
   expect(archive).toMatchObject({ watermark: 3, queuedBytes: 0, trouble: undefined });
+});
+
+test("an archive stays in use if its replacement belongs to another journal", async () => {
+  const path = join(dir, "other");
+  await (await openArchive({ path, journalId: "j2" }))[Symbol.asyncDispose]();
+  await using archive = await openArchive(optionsOf(dir));
+  archive.add(1, 1, [jobEvent(1)]);
+  const [replacing, meanwhile] = [archive.replaceWith(path), archive.job(1)];
+  await expect(replacing).rejects.toMatchObject({ trouble: "foreign" });
+  expect([(await meanwhile).length, archive.trouble]).toEqual([1, undefined]);
+});
+
+test("copies that are requested together are all made", async () => {
+  await using archive = await openArchive(optionsOf(dir));
+  archive.add(1, 1, start(49));
+  const paths = [join(dir, "a"), join(dir, "b")];
+  await Promise.all(paths.map((path) => archive.copyTo(path)));
+  for (const path of paths) {
+    expect(await inspectArchive({ path, journalId: "j1" })).toEqual({ added: 1, lacks: [] });
+  }
 });

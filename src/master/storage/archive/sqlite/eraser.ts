@@ -5,7 +5,6 @@
 // file, in slices. It goes from the end to the start, because shrinking the file moves pages toward the start.
 // The wish for a sweep is committed with the deletion, so a restart begins it again.
 
-import { closeSync, openSync } from "node:fs";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { clearPages } from "./unused-bytes.ts";
 
@@ -14,8 +13,6 @@ const slicePages = 2_048;
 
 export class Eraser {
   readonly #connection: ArchiveConnection;
-  /** Closing any descriptor of a file releases the process's locks on it, so this one outlives the database. */
-  #fd: number | undefined;
   /** The next page of the sweep that is under way. */
   #next = 0;
   #hasDeletedSince = false;
@@ -26,11 +23,6 @@ export class Eraser {
   constructor(connection: ArchiveConnection) {
     this.#connection = connection;
     this.drop();
-  }
-
-  /** The only descriptor of the file besides SQLite's own. */
-  get fd(): number {
-    return (this.#fd ??= openSync(this.#connection.path, "r+"));
   }
 
   /** Loads what is committed. */
@@ -66,10 +58,10 @@ export class Eraser {
 
   /** Everything must be committed. Returns false when the sweep is over. */
   sweepSlice(): boolean {
-    const { db } = this.#connection;
+    const { db, fd } = this.#connection;
     const isBusy = single(db, "PRAGMA wal_checkpoint(TRUNCATE)") !== 0;
     if (isBusy) return true;
-    this.#next = clearPages(this.fd, this.#next, slicePages);
+    this.#next = clearPages(fd, this.#next, slicePages);
     db.exec("PRAGMA shrink_memory");
     if (this.#next > 0) return true;
     if (this.#hasDeletedSince) return false;
@@ -77,11 +69,5 @@ export class Eraser {
     db.exec("DELETE FROM meta WHERE key = 'erasing'");
     this.isWanted = false;
     return false;
-  }
-
-  /** Call this after the database is closed. */
-  close(): void {
-    if (this.#fd !== undefined) closeSync(this.#fd);
-    this.#fd = undefined;
   }
 }

@@ -2,31 +2,40 @@
 // thread, encodes added batches, and tracks the watermark and the queued bytes. archive.ts has the contract.
 
 import { mkdirSync } from "node:fs";
-import { rm } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
-import { renameDurably } from "../../../../lib/files/whole-file.ts";
+import { basename, dirname, resolve } from "node:path";
 import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../../lib/thread-calls.ts";
 import { startThread } from "../../../../lib/thread.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { decodeOutcomes, outcomeItem } from "../../../../protocol/outcome-block.ts";
 import type { Archive, ArchiveEvent, IndexRange, ResultsPage, ResultsQuery } from "../archive.ts";
 import { isNewIndex } from "../archive.ts";
-import { fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
+import { install, type StagedFiles } from "../../install.ts";
+import { describeCause, fromPlain, StoreError, type PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
 import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
 import { IdFilter } from "../id-filter.ts";
 
-/** What cluster checkpoints need of an archive. */
+/** An archive that can be copied and replaced. */
 export interface ArchiveFile extends Archive {
-  /** Like `copyTo`, but other calls continue. The copy is checked, and has no bytes of deleted jobs. */
-  checkedCopy(path: string): Promise<void>;
-  /** Moves a closed archive into the place of this one, and continues with it. Nothing may be added meanwhile. */
-  replaceWith(path: string): Promise<void>;
+  copyTo(path: string): Promise<void>;
+  /**
+   * Installs a closed archive in place of this one, atomically with the `others` in its folder, and continues with
+   * it. Nothing may be added meanwhile. This archive stays if the new one cannot be opened.
+   */
+  replaceWith(path: string, others?: StagedFiles): Promise<void>;
 }
 
 export function openArchive(options: ArchiveOptions): Promise<ArchiveFile> {
   return opened(options);
+}
+
+/** Throws unless the file is an archive of this journal that this version can open. */
+export async function inspectArchive(
+  options: ArchiveOptions,
+): Promise<Pick<Archive, "added" | "lacks">> {
+  await using archive = await opened(options);
+  return { added: archive.added, lacks: archive.lacks };
 }
 
 async function opened(options: ArchiveOptions): Promise<SqliteArchive> {
@@ -93,7 +102,6 @@ class SqliteArchive implements ArchiveFile {
   readonly usage = this.#remote("usage");
   readonly flush = this.#remote("flush");
   readonly prune = this.#remote("prune");
-  readonly copyTo = this.#remote("copyTo");
 
   constructor(file: ArchiveOptions) {
     this.#file = file;
@@ -116,33 +124,37 @@ class SqliteArchive implements ArchiveFile {
     this.extent = extent;
   }
 
-  async checkedCopy(path: string): Promise<void> {
-    const watermark = await this.#call("copyStill", path);
+  async copyTo(path: string): Promise<void> {
+    await this.#call("copyStill", path);
     await using copy = await opened({ ...this.#file, path });
-    // After the folder was deleted, the archive's path names an older file.
-    if (copy.watermark !== watermark) throw new Error("the archive's file was replaced");
     await copy.#call("finishCopy");
   }
 
-  replaceWith(path: string): Promise<void> {
+  replaceWith(path: string, others: StagedFiles = {}): Promise<void> {
     this.#send();
-    this.#replacing = this.#replace(path).finally(() => (this.#replacing = undefined));
-    return this.#replacing;
+    const replaced = this.#replace(path, others).finally(() => (this.#replacing = undefined));
+    this.#replacing = replaced.catch(() => {}); // The caller gets the error.
+    return replaced;
   }
 
-  /** It takes a new thread, because the old one may be amid a long read, a pruning or a sweep. */
-  async #replace(from: string): Promise<void> {
+  /** Starts a new thread, because the old one may be in the middle of a long read, a pruning or a sweep. */
+  async #replace(from: string, others: StagedFiles): Promise<void> {
     const { path } = this.#file;
-    await this.#thread.call("close").catch(() => {}); // A dead archive is replaced as well.
-    await this.#thread[Symbol.asyncDispose]();
-    // The old WAL must never meet the new file.
-    for (const end of ["", "-wal", "-shm"]) await rm(`${path}${end}`, { force: true });
-    await renameDurably(from, path);
-    this.#thread = this.#start();
-    this.#packed = new PackWriter();
-    this.#ids = new IdFilter(() => this.#call("idFilter"));
-    this.#sentBytes = 0;
-    await this.open(this.#file);
+    await inspectArchive({ ...this.#file, path: from });
+    await install(dirname(path), { [basename(path)]: from, ...others }, async (move) => {
+      await this.#close();
+      try {
+        await move();
+        this.#thread = this.#start();
+        this.#packed = new PackWriter();
+        this.#ids = new IdFilter(() => this.#call("idFilter"));
+        this.#sentBytes = 0;
+        await this.open(this.#file);
+      } catch (cause) {
+        this.#setTrouble(notReplaced(cause));
+        throw cause;
+      }
+    });
     if (this.trouble) this.#setTrouble(undefined);
   }
 
@@ -201,7 +213,7 @@ class SqliteArchive implements ArchiveFile {
     ...args: ArgsOf<ArchiveCalls[K]>
   ): Promise<ResultOf<ArchiveCalls[K]>> {
     if (this.#replacing) return this.#replacing.then(() => this.#call(method, ...args));
-    if (this.#isDead() && method !== "close") return Promise.reject(this.trouble);
+    if (this.#isDead()) return Promise.reject(this.trouble);
     this.#send(); // A read must see everything that was added before it.
     return this.#thread.call(method, ...args);
   }
@@ -224,7 +236,7 @@ class SqliteArchive implements ArchiveFile {
 
   #die(cause: Error): Error {
     if (this.#replacing) {
-      return new SkeinError("overloaded", "This master is loading a cluster checkpoint.");
+      return new SkeinError("overloaded", "This master is replacing its archive.");
     }
     const why = this.#closing ? closed() : threadGone(cause);
     if (!this.#closing && !this.#isDead()) this.#setTrouble(why);
@@ -250,12 +262,13 @@ class SqliteArchive implements ArchiveFile {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#closing ??= this.#close();
+    this.#closing ??= this.#replacing?.then(() => this.#close()) ?? this.#close();
     await this.#closing;
   }
 
   async #close(): Promise<void> {
-    await this.#call("close").catch(() => {
+    this.#send();
+    await this.#thread.call("close").catch(() => {
       // The archive is already dead or never opened, so only the thread is left to stop.
     });
     await this.#thread[Symbol.asyncDispose]();
@@ -267,6 +280,15 @@ function closed(): StoreError {
     what: "The archive is closed",
     why: "its master is stopping",
     todo: "Query another master, or retry after this one restarts",
+  });
+}
+
+function notReplaced(cause: unknown): StoreError {
+  return new StoreError("failed", {
+    what: "The archive cannot be replaced",
+    why: describeCause(cause),
+    todo: "Check this master's disk, then restart it to complete the replacement",
+    cause,
   });
 }
 

@@ -1,42 +1,54 @@
-// Copies the archive's file for a cluster checkpoint while the archive continues (O11). The WAL is emptied into the
-// file, and then takes all writes until the copy is done. `VACUUM INTO` would block the archive for as long.
+// Copies the archive's file while the archive continues (O11). Peers, backups and cluster checkpoints all get such a
+// copy. The WAL is emptied into the file, and then takes all writes until the copy is done. `VACUUM INTO` would
+// block the archive for as long.
 
-import { read } from "node:fs";
-import { open } from "node:fs/promises";
+import { fstatSync, read } from "node:fs";
+import { open, rm } from "node:fs/promises";
+import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { writeAt } from "../../../../lib/files/write-at.ts";
+import { limits } from "../../../../protocol/limits.ts";
+import { checkRoom } from "../../free-space.ts";
 import { diskError, StoreError } from "../../store-error.ts";
-import { single } from "./connection.ts";
+import { single, type ArchiveConnection } from "./connection.ts";
 import type { ArchiveStore } from "./store.ts";
 
 const readAt = promisify(read);
-const sliceBytes = 4 * 1024 * 1024;
+const sliceBytes = 8 * 1024 * 1024;
 
-/** Everything must be committed. Returns the copy's watermark. */
-export async function copyStill(store: ArchiveStore, path: string): Promise<number> {
-  const { connection, eraser, added } = store;
+/** Everything must be committed, and no other copy may be under way. */
+export async function copyStill({ connection, eraser }: ArchiveStore, path: string): Promise<void> {
   const { db } = connection;
-  if (eraser.isHeld || single(db, "PRAGMA wal_checkpoint(TRUNCATE)") !== 0) {
-    throw new Error("its file is busy");
-  }
+  if (single(db, "PRAGMA wal_checkpoint(TRUNCATE)") !== 0) throw new Error("its file is busy");
   const pages = Number(single(db, "PRAGMA wal_autocheckpoint"));
   db.exec("PRAGMA wal_autocheckpoint = 0");
   eraser.isHeld = true;
   try {
-    await using copy = await open(path, "w", 0o600);
-    const slice = Buffer.allocUnsafeSlow(sliceBytes);
-    for (let at = 0; db.isOpen;) {
-      const { bytesRead } = await readAt(eraser.fd, slice, 0, sliceBytes, at);
-      if (bytesRead === 0 && db.isOpen) return added;
-      await writeAt(copy, slice.subarray(0, bytesRead), at);
-      at += bytesRead;
-    }
-    throw new Error("it was closed");
+    await copyBytes(connection, path);
   } catch (cause) {
     throw diskError(cause, "The archive cannot be copied");
   } finally {
     eraser.isHeld = false;
     if (db.isOpen) db.exec(`PRAGMA wal_autocheckpoint = ${pages}`);
+  }
+}
+
+async function copyBytes({ db, fd }: ArchiveConnection, path: string): Promise<void> {
+  const { size } = fstatSync(fd);
+  // A small archive can still be backed up from a disk that is down to its reserve.
+  const reserveBytes = Math.min(size, limits.diskReserveBytes);
+  await rm(`${path}-wal`, { force: true });
+  await using copy = await open(path, "w", 0o600);
+  const slice = Buffer.allocUnsafeSlow(Math.min(size, sliceBytes));
+  for (let at = 0; at < size;) {
+    // The WAL grows meanwhile, so one check at the start is not enough.
+    await checkRoom(dirname(path), size - at, "a copy of the archive", reserveBytes);
+    const { bytesRead } = await readAt(fd, slice, 0, slice.length, at);
+    if (!db.isOpen || bytesRead === 0) throw new Error("it was closed or truncated");
+    await writeAt(copy, slice.subarray(0, bytesRead), at);
+    // Otherwise the journal's next fsync could wait behind gigabytes of dirty pages.
+    await copy.datasync();
+    at += bytesRead;
   }
 }
 

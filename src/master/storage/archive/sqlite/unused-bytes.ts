@@ -4,6 +4,9 @@
 // or moved before has left copies elsewhere, and some of those stay even if that setting is always on. No
 // statement reaches them, so this file writes the zeros itself, by https://www.sqlite.org/fileformat2.html.
 //
+// Rebuilding the file would erase as well, but it needs free space for a second archive, so erasure would stop on a
+// nearly full disk. It would also rewrite the entire archive after every deletion, where a sweep mostly reads.
+//
 // - The caller owns the only connection, has emptied the WAL, and has no transaction open. The file is then the
 //   whole database.
 // - Only bytes that SQLite never reads change, so a crash at any point does no harm.

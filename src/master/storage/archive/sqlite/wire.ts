@@ -27,7 +27,7 @@ import type { ArchiveOptions } from "./connection.ts";
 import type { FilterBits } from "../id-filter.ts";
 
 export interface ArchiveCalls
-  extends Omit<ArchiveReads, "results">, Required<Pick<Archive, "flush" | "prune" | "copyTo">> {
+  extends Omit<ArchiveReads, "results">, Pick<Archive, "flush" | "prune"> {
   open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent">;
   /** One-way. */
   add(pack: Pack): void;
@@ -40,8 +40,7 @@ export interface ArchiveCalls
   ): Omit<ResultsPage, "items"> & { readonly bytes: Uint8Array };
   /** A filter of all callers' ids. */
   idFilter(): FilterBits;
-  /** Returns the watermark of the copy. */
-  copyStill(path: string): number;
+  copyStill(path: string): void;
   finishCopy(): void;
   close(): void;
 }
