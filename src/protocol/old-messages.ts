@@ -118,3 +118,13 @@ export function refusesParameter(error: unknown): boolean {
   if (!(error instanceof SkeinError) || error.code !== "bad_request") return false;
   return !error.details.fields?.some(({ pointer }) => pointer === "/filter");
 }
+
+// ── the verdict of the status ────────────────────────────────────────────────────────────
+
+/** The batches that a master's archive is missing. Versions up to 0.7.0 report them only in this sentence. */
+export function oldArchiveGaps(verdict: string): { first: number; last: number }[] {
+  const ranges = /The archive lacks batches ([\d, to]+)/.exec(verdict)?.[1] ?? "";
+  return [...ranges.matchAll(/(\d+) to (\d+)/g)].map(([, first, last]) => {
+    return { first: Number(first), last: Number(last) };
+  });
+}

@@ -4,6 +4,7 @@
 // Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
+import type { ArchiveGaps } from "./archive-gaps.ts";
 import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
 import type { Facts } from "./model/cluster.ts";
 
@@ -46,6 +47,8 @@ export interface PeerStanding {
   readonly wall?: number;
   /** The standby's own troubles, until the journal has them and they are over. Also since 0.6.0. */
   readonly troubles?: readonly PeerTrouble[];
+  /** Absent if the archive is complete. Masters up to 0.7.0 neither send nor read it. */
+  readonly gaps?: ArchiveGaps | undefined;
 }
 
 /** A trouble about its sender. It has ages instead of times, because the clocks may differ. */

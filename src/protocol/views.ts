@@ -331,6 +331,15 @@ export const bulkSchema = z.object({
 });
 export type BulkView = z.infer<typeof bulkSchema>;
 
+const archiveGapsSchema = z.object({
+  /** The ranges of batches that the archive is missing. */
+  missing: z.array(z.object({ first: z.int(), last: z.int() })).readonly(),
+  /** A standby takes over as usual only if the repair is `impossible`, because no master has the batches. */
+  repair: z.enum(["running", "pending", "impossible"]),
+  /** Why the last attempt at a repair failed. */
+  error: z.string().optional(),
+});
+
 export const masterSchema = z.object({
   id: z.string(),
   /** Only the leader knows the state of the standbys. A standby reports the others as "unknown". */
@@ -347,6 +356,8 @@ export const masterSchema = z.object({
   lag: z.int().nullable(),
   /** The index up to which the master's archive is on disk. */
   watermark: z.int().nullable(),
+  /** Present if the master reports that its archive is incomplete. */
+  gaps: archiveGapsSchema.optional(),
   /** The index of the master's newest verified snapshot, or 0. */
   snapshot: z.int().nullable(),
   /** The master's wall clock minus that of the responding master. */
@@ -417,6 +428,8 @@ export const statusSchema = z.object({
     since: z.string().optional(),
     /** True if `bytesMax` makes the archive cover less time than `archiveMs`. */
     cutBySize: z.boolean().optional(),
+    /** Null if the archive is complete. Masters up to 0.7.0 omit it. */
+    gaps: archiveGapsSchema.nullable().optional(),
   }),
   /** The earliest time that this master can rebuild, and the disk space used by its history. */
   history: z

@@ -6,6 +6,7 @@ import { isForProxy } from "../../client/calls.ts";
 import { isPostgresUrl, shownUrl } from "../../lib/journal-file.ts";
 import type { BackedUp } from "../../master/storage/backup/backup.ts";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
+import { rangesText } from "../../master/storage/store-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseSize } from "../../protocol/policy/units.ts";
 import { secretVariable } from "../../sdk/locate.ts";
@@ -48,6 +49,7 @@ export function defineBackup(backup: Command, cli: Cli): void {
       if (options.json) cli.json(made);
       if (made.gaps) sayIncomplete(cli, made.file, made.gaps);
       else if (!options.json) sayMade(cli, path, made);
+      sayArchiveGaps(cli, made);
     },
   );
 }
@@ -65,6 +67,13 @@ function sayMade(cli: Cli, path: string, made: BackedUp): void {
   if (!made.missing) return;
   const missing = plural(made.missing, "payload");
   cli.say(`${warn} ${missing} of finished jobs could not be found on any master or worker.`);
+}
+
+function sayArchiveGaps(cli: Cli, { archiveGaps }: Pick<BackedUp, "archiveGaps">): void {
+  if (!archiveGaps) return;
+  const what = `The backup's archive is missing batches ${rangesText(archiveGaps)}`;
+  cli.say(`${cli.err.symbols.warn} ${what}, with their ids, steps and results.`);
+  cli.say("  An older backup may contain them, so keep your older backups.");
 }
 
 /** This is said with --json too, because it is the reason in the log of a nightly job. */
@@ -117,6 +126,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
       cli.say(`  The backup is incomplete. It is missing ${gapsText(made.gaps)}.`);
       cli.say("  An older backup may contain that data. Keep the old workers' disks too.");
     }
+    sayArchiveGaps(cli, from);
     cli.say(`  Its journal id is ${journalId}. Start new workers: the old ones will be rejected.`);
     const ended = (from.leftOut ?? 0) + (made.gaps ? 0 : (from.missing ?? 0));
     if (ended > 0) cli.say(`  The backup is missing ${plural(ended, "blob")} of finished jobs.`);

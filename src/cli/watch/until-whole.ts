@@ -5,6 +5,7 @@
 
 import type { Client, MastersView, WorkerView } from "../../client/index.ts";
 import { delay, linkAbortController } from "../../lib/abort.ts";
+import { awaitsRepair } from "../../protocol/archive-gaps.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isDrillWorker } from "../../protocol/model/drills.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";
@@ -21,7 +22,7 @@ export interface WaitOptions extends ReadOptions {
   readonly timeout?: string;
 }
 
-type Master = Pick<MastersView["items"][number], "id" | "incarnation" | "state" | "applied">;
+type Master = Pick<MastersView["items"][number], "id" | "incarnation" | "state" | "applied" | "gaps">;
 
 /** What the leader says at one moment. */
 export interface MemberSnapshot {
@@ -157,7 +158,7 @@ export class MemberTracker {
     for (const { id } of items) this.#masters.add(id);
     const due = this.#dueBatch(leader?.applied ?? 0, now);
     const here = items.filter(({ state }) => state === "leading" || state === "standing by");
-    const current = here.filter(({ applied }) => (applied ?? 0) >= due);
+    const current = here.filter(({ applied, gaps }) => (applied ?? 0) >= due && !awaitsRepair(gaps));
     const regular = workers.filter(({ id }) => !isDrillWorker(id));
     const active = regular.filter(({ state, connected }) => state === "active" && connected);
     const before = this.#since;
@@ -173,7 +174,9 @@ export class MemberTracker {
     this.isWhole = steadyMasters === this.#masters.size && steadyWorkers >= this.#workersWanted;
     this.missing = [
       ...[...this.#masters].flatMap((id) => {
-        if (!here.some((one) => one.id === id)) return `Master ${id} is unreachable.`;
+        const master = here.find((one) => one.id === id);
+        if (!master) return `Master ${id} is unreachable.`;
+        if (awaitsRepair(master.gaps)) return `Master ${id} has not repaired its archive yet.`;
         return current.some((one) => one.id === id) ? [] : `Master ${id} is behind.`;
       }),
       ...(active.length < this.#workersWanted ? [this.#workersText(regular, active)] : []),

@@ -13,7 +13,7 @@ import { addressesOf } from "../workers/greeting.ts";
 /** The parts that perform a batch. Those that use the disk are narrowed to the methods that the simulator fakes. */
 export type PerformingParts = Pick<
   Master,
-  "loop" | "leadership" | "peers" | "sessions" | "hub" | "log"
+  "loop" | "leadership" | "repair" | "peers" | "sessions" | "hub" | "log"
 > & {
   readonly journal: Pick<Master["journal"], "trim" | "notes">;
   readonly archive: Pick<Master["archive"], "add">;
@@ -29,6 +29,7 @@ export type PerformingParts = Pick<
 /** Brings the parts up to date with a newly loaded state. Loading applies batches without performing them. */
 export function adopted(master: PerformingParts, state: State): void {
   const { leadership, peers, sessions, services, hub } = master;
+  master.repair.loaded();
   leadership.rebuilt(state);
   peers.followed(state.leader);
   sessions.mastersChanged(addressesOf(state));

@@ -28,7 +28,7 @@ import type { StoppedWriters } from "../masters/leading/stopped-writer.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
 import type { PastClient } from "../past/past-client.ts";
-import type { Archive } from "../storage/archive/archive.ts";
+import type { ArchiveFile } from "../storage/archive/sqlite/sqlite-archive.ts";
 import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
 import type { Downloads } from "../storage/checkpoints/downloads.ts";
 import type { DatabaseQuota } from "../storage/disk/database-quota.ts";
@@ -38,6 +38,8 @@ import type { History } from "../storage/history/history.ts";
 import type { DatabaseLogs } from "../storage/logs/database-logs.ts";
 import type { KeptLogs } from "../storage/logs/kept-logs.ts";
 import type { LogStore } from "../storage/logs/log-store.ts";
+import type { ArchiveRepair } from "../storage/repair/archive-repair.ts";
+import type { RepairFiles } from "../storage/repair/repair-files.ts";
 import type { SnapshotKeeper } from "../storage/snapshots/snapshot-keeper.ts";
 import type { LogRelay } from "../workers/log-relay.ts";
 import type { WorkerSessions } from "../workers/sessions.ts";
@@ -63,7 +65,10 @@ export interface Master {
 
   // Storage
   readonly journal: Journal;
-  readonly archive: Archive;
+  readonly archive: ArchiveFile;
+  /** These close the gaps in the archive. */
+  readonly repair: ArchiveRepair;
+  readonly repairFiles: RepairFiles;
   /** On PostgreSQL, this tracks the limit that was most recently configured on any master. */
   archiveBytesMax: number;
   readonly history: History;

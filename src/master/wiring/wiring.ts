@@ -72,6 +72,7 @@ import { storeCopies } from "./blob-store.ts";
 import { startCheckpoints } from "./checkpoint-wiring.ts";
 import { wireDatabase } from "./database-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
+import { wireRepair } from "./repair-wiring.ts";
 import { storedPayloads, wireStore } from "./store-wiring.ts";
 
 export interface WiringOptions extends Pick<
@@ -132,6 +133,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     isLeaving: false,
     // Storage
     ...stores,
+    ...wireRepair(wiring),
     store: wireStore(wiring),
     usage: () => options.usage.usage,
     keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
@@ -171,7 +173,9 @@ export async function wire(options: WiringOptions): Promise<Master> {
 
 /** Starts retention, and registers the parts with `closer`, which stops them in reverse order. */
 export function superviseParts(master: Master, closer: Closer): void {
+  closer.defer(() => master.repairFiles.idle());
   closer.defer(() => master.loop.stop());
+  closer.defer(() => master.repair.stop());
   closer.defer(() => master.tail.stop());
   closer.defer(() => master.leadership.stop());
   closer.defer(() => master.absences.stop());
@@ -286,6 +290,7 @@ async function rebuild(
   const { loop } = master;
   log.warn("rebuilding state", { why });
   try {
+    await master.repairFiles.install();
     const loaded = await loadState();
     loop.adopt(loaded);
     loop.peek((state) => adopted(master, state));
@@ -325,6 +330,7 @@ function wireLeadership(wiring: Wiring): Leadership {
       });
     },
     headAt: () => parts().tail.headAt,
+    gaps: () => parts().repair.gaps,
     live: () => parts().peers.live(),
     leaderCutMs: () => parts().peers.leaderCutMs(),
     askNamesake: (leader, done) => {
@@ -395,6 +401,7 @@ function wirePeers(wiring: Wiring): Peers {
       doubts: loop.doubts,
       wall: systemClock.wall(),
       troubles: parts().troubles.watch.offered(),
+      ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
     }),
     heard: (workers) => loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => peerDial(wiring)(nearest(address), events),

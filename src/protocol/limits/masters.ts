@@ -168,8 +168,8 @@ export const masterLimits = {
    */
   electionsMax: 1_000,
   /**
-   * How long a new master tries to reach other masters to copy their data.
-   * @reached It starts with the data it has and reports what is missing.
+   * How long a master that is missing data waits for a master that may have it.
+   * @reached It starts, or runs for election, with the data it has, and reports what is missing.
    */
   catchUpMs: 15_000,
   /**

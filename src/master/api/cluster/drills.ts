@@ -5,6 +5,7 @@ import { networkId } from "../../../lib/network-id.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { canTakeOver } from "../../masters/leading/leadership.ts";
 import { drillWorkers } from "../../../protocol/model/drills.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { requireAccess } from "../../access/bearer.ts";
@@ -57,7 +58,7 @@ async function successorOf(master: Master): Promise<string> {
   // A standby reports its progress only a few times a second, and needs a moment to dial a new leader.
   for (let waited = 0; !isAlone && waited < limits.suspectAfterMs; waited += lookMs) {
     if (!master.loop.leads) throw notLeading(master);
-    const standby = master.peers.live().find(({ applied }) => applied >= index);
+    const standby = master.peers.live().find((one) => one.applied >= index && canTakeOver(one));
     if (standby) return standby.id;
     await delay(lookMs);
   }

@@ -55,7 +55,7 @@ function leading({ term, leader }: State) {
 }
 
 function ownView(master: Master, state: State) {
-  const { loop, archive, version } = master;
+  const { loop, archive, repair, version } = master;
   const { term, index: applied, snapshotIndex: snapshot } = state;
   const role = loop.leads ? leading(state) : ({ state: "standing by", term } as const);
   const { watermark } = archive;
@@ -66,15 +66,16 @@ function ownView(master: Master, state: State) {
     applied,
     lag: loop.leads ? 0 : null,
     watermark,
+    gaps: repair.gaps,
     snapshot,
     clockMs: 0,
   };
 }
 
 function standbyView(standby: Standby, { index }: State) {
-  const { version, tzdata, incarnation, applied, watermark, snapshot, clockMs } = standby;
+  const { version, tzdata, incarnation, applied, watermark, snapshot, clockMs, gaps } = standby;
   const lag = Math.max(0, index - applied);
-  const more = { version, tzdata, incarnation, applied, lag, watermark, snapshot, clockMs };
+  const more = { version, tzdata, incarnation, applied, lag, watermark, gaps, snapshot, clockMs };
   return { state: "standing by", ...more } as const;
 }
 

@@ -58,7 +58,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     masters: othersOf(master, state),
     survives: survives(master),
     ...counts,
-    archive: archiveView(master),
+    archive: { ...archiveView(master), gaps: master.repair.gaps ?? null },
     ...historyView(master.history),
     ...storeStatus(master),
   };

@@ -1,6 +1,7 @@
 // Describes which failures the cluster can survive, given its journal engine, its live masters and the
 // copies of its blobs.
 
+import { awaitsRepair } from "../../../protocol/archive-gaps.ts";
 import { plural } from "../../../protocol/text.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -11,14 +12,14 @@ const oneDisk =
   "If the master's disk fails, the cluster is lost: run `skein backup` on another machine, or move the journal to etcd or PostgreSQL.";
 
 export function survives(master: Master): string {
-  const { journal, loop, peers, leadership } = master;
+  const { journal, loop, leadership } = master;
   if (journal.engine === "memory") return "Nothing survives a restart: the journal is in memory.";
   if (!loop.leads) {
     const leader = freshLeader(master);
     if (!leader) return "There is no known leader, so fault tolerance is unknown.";
     return `This master is a standby. Ask the leader, ${leader.id}, about fault tolerance.`;
   }
-  const live = 1 + peers.live().length;
+  const live = 1 + spares(master).length;
   const store = storeView(master);
   if (store && journal.engine === "postgres") {
     return wordsForDatabase(store, live);
@@ -41,16 +42,20 @@ export function survives(master: Master): string {
   ].join(" ");
 }
 
+function spares({ peers }: Master) {
+  return peers.live().filter(({ gaps }) => !awaitsRepair(gaps));
+}
+
 function hasMoved({ loop }: Master): boolean {
   return loop.peek(({ moved }) => moved !== null);
 }
 
 /** Counts machines, because the masters of one machine die together. Their addresses tell machines apart. */
 function wordsForMachines(master: Master): string {
-  const { identity, peers, journal, loop } = master;
+  const { identity, journal, loop } = master;
   const begin = loop.peek(({ trimIndex }) => trimIndex - 1);
   // A master whose snapshot does not reach the journal could not start again by itself.
-  const standbys = peers.live().filter(({ snapshot }) => snapshot >= begin);
+  const standbys = spares(master).filter(({ snapshot }) => snapshot >= begin);
   const hosts = [identity, ...standbys].map(({ addresses: [address = ""] }) =>
     URL.canParse(address) ? new URL(address).hostname : "",
   );

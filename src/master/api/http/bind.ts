@@ -178,6 +178,7 @@ async function handle(
     const wanted = parse(readQuery, request.query, "The query") as ReadQuery;
     await context.reads.ready(wanted);
   }
+  context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
   const fields = chosenFields(route, query);
   const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);

@@ -2,7 +2,8 @@
 // process and their headers reveal nothing about the cluster.
 //
 //   /livez    the event loop is running
-//   /readyz   the master leads or follows a leader, is up to date, can write its archive, and is not stopping
+//   /readyz   the master leads or follows a leader, is up to date, can write its archive, awaits no repair of it,
+//             and is not stopping
 //   /leaderz  the master leads, has heard from the journal within its lease, and is not stopping
 //
 // A probe without a token gets a one-word response, because a supervisor usually has no token. If a token is
@@ -11,6 +12,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { may } from "../../../protocol/access/may.ts";
+import { awaitsRepair } from "../../../protocol/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { bearerOf, isAmong } from "../../access/bearer.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
@@ -24,7 +26,7 @@ interface Check {
 
 type Probed = Pick<
   Master,
-  "archive" | "identity" | "leadership" | "loop" | "isLeaving" | "journal" | "peers"
+  "archive" | "repair" | "identity" | "leadership" | "loop" | "isLeaving" | "journal" | "peers"
 >;
 
 export type AnswerProbe = (
@@ -72,6 +74,8 @@ function readiness(master: Probed): Check[] {
   const leader = loop.leads || freshLeader(master) !== undefined;
   const seconds = (ms: number) => `${(ms / 1_000).toFixed(1)} s`;
   const stopped = loop.halted ? "this master has stopped" : undefined;
+  const isRepairing = !loop.leads && awaitsRepair(master.repair.gaps);
+  const gap = isRepairing ? "it is incomplete, and awaits a repair" : undefined;
   const lag = `its state may be ${seconds(ageMs)} old, which exceeds ${seconds(limits.readyLagMs)}`;
   return [
     { name: "leader", trouble: stopped ?? (leader ? undefined : "there is no known leader") },
@@ -79,7 +83,7 @@ function readiness(master: Probed): Check[] {
     { name: "lag", trouble: ageMs < limits.readyLagMs ? undefined : lag },
     {
       name: "archive",
-      trouble: archive.trouble && `it cannot be written: ${archive.trouble.message}`,
+      trouble: archive.trouble ? `it cannot be written: ${archive.trouble.message}` : gap,
     },
     { name: "leaving", trouble: master.isLeaving ? "this master is shutting down" : undefined },
     ...(master.journal.engine === "postgres" ? [linked(master)] : []),

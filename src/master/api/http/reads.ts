@@ -14,6 +14,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import { present } from "../../../core/invariants.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { awaitsRepair } from "../../../protocol/archive-gaps.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
@@ -32,6 +33,8 @@ import { notLeading } from "./not-leading.ts";
 import { schemaError } from "./validation.ts";
 import { headTerm } from "../../deciding/loop/journal-ports.ts";
 import { ReadGate, type NotReady } from "../../deciding/loop/read-gate.ts";
+
+const archivePaths = /^\/v1\/(jobs|tasks|events)\b|\/attempts$|:activity$/;
 
 export class Reads {
   readonly #master: Master;
@@ -61,6 +64,13 @@ export class Reads {
     headers["skein-index"] = String(index);
     headers["skein-age-ms"] = String(age);
     return headers;
+  }
+
+  /** A standby whose archive awaits a repair would omit jobs, so it redirects. @throws SkeinError `not_leading` */
+  checkArchive(path: string): void {
+    const { loop, repair } = this.#master;
+    if (loop.leads || !awaitsRepair(repair.gaps)) return;
+    if (archivePaths.test(path)) throw notLeading(this.#master);
   }
 
   /** Waits until the state is as fresh as requested. @throws SkeinError `stalled`, `not_leading` */

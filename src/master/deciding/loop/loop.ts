@@ -247,9 +247,11 @@ export class Loop {
     for (const { done } of this.#inbox.drain()) done(redirect(leader?.addresses[0]));
   }
 
-  /** Rebuilds the state from a snapshot, because the next batch has been trimmed. */
+  /** Rebuilds a follower's state from a snapshot, because the next batch has been trimmed or the archive is replaced. */
   overtaken(why: string): void {
-    if (!this.#rebuilding && !this.leads && !this.#halted) this.#rebuild(why);
+    if (this.#rebuilding || this.leads || this.#halted) return;
+    this.#candidacy.withdraw(); // The archive may have a gap afterward.
+    this.#rebuild(why);
   }
 
   // ── failing ────────────────────────────────────────────────────────────────────────────

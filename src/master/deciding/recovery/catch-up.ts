@@ -4,7 +4,7 @@
 // - A file gets its final name only when it is complete, verified and fsynced, so a crash changes nothing.
 // - A snapshot is verified by loading it, and an archive by opening it. The history drops torn records when
 //   it opens.
-// - Only missing files are copied. An existing archive or history stays, and reports its own gaps.
+// - Only missing files are copied. An existing archive stays until it is repaired in the background (A10).
 
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
@@ -18,7 +18,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { openArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../../storage/history/history-folder.ts";
 import { isKeptName } from "../../storage/history/kept-snapshots.ts";
-import { openFromPeer, peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
+import { openFromPeer, peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
 import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
@@ -34,6 +34,9 @@ export interface CatchUpOptions extends PeerAccess {
   /** How long to keep trying. */
   readonly tryMs?: number | undefined;
 }
+
+/** What a download of one file needs. */
+type FetchOptions = Pick<CatchUpOptions, "journal" | "token" | "dialer"> & Pick<PeerGet, "signal">;
 
 export interface CaughtUp {
   /** Whether anything had to be copied. */
@@ -61,7 +64,7 @@ export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
     };
     await took("the state", (address) => takeSnapshot(options, download, address, trimmed));
     if (existsSync(archiveFile(dir))) {
-      log.info("keeping the existing archive, which will report its gaps", { dir });
+      log.info("keeping the existing archive until it is repaired", { dir });
     } else await took("the archive", (address) => takeArchive(options, download, address));
     await took("the history", (address) => takeHistory(options, download, address));
   } finally {
@@ -123,12 +126,24 @@ async function fromAny(
 // ── snapshot ─────────────────────────────────────────────────────────────────────────────
 
 async function takeSnapshot(
-  { dir, journal, token, dialer }: CatchUpOptions,
+  options: CatchUpOptions,
   download: PeerDownload,
   address: string,
   trimmed: number,
 ): Promise<void> {
-  const file = await download.get(address, peerFilePaths.snapshot, { token, dialer, resume: true });
+  const { file, index } = await fetchSnapshot(options, download, address, trimmed);
+  await keep(file, join(options.dir, "snapshots"), snapshotName(index));
+}
+
+/** Downloads and verifies a snapshot from which the journal continues. */
+export async function fetchSnapshot(
+  { journal, token, dialer, signal }: FetchOptions,
+  download: PeerDownload,
+  address: string,
+  trimmed: number,
+): Promise<{ file: string; index: number }> {
+  const get = { token, dialer, signal, resume: true };
+  const file = await download.get(address, peerFilePaths.snapshot, get);
   const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
     await download.discard(file); // otherwise the next try would resume it
     throw error;
@@ -142,7 +157,7 @@ async function takeSnapshot(
     );
   }
   decodeSnapshot(snapshot); // throws if it is damaged
-  await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));
+  return { file, index: snapshot.index };
 }
 
 // ── archive ──────────────────────────────────────────────────────────────────────────────
@@ -155,16 +170,25 @@ function archiveFile(dir: string): string {
 const archiveBeginMs = 10 * 60_000;
 
 async function takeArchive(
-  { dir, journal, token, dialer }: CatchUpOptions,
+  options: CatchUpOptions,
   download: PeerDownload,
   address: string,
 ): Promise<void> {
-  const get = { token, dialer, resume: false, beginMs: archiveBeginMs };
+  await keep(await fetchArchive(options, download, address), options.dir, "archive.db");
+}
+
+/** Downloads and verifies an archive, and returns its path. */
+export async function fetchArchive(
+  { journal, token, dialer, signal }: FetchOptions,
+  download: PeerDownload,
+  address: string,
+): Promise<string> {
+  const get = { token, dialer, signal, resume: false, beginMs: archiveBeginMs };
   const path = await download.get(address, peerFilePaths.archive, get);
   // Opening verifies that the file is an intact archive of this journal.
   const archive = await openArchive({ path, journalId: journal.journalId });
   await archive[Symbol.asyncDispose]();
-  await keep(path, dir, "archive.db");
+  return path;
 }
 
 // ── history ──────────────────────────────────────────────────────────────────────────────
@@ -193,7 +217,7 @@ interface HistoryList {
   readonly snapshots: readonly string[];
 }
 
-async function historyOf(address: string, access: PeerAccess): Promise<HistoryList> {
+export async function historyOf(address: string, access: PeerGet): Promise<HistoryList> {
   const body = await openFromPeer(address, peerFilePaths.history, access);
   const pieces: Uint8Array[] = [];
   for await (const piece of body) pieces.push(piece as Uint8Array); // a stream without an encoding

@@ -50,7 +50,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
     });
   }
   const from = state.index;
-  // Batches that were trimmed before the archive got them are gone. The archive records the gap (A6).
+  // The journal no longer has these batches. The archive records the gap, and a repair closes it (A10).
   if (archive.added < from) {
     const [first, last] = [archive.added + 1, from];
     log.warn("the archive is missing data from before the snapshot", { first, last });

@@ -14,6 +14,7 @@ export interface DownloadGet extends PeerAccess {
   /** Set only if a file with a given name never changes. */
   readonly resume: boolean;
   readonly beginMs?: number;
+  readonly signal?: AbortSignal | undefined;
 }
 
 interface Part {

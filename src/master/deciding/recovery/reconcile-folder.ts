@@ -97,7 +97,7 @@ async function openAgain(
   return openArchive({ path, journalId, ...(state && { takeBack: agreedOn(state) }) });
 }
 
-function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
+export function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
   const known = [...jobs.values()].map(({ number, tasks, ended }) => {
     return { number, tasks: tasks.count, hasEnded: ended !== "" };
   });

@@ -107,8 +107,8 @@ const table: Readonly<Record<KindName, Kind>> = {
       `${masters(about)} ${was} leading without the ids of some earlier jobs`,
     remedy: () => [
       say(
-        "Hand over to a master with a complete archive, or restore the archive from a backup.",
-        "skein master step-down",
+        "Start the masters that are down, so that the archive can be repaired, or restore a backup.",
+        "skein master list",
       ),
     ],
   },

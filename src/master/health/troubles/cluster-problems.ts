@@ -7,7 +7,6 @@ import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader } from "../../masters/leading/known-leader.ts";
-import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofDatabase } from "./of-database.ts";
@@ -26,7 +25,7 @@ import { floodProblems } from "./of-floods.ts";
 import { ofRetention } from "./of-retention.ts";
 import { ofHooks } from "./of-hooks.ts";
 import { ofOutbox } from "./of-outbox.ts";
-import { ofIds } from "./of-ids.ts";
+import { ofGaps, ofIds } from "./of-gaps.ts";
 
 export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
 
@@ -44,7 +43,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
     self: found.self,
     database: found.database,
-    lacking: ofLacking(master),
+    gaps: ofArchives(master),
     store: found.store,
     ids: found.ids,
     checkpoints: found.checkpoints,
@@ -150,11 +149,9 @@ function standsBy(master: Master): string {
   return `${nobody} ${adviceOnEngine(master) ?? ""}`.trim();
 }
 
-/** The gap never closes by itself, so it would be a trouble without an end. */
-function ofLacking({ archive }: Master): Problem[] {
-  if (archive.lacks.length === 0) return [];
-  const lost = `The archive is missing batches ${rangesText(archive.lacks)}`;
-  return [bad(`${lost}: results recorded in them are lost. Restore it from a backup.`)];
+/** These are not troubles: a repair is routine, and a gap that cannot be repaired would be one without an end. */
+function ofArchives({ identity: { id }, repair, peers, loop }: Master): Problem[] {
+  return ofGaps([{ id, gaps: repair.gaps }, ...peers.live()], loop.leads ? id : undefined);
 }
 
 /** Reports values that the masters cannot store. */

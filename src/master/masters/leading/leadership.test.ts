@@ -4,6 +4,7 @@ import type { Leader, State } from "../../../core/state.ts";
 import { createState } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
+import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { Leadership } from "./leadership.ts";
 import type { Standby } from "../peers/peers.ts";
@@ -17,6 +18,7 @@ let leads: boolean;
 let resignedTo: string | null | undefined;
 let halted: string;
 let doubts: number;
+let gaps: ArchiveGaps | undefined;
 /** The batches that the next read of the journal finds. */
 let inJournal: (() => void)[];
 let journalAnswers: boolean;
@@ -30,6 +32,7 @@ beforeEach(() => {
   state = createState("j");
   [isCandidate, leads, resignedTo, halted] = [false, false, undefined, ""];
   doubts = 0;
+  gaps = undefined;
   [inJournal, journalAnswers, standbys, namesakes] = [[], true, [], []];
   for (const id of ["m1", "m2", "m3"]) {
     const about = { incarnation: `${id}a`, addresses: [`http://${id}`], process: null };
@@ -57,6 +60,7 @@ beforeEach(() => {
     peek: <T>(look: (seen: State) => T) => look(state),
   };
   leadership = new Leadership({
+    gaps: () => gaps,
     clock,
     log: silentLog,
     loop: loop as never, // only the members that Leadership uses

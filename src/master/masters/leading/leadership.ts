@@ -16,6 +16,8 @@
 //   reaches the same conclusion.
 // - A master that doubts the leader's digest may be right or wrong. It stands only because of silence, and
 //   later than any master without doubts.
+// - A master whose archive has a gap does not stand during a repair. While a repair may still be possible, it
+//   stands only after a long silence, in which a master with a complete archive can return (A10).
 // - No name, process id, boot id, host or address proves that another process is alive. The process must
 //   answer, or append something that it could not have known before this process started.
 
@@ -25,6 +27,7 @@ import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { Leader, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
+import { awaitsRepair, type ArchiveGaps } from "../../../protocol/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Standby } from "../peers/peers.ts";
@@ -41,6 +44,8 @@ export interface LeadershipPorts {
   headAt(): number;
   /** Time since the connection to the leader was cut. Infinity while it is open, or if it never was. */
   leaderCutMs(): number;
+  /** What this master's archive is missing. */
+  gaps(): ArchiveGaps | undefined;
   /** Live standbys of this leader. */
   live(): readonly Standby[];
   /** Asks whether another process with this master's id answers at the leader's addresses. */
@@ -118,7 +123,8 @@ export class Leadership {
 
   /** Called with a state that was loaded up to the journal's head. */
   rebuilt(state: State): void {
-    const { identity, clock } = this.#ports;
+    const { identity, clock, loop } = this.#ports;
+    if (!loop.isCandidate) this.#cause = null; // A trim that overtakes a candidate ends its candidacy.
     this.#newsAt = clock.now();
     this.#termAt = clock.now();
     if (state.leader === null && state.term === 0) this.#campaign("nobody");
@@ -211,6 +217,8 @@ export class Leadership {
     if (!this.#mayLead()) return;
     // A master with doubts waits for the silence timeout.
     if (loop.doubts > 0 && cause !== "silence") return;
+    const gaps = this.#ports.gaps();
+    if (gaps?.repair === "running" || (awaitsRepair(gaps) && cause !== "silence")) return;
     this.#cause = cause;
     log.info("campaigning for leadership", { why: cause });
     loop.campaign();
@@ -265,7 +273,8 @@ export class Leadership {
     const turnMs = loop.peek(
       (state) => limits.standAfterMs + limits.rankMs * this.#rank(state, state.leader?.id ?? ""),
     );
-    const waitMs = loop.doubts > 0 ? turnMs + limits.doubtMs : turnMs;
+    const repairMs = awaitsRepair(this.#ports.gaps()) ? limits.catchUpMs : 0;
+    const waitMs = turnMs + repairMs + (loop.doubts > 0 ? limits.doubtMs : 0);
     if (now - this.#newsAt < waitMs || this.#looking) return;
     this.#looking = true;
     const newsAt = this.#newsAt;
@@ -284,7 +293,7 @@ export class Leadership {
 
   // ── handing over ───────────────────────────────────────────────────────────────────────
 
-  /** Hands over to a live standby: the named one, or the one that has applied the most. */
+  /** Hands over to a live standby: the named one, or one with a complete archive that has applied the most. */
   stepDown(
     to: string | null,
     done: (answer: { readonly ok: true } | Refusal) => void,
@@ -292,12 +301,14 @@ export class Leadership {
   ): void {
     const { loop } = this.#ports;
     if (!loop.leads) return done(refuse("not_leading", "This master is not the leader."));
-    const live = this.#ports.live().filter(({ doubts }) => doubts === 0);
-    const best = live.toSorted((a, b) => b.applied - a.applied || (a.id < b.id ? -1 : 1));
+    const live = this.#ports.live().filter(canTakeOver);
+    const best = live.toSorted(
+      (a, b) => +!b.gaps - +!a.gaps || b.applied - a.applied || (a.id < b.id ? -1 : 1),
+    );
     const found = to === null ? best[0] : live.find(({ id }) => id === to);
     if (!found) {
       const what = to === null ? "There is no standby" : `${to} is not a standby`;
-      const hint = "`skein master list` shows the standbys.";
+      const hint = "`skein status` shows the standbys and their problems.";
       return done(refuse("conflict", `${what} that can take over now.`, { hint }));
     }
     const answer = (resigned: boolean) =>
@@ -313,7 +324,7 @@ export class Leadership {
     const { loop } = this.#ports;
     this.#leaving = true;
     loop.withdraw();
-    const hasStandby = this.#ports.live().some(({ doubts }) => doubts === 0);
+    const hasStandby = this.#ports.live().some(canTakeOver);
     if (loop.leads && !hasStandby) loop.resign(null, () => done());
     else this.stepDown(null, () => done());
   }
@@ -345,6 +356,10 @@ export class Leadership {
     if (this.#ports.leaderCutMs() < limits.peerDialMs) return undefined;
     return loop.peek(({ leader }) => leader?.addresses[0]);
   }
+}
+
+export function canTakeOver({ doubts, gaps }: Standby): boolean {
+  return doubts === 0 && !awaitsRepair(gaps);
 }
 
 /** Includes the process id, because two containers may have the same address. */

@@ -319,6 +319,7 @@ function isSameStanding(one: PeerStanding, other: PeerStanding): boolean {
     one.applied === other.applied &&
     one.watermark === other.watermark &&
     one.snapshot === other.snapshot &&
-    one.doubts === other.doubts
+    one.doubts === other.doubts &&
+    one.gaps?.repair === other.gaps?.repair
   );
 }

@@ -34,6 +34,7 @@ const fromStandby: Checks<FromStandby> = {
     for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
     if (message["wall"] !== undefined) checkWhole(message, "wall");
     if (message["troubles"] !== undefined) checkTroubles(list(message, "troubles"));
+    if (message["gaps"] !== undefined) checkGaps(asFields(message["gaps"], "gaps"));
   },
   have(message) {
     checkHashes(message);
@@ -122,6 +123,17 @@ function checkTroubles(troubles: readonly unknown[]): void {
     checkWhole(trouble, "lastMs");
     if (facts !== undefined) checkFacts(asFields(facts, "facts"));
   }
+}
+
+function checkGaps(gaps: Fields): void {
+  for (const raw of names(gaps, "missing")) {
+    for (const end of ["first", "last"]) checkWhole(asFields(raw, "a range"), end);
+  }
+  const { repair } = gaps;
+  if (repair !== "running" && repair !== "pending" && repair !== "impossible") {
+    throw wrong("repair", repair, "running, pending or impossible");
+  }
+  if (gaps["error"] !== undefined) checkText(gaps, "error", Infinity);
 }
 
 function checkFacts(facts: Fields): void {

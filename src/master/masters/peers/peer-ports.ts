@@ -2,6 +2,7 @@
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
+import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { peerProtocol } from "../../../protocol/peer-messages.ts";
 import type {
@@ -23,6 +24,7 @@ export interface StandbyProgress {
   /** Index of a batch whose digest differs from the standby's even after a rebuild, or 0. */
   readonly doubts: number;
   readonly troubles?: readonly PeerTrouble[];
+  readonly gaps?: ArchiveGaps | undefined;
 }
 
 export interface Standby extends StandbyProgress {

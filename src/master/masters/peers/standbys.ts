@@ -249,7 +249,7 @@ export class Standbys {
   }
 
   #stands(session: Session, standby: Standby, said: PeerStanding): void {
-    const { applied, watermark, snapshot, doubts, wall, troubles } = said;
+    const { applied, watermark, snapshot, doubts, wall, troubles, gaps } = said;
     if (wall !== undefined) {
       const difference = Math.round(wall - this.#ports.clock.wall());
       session.clocks = [...session.clocks.slice(1 - clocksKept), difference];
@@ -257,7 +257,7 @@ export class Standbys {
     // A late message makes its sender's clock look behind, so the greatest difference is the truest.
     const clockMs = session.clocks.length > 0 ? Math.max(...session.clocks) : standby.clockMs;
     const progress = { applied, watermark, snapshot, doubts, ...(troubles && { troubles }) };
-    session.standby = { ...standby, ...progress, clockMs };
+    session.standby = { ...standby, ...progress, gaps, clockMs };
     this.#ports.onStanding(session.standby);
   }
 

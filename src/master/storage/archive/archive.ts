@@ -35,7 +35,7 @@ import type { FactReads, FactsRecorded } from "./attempt-facts.ts";
 
 export interface Archive extends ArchiveReads {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
-  /** Continues after `index` without the batches in between. `lacks` records the gap permanently. */
+  /** Continues after `index` without the batches in between. `lacks` records the gap. */
   skipTo(index: number): void;
   /** A synchronous Bloom filter check. False means that no job has this caller's id. False positives are rare. */
   mayHave(caller: CallerRef): boolean;

@@ -16,6 +16,7 @@ import { asError } from "../../../lib/as-error.ts";
 import { delay } from "../../../lib/abort.ts";
 import { version } from "../../../lib/version.ts";
 import { fromProblem, SkeinError, type ErrorCode, type Problem } from "../../../protocol/errors.ts";
+import type { IndexRange } from "../archive/archive.ts";
 import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import type { HistoryFile } from "../../deciding/recovery/peer-files.ts";
 import {
@@ -25,6 +26,8 @@ import {
   peerFilePaths,
   type PeerAccess,
 } from "../../masters/peers/peer-http.ts";
+import { surveyArchives } from "../repair/peer-archives.ts";
+import { batchesIn } from "../repair/ranges.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
 import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
@@ -55,6 +58,8 @@ export interface BackupEnd {
   readonly missing?: number;
   /** The number of blobs of ended jobs that did not fit. Absent if there are none. */
   readonly leftOut?: number;
+  /** The batches that the archive is missing. Absent if it is complete. */
+  readonly archiveGaps?: readonly IndexRange[];
 }
 
 export interface BackedUp extends BackupEnd {
@@ -76,7 +81,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   const work = `${options.file}.parts`;
   const failures: SkeinError[] = [];
   try {
-    for (const source of options.addresses) {
+    for (const source of await mostCompleteFirst(options)) {
       await rm(work, { recursive: true, force: true });
       await mkdir(join(work, "history"), { recursive: true, mode: 0o700 });
       try {
@@ -94,6 +99,14 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   if (failures.length === 1 && first) throw first;
   const message = `No master could supply its files: ${failures.map(({ message }) => message).join("; ")}`;
   throw new SkeinError("unreachable", message, { hint: lookAtMasters });
+}
+
+async function mostCompleteFirst(options: BackupOptions): Promise<readonly string[]> {
+  const { addresses } = options;
+  if (addresses.length < 2) return addresses;
+  const peers = await surveyArchives(addresses, options);
+  const missing = new Map(peers.map((peer) => [peer.address, batchesIn(peer.missing)]));
+  return addresses.toSorted((a, b) => (missing.get(a) ?? 0) - (missing.get(b) ?? 0));
 }
 
 /** The errors after which another master is tried. */
@@ -119,7 +132,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
   const path = join(work, "archive.db");
   await fetchTo(options, peerFilePaths.archive, path, archiveBeginMs);
   const archive = await openArchive({ path, journalId });
-  const { added } = archive;
+  const { added, lacks: archiveGaps } = archive;
   await archive[Symbol.asyncDispose]();
   files.set("archive.db", path);
   onStep("history");
@@ -147,6 +160,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     lacks: [...missing, ...leftOut].slice(0, lacksMax),
     ...(missing.length > 0 && { missing: missing.length }),
     ...(leftOut.length > 0 && { leftOut: leftOut.length }),
+    ...(archiveGaps.length > 0 && { archiveGaps }),
   };
   const gaps = gapsOf(state, (hash) => files.has(`payloads/${hash}`));
   // The file that is there may have the last copy of what this backup lacks.

@@ -47,12 +47,12 @@ export function filesOf({ snapshot, archive, segments, kept }: Checkpoint): Stor
 }
 
 /** Throws unless the folder's disk can take these bytes, and still has its reserve for the live archive. */
-export async function checkRoom(dir: string, bytes: number): Promise<void> {
+export async function checkRoom(dir: string, bytes: number, what = "the cluster checkpoint"): Promise<void> {
   const { bavail, bsize } = await statfs(dir);
   const needed = Math.ceil(bytes) + limits.diskReserveBytes;
   if (needed <= bavail * bsize) return;
   throw new StoreError("full", {
-    what: `The disk containing ${dir} is too small for the cluster checkpoint`,
+    what: `The disk containing ${dir} is too small for ${what}`,
     why: `it needs ${sizeText(needed)}, but only ${sizeText(bavail * bsize)} is free`,
     todo: "Free up space there, or give this master a larger disk",
   });

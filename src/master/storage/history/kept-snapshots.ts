@@ -34,17 +34,24 @@ export function isKeptName(name: string): boolean {
   return namePattern.test(name);
 }
 
+/** What the name of a kept snapshot says. Undefined for all other names. */
+export function keptFromName(name: string): Omit<KeptSnapshot, "bytes"> | undefined {
+  const [, index, wall, size] = namePattern.exec(name) ?? [];
+  if (size === undefined) return undefined;
+  return { file: name, index: Number(index), wall: Number(wall), size: Number(size) };
+}
+
 /** Lists the kept snapshots oldest first, without verifying them. */
 export async function listKept(dir: string): Promise<KeptSnapshot[]> {
   const kept: KeptSnapshot[] = [];
   for (const name of await namesIn(dir)) {
-    const [, index, wall, size] = namePattern.exec(name) ?? [];
-    if (size === undefined) continue;
+    const named = keptFromName(name);
+    if (!named) continue;
     const file = join(dir, name);
     // The file may have been pruned since the folder was listed.
     const bytes = (await stat(file).catch(() => undefined))?.size;
     if (bytes === undefined) continue;
-    kept.push({ file, index: Number(index), wall: Number(wall), size: Number(size), bytes });
+    kept.push({ ...named, file, bytes });
   }
   return kept.sort((a, b) => a.index - b.index);
 }

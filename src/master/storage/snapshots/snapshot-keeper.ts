@@ -52,7 +52,7 @@ export interface SnapshotKeeperOptions {
 
 export interface OtherMasters {
   /** The leader's live standbys. */
-  readonly live: () => readonly Pick<StandbyProgress, "snapshot" | "watermark">[];
+  readonly live: () => readonly Pick<StandbyProgress, "snapshot" | "watermark" | "gaps">[];
   /** The addresses of the other masters. */
   readonly addresses: () => readonly string[];
 }

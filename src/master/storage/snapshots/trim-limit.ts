@@ -10,10 +10,12 @@ import type { StandbyProgress } from "../../masters/peers/peer-ports.ts";
 export function trimLimit(
   upTo: number,
   others: boolean,
-  live: readonly Pick<StandbyProgress, "snapshot" | "watermark">[],
+  live: readonly Pick<StandbyProgress, "snapshot" | "watermark" | "gaps">[],
 ): number {
   if (!others) return upTo;
   if (live.length === 0) return 0;
+  // The journal must still continue a repaired archive when that is installed.
+  if (live.some(({ gaps }) => gaps?.repair === "running")) return 0;
   const snapshot = Math.max(...live.map((standby) => standby.snapshot));
   const watermark = Math.min(...live.map((standby) => standby.watermark));
   return Math.min(upTo, snapshot, watermark);

@@ -186,8 +186,8 @@ export function archiveTrouble(cause: unknown, what: string, path: string): Stor
         what,
         why: `its file is corrupt (${why})`,
         todo:
-          "Check the disk, move the file elsewhere and restart. This master then archives from its " +
-          "snapshot onward; copy the rest from another master",
+          "Check the disk, move the file elsewhere and restart. This master then restores its " +
+          "archive from another master or from its history",
         cause,
       });
     default:

@@ -224,7 +224,7 @@ class SqliteArchive implements ArchiveFile {
 
   #die(cause: Error): Error {
     if (this.#replacing) {
-      return new SkeinError("overloaded", "This master is loading a cluster checkpoint.");
+      return new SkeinError("overloaded", "This master is replacing its archive.");
     }
     const why = this.#closing ? closed() : threadGone(cause);
     if (!this.#closing && !this.#isDead()) this.#setTrouble(why);

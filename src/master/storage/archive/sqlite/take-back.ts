@@ -1,5 +1,5 @@
-// Rewinds an archive that is ahead of its journal to the last batch on which the two agree. This runs while
-// the archive is being opened.
+// Rewinds an archive to the last batch on which it agrees with its journal, or to the last one before a gap. This
+// runs while the archive is being opened.
 
 import type { Agreed } from "../archive.ts";
 import type { ArchiveConnection } from "./connection.ts";
@@ -30,6 +30,8 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   // The numbers of later jobs will be reused, so nothing of these jobs may be left.
   store.jobs.removeFrom(to.nextJob);
   while (store.clearSlice(sliceRows));
+  // A job that began in a gap has no row until it ends, but it may have inputs.
+  run("DELETE FROM inputs WHERE at >= ?", inputAt(to.nextJob, 0));
   for (const job of to.jobs) {
     const { number, tasks } = job;
     store.jobs.reopen(job, to.index);

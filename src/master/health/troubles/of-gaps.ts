@@ -1,0 +1,48 @@
+// Finds the masters whose archives have gaps (A10). A leader with a gap has lost ids that callers gave (I2). Its gap
+// may never close, so that trouble lasts for the leader's first hour. `skein status` keeps reporting the gap.
+
+import type { State } from "../../../core/state.ts";
+import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
+import type { IndexRange } from "../../storage/archive/archive.ts";
+import { rangesText } from "../../storage/store-error.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+
+const toldMs = 3_600_000;
+
+export function ofGaps(
+  masters: readonly { readonly id: string; readonly gaps?: ArchiveGaps | undefined }[],
+  leader: string | undefined,
+): Problem[] {
+  return masters.flatMap(({ id, gaps }) => {
+    if (!gaps) return [];
+    const what = `Master ${id}'s archive is missing batches ${rangesText(gaps.missing)}`;
+    const lost = "Ids, steps and results from that period are unavailable.";
+    if (gaps.repair === "impossible") {
+      const text = `${what}, and no master can supply them. ${lost} Only a backup can restore them.`;
+      return bad(text, null, "/masters");
+    }
+    const effect = id === leader ? lost : "It is not a spare until it is repaired.";
+    const problem = id === leader || gaps.error !== undefined ? bad : warn;
+    return problem(`${what}. ${effect} ${repairText(gaps)}`, "skein status --wait", "/masters");
+  });
+}
+
+function repairText({ repair, error }: ArchiveGaps): string {
+  if (repair === "running") return "The repair is in progress.";
+  if (error !== undefined) return `The last repair failed: ${error.replace(/\.$/, "")}.`;
+  return "It is waiting for a master that has these batches.";
+}
+
+export function ofIds(
+  { leader, definitions }: Pick<State, "leader" | "definitions">,
+  lacks: readonly IndexRange[],
+  time: number,
+): Problem[] {
+  if (lacks.length === 0 || definitions.size === 0) return [];
+  if (!leader || time - leader.electedAt > toldMs) return [];
+  const text =
+    `The archive on leader ${leader.id} is missing batches ${rangesText(lacks)}. ` +
+    "A job from that period will run again if its id is re-enqueued.";
+  const problem = warn(text, "skein master list", "/masters");
+  return [asTrouble(problem, { name: "IdsForgotten", about: leader.id })];
+}
