@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { delay } from "../lib/abort.ts";
-import type { MastersView } from "../protocol/views.ts";
+import type { MastersView } from "../protocol/masters/master-views.ts";
 
 const main = fileURLToPath(new URL("../../dist/cli/main.js", import.meta.url));
 const { SKEIN_URL: _url, SKEIN_TOKEN: _token, ...plainEnv } = process.env;

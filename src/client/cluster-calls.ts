@@ -6,7 +6,8 @@ import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts
 import type { OverviewView, SeriesView } from "../protocol/picture-views.ts";
 import type { DemandView, PoolAnswer } from "../protocol/services/pool-routes.ts";
 import type { QueueActivityView } from "../protocol/summary-views.ts";
-import type { EventView, ListedAttemptView, MastersView, StatusView } from "../protocol/views.ts";
+import type { MastersView } from "../protocol/masters/master-views.ts";
+import type { EventView, ListedAttemptView, StatusView } from "../protocol/views.ts";
 import type { QueueDetailView, QueueView } from "../protocol/views.ts";
 import type { WorkerDetailView, WorkerView } from "../protocol/views.ts";
 import { explainNoSummaries } from "./ask.ts";

@@ -123,7 +123,7 @@ export function refusesParameter(error: unknown): boolean {
 
 /** The batches that a master's archive is missing. Versions up to 0.7.0 report them only in this sentence. */
 export function oldArchiveGaps(verdict: string): { first: number; last: number }[] {
-  const ranges = /The archive lacks batches ([\d, to]+)/.exec(verdict)?.[1] ?? "";
+  const ranges = /archive lacks batches ([\d, to]+)/.exec(verdict)?.[1] ?? "";
   return [...ranges.matchAll(/(\d+) to (\d+)/g)].map(([, first, last]) => {
     return { first: Number(first), last: Number(last) };
   });

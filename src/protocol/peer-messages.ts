@@ -4,7 +4,7 @@
 // Only the journal decides anything. A message is a notification, evidence, or a go-ahead (for a trim or a
 // payload copy), and it may arrive late, twice, or never. See docs/internals/protocol-of-masters.md.
 
-import type { ArchiveGaps } from "./archive-gaps.ts";
+import type { ArchiveGaps } from "./masters/archive-gaps.ts";
 import type { Incarnation, PayloadHash, WorkerNumber } from "./ids.ts";
 import type { Facts } from "./model/cluster.ts";
 

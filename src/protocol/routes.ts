@@ -22,22 +22,8 @@ import { poolRoutes } from "./services/pool-routes.ts";
 import { serviceRoutes } from "./services/service-routes.ts";
 import { summaryRoutes } from "./routes/summary-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
-import {
-  eventSchema,
-  bulkSchema,
-  jobSchema,
-  listedAttemptSchema,
-  mastersSchema,
-  queueDetailSchema,
-  queueSchema,
-  statusSchema,
-  taskDetailSchema,
-  taskSchema,
-  versionSchema,
-  whySchema,
-  workerDetailSchema,
-  workerSchema,
-} from "./views.ts";
+import { mastersSchema } from "./masters/master-views.ts";
+import { eventSchema, bulkSchema, jobSchema, listedAttemptSchema, queueDetailSchema, queueSchema, statusSchema, taskDetailSchema, taskSchema, versionSchema, whySchema, workerDetailSchema, workerSchema } from "./views.ts";
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";

@@ -123,7 +123,7 @@ test("where the history is gone too, new jobs have their own results, and who as
   expect(new Set(codes)).toEqual(new Set(["older_copy"]));
 });
 
-test("a master whose archive is gone says what it lacks, and works on", async () => {
+test("a master whose archive and history are gone says what it lacks, and works on", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1, env: often });
   await using skein = await cluster.connect();
   const jobs = await untilTrimmed(cluster, skein);
@@ -132,6 +132,7 @@ test("a master whose archive is gone says what it lacks, and works on", async ()
   for (const end of ["", "-wal", "-shm"]) {
     rmSync(join(cluster.dir, "masters", "m1", `archive.db${end}`), { force: true });
   }
+  rmSync(join(cluster.dir, "masters", "m1", "history"), { recursive: true });
   await cluster.startMaster();
   expect(cluster.stderr).toContain("the archive is missing");
   expect((await skein.client.status()).verdict).toMatch(/archive is missing .*1 to \d+/);

@@ -1,7 +1,7 @@
 // One master's archive on its disk: what was added, and how much of it is fsynced. A crash loses the rest.
 
 import { isDeepStrictEqual } from "node:util";
-import type { Archive, ArchiveEvent } from "../../src/master/storage/archive/archive.ts";
+import type { Archive, ArchiveEvent, IndexRange } from "../../src/master/storage/archive/archive.ts";
 import { isNewIndex } from "../../src/master/storage/archive/archive.ts";
 import { MemoryArchive } from "../../src/master/storage/archive/memory-archive.fixture.ts";
 import { endReason } from "../../src/protocol/model.ts";
@@ -18,8 +18,10 @@ interface Added {
 export class SimArchive implements Pick<Archive, "add"> {
   added = 0;
   watermark = 0;
-  /** Batches were trimmed before they were added here, so this archive has a permanent gap. */
-  lacks = false;
+  /** The batches that were trimmed before they were added here. */
+  missing: readonly IndexRange[] = [];
+  /** When `missing` last changed. */
+  changedAt: number;
   #log: Added[] = [];
   #life = 0;
   #readable: { readonly life: number; readonly archive: MemoryArchive; fed: number } | undefined;
@@ -27,6 +29,16 @@ export class SimArchive implements Pick<Archive, "add"> {
 
   constructor(world: World) {
     this.#world = world;
+    this.changedAt = world.timeline.now;
+  }
+
+  get lacks(): boolean {
+    return this.missing.length > 0;
+  }
+
+  #setMissing(missing: readonly IndexRange[]): void {
+    this.missing = missing;
+    this.changedAt = this.#world.timeline.now;
   }
 
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void {
@@ -49,7 +61,7 @@ export class SimArchive implements Pick<Archive, "add"> {
   /** Skips batches that were trimmed before they were added. */
   skipTo(index: number): void {
     if (index <= this.added) return;
-    this.lacks = true;
+    this.#setMissing([...this.missing, { first: this.added + 1, last: index }]);
     this.added = index;
     this.watermark = index;
   }
@@ -59,18 +71,35 @@ export class SimArchive implements Pick<Archive, "add"> {
     this.#life++;
     this.#log = other.#log.filter(({ index }) => index <= other.watermark);
     this.added = this.watermark = other.watermark;
-    this.lacks = other.lacks;
+    this.#setMissing(other.missing);
+  }
+
+  /** Becomes `own` with all that the others have of its gaps. Returns false unless that closes one. */
+  replay(own: SimArchive, others: readonly SimArchive[]): boolean {
+    const log = [...own.#log];
+    const missing = own.missing.filter(({ first, last }) => {
+      const found = others.flatMap((other) => other.#log);
+      const inGap = found.filter(({ index }) => first <= index && index <= last);
+      const batches = new Map(inGap.map((added) => [added.index, added]));
+      if (batches.size <= last - first) return true;
+      log.push(...batches.values());
+      return false;
+    });
+    this.#log = log.sort((a, b) => a.index - b.index);
+    this.added = this.watermark = own.added;
+    this.#setMissing(missing);
+    return missing.length < own.missing.length;
   }
 
   /** Saves the fsynced content, and returns a function that restores it. */
   copied(): () => void {
-    const { watermark, lacks } = this;
+    const { watermark, missing } = this;
     const log = this.#log.filter(({ index }) => index <= watermark);
     return () => {
       this.#life++;
       this.#log = [...log];
       this.added = this.watermark = watermark;
-      this.lacks = lacks;
+      this.#setMissing(missing);
     };
   }
 

@@ -45,9 +45,9 @@ export class SimDisk {
     return file && decodeSnapshot(file);
   }
 
-  /** Copies another master's disk, as a new master does. */
+  /** Copies what catch-up.ts does: the snapshots, and the archive only if there is none. */
   copy(other: SimDisk): void {
-    this.archive.copy(other.archive);
+    if (this.archive.added === 0) this.archive.copy(other.archive);
     this.snapshots = other.snapshots.filter(({ index }) => index <= other.archive.watermark);
   }
 

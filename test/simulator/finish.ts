@@ -41,6 +41,8 @@ export function unsettledText(world: World): string {
     const isBehind = disk.archive.watermark < world.checker.newsIndex;
     if (!life?.parts) left.push(`${id} is down`);
     else if (isBehind) left.push(`the archive of ${id} is behind`);
+    // Only the victim of a damaged journal may keep batches to itself.
+    else if (disk.archive.lacks && !world.damage) left.push(`the archive of ${id} has a gap`);
   }
   if (!world.leader) left.push("nobody leads");
   return left.join(", ");

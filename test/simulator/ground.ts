@@ -118,15 +118,13 @@ export class Ground {
 function copyIfNeeded({ world, master }: GroundOptions): boolean {
   const { trimmed } = master.engine.view;
   const reaches = (index: number | undefined) => (index ?? 0) >= trimmed;
-  const { archive, newest } = master.disk;
-  if (reaches(newest?.index) && (reaches(archive.added) || archive.lacks)) return false;
+  if (reaches(master.disk.newest?.index)) return false;
   const others = world.masters.filter(
     (other) => other !== master && other.listening && reaches(other.disk.newest?.index),
   );
   const rank = ({ disk }: MasterMachine) => disk.archive.watermark - (disk.archive.lacks ? 1e9 : 0);
   const best = others.toSorted((a, b) => rank(b) - rank(a))[0];
-  // A master with a usable snapshot of its own continues from it, with a gap in its archive.
-  if (!best) return !reaches(newest?.index);
+  if (!best) return true;
   world.timeline.trace(`${master.id} copies what ${best.id} has`);
   master.disk.copy(best.disk);
   return false;

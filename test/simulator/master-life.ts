@@ -24,6 +24,8 @@ export class MasterLife {
   readonly master: MasterMachine;
   /** Undefined until the state is loaded. The master accepts no connections before that. */
   parts: Parts | undefined;
+  /** Installs a repaired archive at the next rebuild. */
+  install: (() => void) | undefined;
   /** The open connections of workers that came with a token of their own, and its hash. */
   readonly tokensOfSessions = new Map<WorkerConnection, string>();
   readonly #world: World;

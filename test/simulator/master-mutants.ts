@@ -197,4 +197,22 @@ export const masterMutants: readonly Mutant[] = [
     "false ?",
     25,
   ),
+  one(
+    "a master with a gap in its archive runs for election like any other",
+    "src/master/masters/leading/leadership.ts",
+    "    const gaps = this.#ports.gaps();\n",
+    "    const gaps = undefined;\n",
+  ),
+  one(
+    "a master keeps the gap in its archive",
+    "src/master/deciding/perform.ts",
+    "  master.repair.loaded();\n",
+    "",
+  ),
+  one(
+    "a master with a gap does not wait for one that is silent",
+    "src/master/storage/repair/archive-repair.ts",
+    "return peer !== undefined && !isMoreComplete(peer.missing, this.#missing);",
+    "return true;",
+  ),
 ];

@@ -23,6 +23,7 @@ import { masterBlobs } from "./data/master-blobs.ts";
 import { MasterCopies } from "./data/master-copies.ts";
 import type { MasterLife } from "./master-life.ts";
 import type { Parts } from "./master-parts.ts";
+import { checkElected, wireRepair } from "./master-repair.ts";
 import { MasterStore } from "./objects/master-store.ts";
 import { dialPeer } from "./peer-links.ts";
 import { bundle } from "./plans.ts";
@@ -46,6 +47,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     identity,
     look: (done) => lookNow(life, tail, done),
     headAt: () => tail.headAt,
+    gaps: () => parts.repair.gaps,
     live: () => peers.live(),
     leaderCutMs: () => peers.leaderCutMs(),
     // A machine runs one incarnation at a time, so no other process answers at its address.
@@ -94,6 +96,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     loop,
     tail,
     leadership,
+    repair: wireRepair(world, life, loop),
     peers,
     sessions,
     watch,
@@ -168,6 +171,7 @@ function createLoop(
     perform: (durable) => perform(world, life, parts(), durable),
     rebuild: (why) => {
       world.timeline.trace(`${process.name} builds its state again: ${why}`);
+      life.install?.();
       life.ground((anew) => {
         world.corruption?.rebuilt(life);
         loop.adopt(anew);
@@ -236,6 +240,7 @@ function createPeers(
       watermark: master.disk.archive.watermark,
       snapshot: master.disk.newest?.index ?? 0,
       doubts: parts().loop.doubts,
+      ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
     }),
     heard: (workers) => parts().loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => {
@@ -265,6 +270,7 @@ function createPeers(
 
 function perform(world: World, life: MasterLife, parts: Parts, durable: Durable): void {
   parts.loop.peek((state) => world.replicas.performed(life, state, durable));
+  if (durable.elected && world.damage?.victim !== life.master) checkElected(world, life, parts.loop);
   performDurable(parts, durable, (why) => life.master.halt(why));
   world.tokens.performed(life, durable.effects);
 }

@@ -80,6 +80,7 @@ const streams = [
   "sharing",
   "apps",
   "objects",
+  "repairs",
 ] as const;
 
 export class World {

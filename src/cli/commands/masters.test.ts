@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { MastersView, StatusView } from "../../protocol/views.ts";
+import type { MastersView } from "../../protocol/masters/master-views.ts";
+import type { StatusView } from "../../protocol/views.ts";
 import { counts, fakeCluster, problem } from "../fakes.fixture.ts";
 
 type Master = MastersView["items"][number];

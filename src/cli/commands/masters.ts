@@ -40,11 +40,13 @@ function masterTable(masters: readonly Master[], cli: Cli): string {
     const text = `${clockMs > 0 ? "+" : ""}${Math.round(clockMs)} ms`;
     return Math.abs(clockMs) > clockMsMax ? style.red(text) : text;
   };
+  const gapText = ({ gaps }: Master) =>
+    gaps ? style.yellow(gaps.repair === "running" ? " (repairing)" : " (archive gap)") : "";
   const since = (one: Master) => (one.since === null ? "" : ago(one.since, cli.io.now()));
   return table<Master>(
     [
       { title: "MASTER", cell: ({ id }) => id, shrinks: true },
-      { title: "STATE", cell: (one) => state(one.state, style) },
+      { title: "STATE", cell: (one) => state(one.state, style) + gapText(one) },
       { title: "ADDRESS", cell: ({ address }) => address, shrinks: true },
       { title: "TERM", cell: ({ term }) => n(term), align: "right" },
       { title: "ELECTED", cell: since },

@@ -75,3 +75,11 @@ test("workers without a session, draining ones, and those of drills do not count
     "Active workers: 0 of 1 (w1 is not connected, w2 is draining).",
   );
 });
+
+test("a master is awaited until its archive is repaired, unless that is impossible", () => {
+  const missing = [{ first: 5, last: 9 }];
+  const withRepair = (repair: "running" | "impossible") => () =>
+    sight([m1, { ...m2, gaps: { missing, repair } }]);
+  expect(watch(withRepair("running"))).toBe("Master m2 has not repaired its archive yet.");
+  expect(watch(withRepair("impossible"))).toBe(4);
+});

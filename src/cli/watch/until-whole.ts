@@ -5,7 +5,7 @@
 
 import type { Client, MastersView, WorkerView } from "../../client/index.ts";
 import { delay, linkAbortController } from "../../lib/abort.ts";
-import { awaitsRepair } from "../../protocol/archive-gaps.ts";
+import { awaitsRepair } from "../../protocol/masters/archive-gaps.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isDrillWorker } from "../../protocol/model/drills.ts";
 import { pastLimits } from "../../protocol/limits/past.ts";

@@ -28,6 +28,7 @@ import type { StoppedWriters } from "../masters/leading/stopped-writer.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
 import type { PastClient } from "../past/past-client.ts";
+import type { Archive } from "../storage/archive/archive.ts";
 import type { ArchiveFile } from "../storage/archive/sqlite/sqlite-archive.ts";
 import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
 import type { Downloads } from "../storage/checkpoints/downloads.ts";
@@ -65,7 +66,7 @@ export interface Master {
 
   // Storage
   readonly journal: Journal;
-  readonly archive: ArchiveFile;
+  readonly archive: Archive;
   /** These close the gaps in the archive. */
   readonly repair: ArchiveRepair;
   readonly repairFiles: RepairFiles;
@@ -155,7 +156,6 @@ export interface Master {
 export type Stores = Pick<
   Master,
   | "journal"
-  | "archive"
   | "archiveBytesMax"
   | "databaseBytesMax"
   | "history"
@@ -167,7 +167,7 @@ export type Stores = Pick<
   | "downloads"
   | "logStore"
   | "retentionClock"
->;
+> & { readonly archive: ArchiveFile };
 
 export interface MasterSettings {
   readonly strictQueues: boolean;

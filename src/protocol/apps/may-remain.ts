@@ -5,6 +5,6 @@ import { SkeinError } from "../errors.ts";
 /** `partial` says what the archive lacks. */
 export function mayRemain(job: string, partial: string): SkeinError {
   return new SkeinError("archive_gone", `Cannot confirm that ${job} was deleted. ${partial}`, {
-    hint: "Transfer leadership to a master with a complete archive (`skein master step-down`), then retry the delete.",
+    hint: "Retry the delete once `skein status` no longer reports the gap in the archive.",
   });
 }

@@ -1,15 +1,18 @@
-/** The deploys and outages of the soak of flows. None of them is a crash, so none may repeat a step. */
+/** The deploys, reboots and outages of the soak of flows. None of them is a crash, so none may repeat a step. */
+import { execFile } from "node:child_process";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
 import { away, type Fault } from "../../tools/bucket-proxy.ts";
 import type { Postgres } from "../../tools/postgres.ts";
+import { cli } from "../process-cluster.ts";
 import { hasEnded, until } from "../tools.ts";
 import { workers, type Target } from "./faults.ts";
 
 export interface FlowTarget extends Target {
   /** The module that the workers watch. */
   readonly app: string;
-  /** Absent on SQLite. */
+  /** Only on PostgreSQL. */
   readonly cloud: Cloud | undefined;
   /** The longest that a worker or a master may take to stop or to start. */
   readonly boundMs: number;
@@ -43,6 +46,20 @@ async function reloadApp({ app }: FlowTarget): Promise<string> {
   // The workers notice the change a moment later.
   await sleep(1_000);
   return "";
+}
+
+/** Each master returns on its own files after the journal was trimmed past them, and then the operator waits. */
+async function rebootMasters({ cluster, client, random, boundMs }: FlowTarget): Promise<string> {
+  const journal = async () => (await client.status({ strong: true })).journal;
+  const order = random.chance(0.5) ? cluster.masters : cluster.masters.toReversed();
+  for (const master of order) {
+    await master.stop();
+    const { index } = await journal();
+    await until(async () => (await journal()).trimmed > index, boundMs);
+    await master.restart();
+    await promisify(execFile)(process.execPath, [cli, "status", "--wait", "--data", cluster.dir]);
+  }
+  return order.map(({ id }) => id).join(", ");
 }
 
 async function stopDatabase({ random }: Target, { postgres }: Cloud, ms: number): Promise<string> {
@@ -84,7 +101,7 @@ async function allAtOnce(target: FlowTarget, cloud: Cloud): Promise<string> {
 
 export function orderlyFaults(cloud: Cloud | undefined): Record<string, Act> {
   const deploys = { "worker deployed": deployWorker, "app reloaded": reloadApp };
-  if (!cloud) return deploys;
+  if (!cloud) return { ...deploys, "rolling reboot": rebootMasters };
   return {
     ...deploys,
     "database outage": (target) => stopDatabase(target, cloud, cloud.outageMs()),

@@ -61,6 +61,15 @@ export class FlowLoad {
     return this.passed();
   }
 
+  /** Sends every id again. The leader finds those of retired jobs only in its archive. */
+  async repeatIds(): Promise<void> {
+    const repeat = async ([n, { jobId, retryId = jobId }]: [number, Told]) => {
+      const found = await this.#producers[0].enqueue(taskOf(n), n, { id: String(n) });
+      if (found.jobId !== retryId) this.wrong.push(`job ${n}: its id was forgotten`);
+    };
+    await Promise.all([...this.told].map(repeat));
+  }
+
   async #follow(n: number): Promise<void> {
     const [task, id] = [taskOf(n), String(n)];
     const [one, other] = this.#producers;

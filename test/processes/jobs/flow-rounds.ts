@@ -8,6 +8,7 @@ import { builtApp } from "../../../bench/built-app.ts";
 import { readNotes } from "../../../bench/task-notes.ts";
 import { Random } from "../../simulator/random.ts";
 import { bucketProxy } from "../../tools/bucket-proxy.ts";
+import { EtcdCluster } from "../../tools/etcd.ts";
 import { Postgres } from "../../tools/postgres.ts";
 import { bucketKeys, Seaweed } from "../../tools/seaweed.ts";
 import { ProcessCluster, until } from "../process-cluster.ts";
@@ -20,8 +21,9 @@ export interface SoakOptions {
   readonly faults: number;
   /** The faults that take turns. The default is all of them. */
   readonly kinds?: string[];
-  /** The longest outage. With 0, there is none, and the journal is in SQLite. */
+  /** The longest outage. With 0, there is none, and the journal is in SQLite or etcd. */
   readonly outageMs: number;
+  readonly etcd?: boolean;
   /** Also kills workers and shared slots. */
   readonly crashes: boolean;
   /** Jobs per second. */
@@ -37,18 +39,22 @@ const judgedFaults = 30;
 export async function soakFlows(options: SoakOptions): Promise<string[]> {
   const { outageMs: longestMs, rate, seed } = options;
   await using postgres = longestMs > 0 ? await Postgres.start() : undefined;
+  await using etcd = options.etcd ? await EtcdCluster.start() : undefined;
   await using seaweed = postgres && (await Seaweed.start());
   using bucket = seaweed && (await bucketProxy(seaweed.port));
   const store = seaweed && bucket && { SKEIN_STORE: seaweed.storeUrl(bucket), ...bucketKeys };
   const app = builtApp(new URL("./flow-tasks.ts", import.meta.url));
+  // A rebooting master stays away for two snapshots.
+  const batches = postgres ? "2000" : "200";
   await using cluster = await ProcessCluster.start({
     masters: 3,
     workers: workers.length,
     machines: true,
     cpus: 2,
     ...(postgres && { journal: postgres.journalUrl() }),
+    ...(etcd && { journal: etcd.url("/soak") }),
     workerArgs: ["--app", app, "--watch"],
-    env: (dir) => ({ TEST_NOTES: join(dir, "notes"), SKEIN_SNAPSHOT_BATCHES: "2000", ...store }),
+    env: (dir) => ({ TEST_NOTES: join(dir, "notes"), SKEIN_SNAPSHOT_BATCHES: batches, ...store }),
   });
   await using skein = await cluster.connect();
   const { client } = skein;
@@ -70,6 +76,7 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
     load.wrong.push(String(error), cluster.stderr.slice(-2_000)),
   );
   await load.stop();
+  if (!postgres && load.wrong.length === 0) await askEveryMaster(target, load);
   if (load.wrong.length > 0) return [...load.wrong, ...cluster.errors];
   await until(async () => {
     const { waiting } = await client.hook("refund");
@@ -103,6 +110,19 @@ async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions):
     await cluster.workersActive(workers.length);
     const what = details ? `${name} (${details})` : name;
     options.print(`${n} of ${options.faults}: ${what}, ${load.told.size} jobs have ended`);
+  }
+}
+
+/** Each master leads in turn, and must know every id. */
+async function askEveryMaster({ cluster, client }: FlowTarget, load: FlowLoad): Promise<void> {
+  for (const master of cluster.masters) {
+    await until(async () => {
+      if ((await cluster.leader()) === master) return true;
+      // A standby needs a moment to connect to a new leader.
+      await client.stepDown({ to: master.id }).catch(() => {});
+      return false;
+    });
+    await load.repeatIds();
   }
 }
 

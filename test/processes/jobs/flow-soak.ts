@@ -1,6 +1,7 @@
 /**
- * `npm run soak:apps -- [--faults 50] [--outage 120] [--crashes] [--rate 10] [--seed 1]` enqueues named jobs and flows
- * during deploys, leader kills, and outages of PostgreSQL and the bucket. With `--outage 0` it runs on SQLite.
+ * `npm run soak:apps -- [--faults 50] [--outage 120] [--etcd] [--crashes] [--rate 10] [--seed 1]` enqueues named jobs and flows
+ * during deploys, leader kills, and outages of PostgreSQL and the bucket. With `--outage 0` it runs on SQLite, and
+ * with `--etcd` on etcd. Both have rolling reboots of the masters instead of outages.
  * `--crashes` also kills workers and shared slots. It fails if a job or an effect is lost or doubled.
  */
 import { parseArgs } from "node:util";
@@ -11,6 +12,7 @@ const printedMax = 100;
 const options = {
   faults: { type: "string", default: "50" },
   outage: { type: "string", default: "120" },
+  etcd: { type: "boolean", default: false },
   crashes: { type: "boolean", default: false },
   rate: { type: "string", default: "10" },
   seed: { type: "string", default: "1" },
@@ -19,7 +21,7 @@ const { values } = parseArgs({ options });
 const [faults, rate, outageMs] = [
   Number(values.faults),
   Number(values.rate),
-  Number(values.outage) * 1_000,
+  values.etcd ? 0 : Number(values.outage) * 1_000,
 ];
 if (!(Number.isInteger(faults) && faults >= 1 && rate >= 1 && rate <= 500 && outageMs >= 0)) {
   throw new Error(

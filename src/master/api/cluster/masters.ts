@@ -2,7 +2,7 @@
 
 import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import type { MasterView } from "../../../protocol/views.ts";
+import type { MasterView } from "../../../protocol/masters/master-views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";

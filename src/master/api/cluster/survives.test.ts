@@ -13,6 +13,13 @@ function words(engine: string, standbys: number, members?: number, survivesStopp
   } as unknown as Master);
 }
 
+test("a standby whose archive awaits a repair is not counted", () => {
+  const live = [{ id: "m2" }, { id: "m3", gaps: { repair: "running" } }];
+  const [journal, leadership] = [{ engine: "sqlite" }, { survivesStopped: () => true }];
+  const master = { journal, loop: { leads: true }, peers: { live: () => live }, leadership };
+  expect(survives(master as unknown as Master)).toMatch(/^Can lose 1 of 2 masters/);
+});
+
 test("a journal in memory is lost at a reboot, and that is said", () => {
   const journal = { engine: "sqlite", inMemory: "tmpfs" };
   const master = { journal, loop: { leads: true }, peers: { live: () => [] }, leadership: {} };

@@ -1,7 +1,7 @@
 // Describes which failures the cluster can survive, given its journal engine, its live masters and the
 // copies of its blobs.
 
-import { awaitsRepair } from "../../../protocol/archive-gaps.ts";
+import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
 import { plural } from "../../../protocol/text.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";

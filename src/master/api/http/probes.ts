@@ -12,7 +12,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { may } from "../../../protocol/access/may.ts";
-import { awaitsRepair } from "../../../protocol/archive-gaps.ts";
+import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { bearerOf, isAmong } from "../../access/bearer.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";

@@ -14,7 +14,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import { present } from "../../../core/invariants.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { awaitsRepair } from "../../../protocol/archive-gaps.ts";
+import { awaitsRepair } from "../../../protocol/masters/archive-gaps.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {

@@ -20,7 +20,7 @@ export async function wholeRecords(
       "archive_gone",
       `The leader's archive is missing some of this task's steps.${why}`,
       {
-        hint: "Hand over to a master with a complete archive with `skein master step-down`, or cancel the job.",
+        hint: "`skein status` says whether the archive can be repaired. If not, cancel the job.",
       },
     );
   }

@@ -47,7 +47,7 @@ async function afterEnd(
   if (!mayLack && !(await mayHaveLivedInGap(master, row))) return "late";
   const message = `Job ${row.id} has finished, and may have received this event: the archive is missing batches ${rangesText(archive.lacks)}.`;
   const hint =
-    "Hand over to a master with a complete archive, then resend the event: `skein master step-down`.";
+    "Do not assume that it was lost. Resend it once `skein status` no longer reports the gap.";
   throw new SkeinError("archive_gone", message, { hint });
 }
 

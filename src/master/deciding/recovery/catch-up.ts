@@ -4,7 +4,7 @@
 // - A file gets its final name only when it is complete, verified and fsynced, so a crash changes nothing.
 // - A snapshot is verified by loading it, and an archive by opening it. The history drops torn records when
 //   it opens.
-// - Only missing files are copied. An existing archive stays until it is repaired in the background (A10).
+// - Only missing files are copied. An existing archive stays until it is repaired in the background (A11).
 
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";

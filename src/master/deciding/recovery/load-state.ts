@@ -50,7 +50,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
     });
   }
   const from = state.index;
-  // The journal no longer has these batches. The archive records the gap, and a repair closes it (A10).
+  // The journal no longer has these batches. The archive records the gap, and a repair closes it (A11).
   if (archive.added < from) {
     const [first, last] = [archive.added + 1, from];
     log.warn("the archive is missing data from before the snapshot", { first, last });

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { appWorker, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { Cluster } from "../../../core/cluster.fixture.ts";
-import { ofIds } from "./of-ids.ts";
+import { ofGaps, ofIds } from "./of-gaps.ts";
 
 test("a leader whose archive has a gap says for an hour that ids may be accepted again", () => {
   const cluster = new Cluster();
@@ -16,4 +16,21 @@ test("a leader whose archive has a gap says for an hour that ids may be accepted
     { troubles: [{ name: "IdsForgotten", about: "m1" }] },
   ]);
   expect(ofIds(state, gap, 2 * 3_600_000)).toEqual([]);
+});
+
+test("a repair of a standby is a warning, and every other gap is bad", () => {
+  const missing = [{ first: 5, last: 9 }];
+  const masters = [
+    { id: "m1", gaps: { missing, repair: "pending" } },
+    { id: "m2", gaps: { missing, repair: "running" } },
+    { id: "m3", gaps: { missing, repair: "pending", error: "The disk is full." } },
+    { id: "m4", gaps: { missing, repair: "impossible" } },
+    { id: "m5" },
+  ] as const;
+  expect(ofGaps(masters, "m1").map(({ level, text }) => `${level}: ${text}`)).toEqual([
+    expect.stringMatching(/^bad: Master m1's archive is missing batches 5 to 9. Ids, steps/),
+    expect.stringMatching(/^warn: Master m2.*not a spare.*in progress/),
+    expect.stringMatching(/^bad: Master m3.*failed: The disk is full\.$/),
+    expect.stringMatching(/^bad: Master m4.*no master can supply them/),
+  ]);
 });

@@ -1,8 +1,8 @@
-// Finds the masters whose archives have gaps (A10). A leader with a gap has lost ids that callers gave (I2). Its gap
+// Finds the masters whose archives have gaps (A11). A leader with a gap has lost ids that callers gave (I2). Its gap
 // may never close, so that trouble lasts for the leader's first hour. `skein status` keeps reporting the gap.
 
 import type { State } from "../../../core/state.ts";
-import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
+import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import type { IndexRange } from "../../storage/archive/archive.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";

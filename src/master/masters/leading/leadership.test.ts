@@ -4,7 +4,7 @@ import type { Leader, State } from "../../../core/state.ts";
 import { createState } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
-import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
+import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { Leadership } from "./leadership.ts";
 import type { Standby } from "../peers/peers.ts";
@@ -338,6 +338,18 @@ describe("a leader that steps down", () => {
     expect(resignedTo).toBe("m4");
   });
 
+  test("prefers a complete archive, and never asks a standby that awaits a repair", () => {
+    const missing = [{ first: 1, last: 2 }];
+    led();
+    leads = true;
+    standbys = [{ ...standby("m1", 9), gaps: { missing, repair: "running" } }];
+    leadership.stepDown("m1", () => {});
+    expect(resignedTo).toBe(undefined);
+    standbys = [{ ...standby("m1", 9), gaps: { missing, repair: "impossible" } }, standby("m3", 5)];
+    leadership.stepDown(null, () => {});
+    expect(resignedTo).toBe("m3");
+  });
+
   test("stays when nobody stands by, and says so", () => {
     led();
     leads = true;
@@ -349,5 +361,33 @@ describe("a leader that steps down", () => {
       code: "conflict",
       message: expect.stringContaining("m9 is not a standby"),
     });
+  });
+});
+
+describe("a master whose archive has a gap (A11)", () => {
+  const missing = [{ first: 5, last: 9 }];
+
+  test("does not stand during a repair", () => {
+    gaps = { missing, repair: "running" };
+    led();
+    clock.pass(10 * limits.catchUpMs);
+    expect(isCandidate).toBe(false);
+  });
+
+  test("waits for a master that may have the batches, but not forever", () => {
+    gaps = { missing, repair: "pending" };
+    led();
+    follow({ kind: "resigned", from: "m1", to: "m2" });
+    clock.pass(limits.catchUpMs);
+    expect(isCandidate).toBe(false);
+    clock.pass(2 * limits.standAfterMs);
+    expect(isCandidate).toBe(true);
+  });
+
+  test("stands as usual if no master has them", () => {
+    gaps = { missing, repair: "impossible" };
+    led();
+    follow({ kind: "resigned", from: "m1", to: "m2" });
+    expect(isCandidate).toBe(true);
   });
 });

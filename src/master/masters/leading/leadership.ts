@@ -17,7 +17,7 @@
 // - A master that doubts the leader's digest may be right or wrong. It stands only because of silence, and
 //   later than any master without doubts.
 // - A master whose archive has a gap does not stand during a repair. While a repair may still be possible, it
-//   stands only after a long silence, in which a master with a complete archive can return (A10).
+//   stands only after a long silence, in which a master with a complete archive can return (A11).
 // - No name, process id, boot id, host or address proves that another process is alive. The process must
 //   answer, or append something that it could not have known before this process started.
 
@@ -27,7 +27,7 @@ import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { Leader, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import { awaitsRepair, type ArchiveGaps } from "../../../protocol/archive-gaps.ts";
+import { awaitsRepair, type ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Standby } from "../peers/peers.ts";

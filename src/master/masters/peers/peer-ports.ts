@@ -2,7 +2,7 @@
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
+import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { peerProtocol } from "../../../protocol/peer-messages.ts";
 import type {

@@ -1,4 +1,4 @@
-// Decides how a master closes the gaps in its archive (A10). Ids and steps depend on the archive, so a master with
+// Decides how a master closes the gaps in its archive (A11). Ids and steps depend on the archive, so a master with
 // a gap leads only if it cannot be repaired. The simulator runs this same code.
 //
 // Owns: what the other masters have reported about their archives, the current attempt, and the backoff.
@@ -15,7 +15,7 @@
 
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import type { ArchiveGaps } from "../../../protocol/archive-gaps.ts";
+import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { IndexRange } from "../archive/archive.ts";

@@ -65,6 +65,7 @@ export async function replayGaps(
   if (journal.engine === "postgres") return undefined;
   const download = await PeerDownload.open(options.work);
   const end = archive.added;
+  await history.flush();
   const { starts, pieces } = await listSources(peers, download, options);
   for (const gap of archive.lacks) {
     const start = starts.findLast(({ index }) => index < gap.first);

@@ -1,4 +1,4 @@
-// What a master reports about the batches that its archive is missing (A10).
+// What a master reports about the batches that its archive is missing (A11).
 
 export interface ArchiveGaps {
   /** The ranges of missing batches, in order. */

@@ -1,0 +1,133 @@
+// Masters that a trim has overtaken, and those that an earlier release left with gaps, repair their archives.
+import { execFile } from "node:child_process";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { createClient, type Client } from "skein/client";
+import { expect, test } from "vitest";
+import { installRelease } from "../released/releases.ts";
+import { isRelease } from "../tools/run-mode.ts";
+import type { MasterProcess } from "./master-process.ts";
+import { cli, ProcessCluster, until } from "./process-cluster.ts";
+
+const env = () => ({ SKEIN_SNAPSHOT_BATCHES: "20" });
+
+/** Submits jobs that no worker runs, and remembers them. */
+class Jobs {
+  readonly ids: string[] = [];
+  readonly #cluster: ProcessCluster;
+
+  constructor(cluster: ProcessCluster) {
+    this.#cluster = cluster;
+  }
+
+  clientOf({ url }: MasterProcess): Client {
+    return createClient({ masters: [url], token: this.#cluster.token });
+  }
+
+  /** Returns when the journal no longer has the batches that an absent master needs. */
+  async pastTrim(): Promise<void> {
+    const leader = await this.#cluster.leader();
+    const client = this.clientOf(leader);
+    const { index } = (await client.status()).journal;
+    const spec = { task: "t", code: { kind: "command", argv: ["true"] } };
+    const authorization = `Bearer ${this.#cluster.token}`;
+    await until(async () => {
+      const response = await fetch(`${leader.url}/v1/jobs`, {
+        method: "POST",
+        headers: { authorization, "content-type": "application/x-ndjson" },
+        body: `${JSON.stringify({ spec })}\n"input"\n`,
+      });
+      const { id } = (await response.json()) as { id: string };
+      await client.cancelJob(id);
+      this.ids.push(id);
+      return (await client.status()).journal.trimmed > index + 5;
+    });
+  }
+
+  async gapsOf(master: MasterProcess) {
+    return (await master.status())?.archive.gaps;
+  }
+
+  /** A list comes from the archive, even while its jobs are still in memory. */
+  async expectAllOn(master: MasterProcess): Promise<void> {
+    await until(async () => (await this.gapsOf(master)) === null);
+    const listed = async () => {
+      const page = await this.clientOf(master).jobs({ filter: "state:cancelled", limit: 1_000 });
+      return page.items.map(({ id }) => id).toSorted();
+    };
+    await expect.poll(listed, { timeout: 20_000 }).toEqual(this.ids.toSorted());
+  }
+}
+
+async function skein({ dir }: ProcessCluster, ...args: string[]) {
+  const run = promisify(execFile)(process.execPath, [cli, ...args, "--data", dir]);
+  return run.catch((failed: { stdout: string; stderr: string }) => failed);
+}
+
+test("a standby that a trim overtakes, stopped or running, gets every job again", async () => {
+  await using cluster = await ProcessCluster.start({ masters: 3, workers: 0, env });
+  const jobs = new Jobs(cluster);
+  const [stopped, paused] = await cluster.standbys();
+  if (!stopped || !paused) throw new Error("there are two standbys");
+  await stopped.stop();
+  await jobs.pastTrim();
+  await stopped.restart();
+  await jobs.expectAllOn(stopped);
+  paused.pause();
+  await jobs.pastTrim();
+  paused.resume();
+  await jobs.expectAllOn(paused);
+  expect(cluster.errors).toEqual([]);
+});
+
+test("a master that lost its archive rebuilds it from its history, or else reports the gap", async () => {
+  await using cluster = await ProcessCluster.start({ workers: 0, env });
+  const [jobs, master] = [new Jobs(cluster), await cluster.leader()];
+  const restartWithout = async (...names: string[]) => {
+    await master.stop();
+    for (const name of names) rmSync(join(master.own, name), { recursive: true });
+    await cluster.startMaster();
+  };
+  await jobs.pastTrim();
+  await restartWithout("archive.db");
+  await jobs.expectAllOn(master);
+  await restartWithout("archive.db", "history");
+  await jobs.pastTrim();
+  const [status, doctor, backup] = await Promise.all([
+    skein(cluster, "status"),
+    skein(cluster, "doctor"),
+    skein(cluster, "backup", join(cluster.dir, "backup")),
+  ]);
+  for (const said of [status.stdout, doctor.stdout, backup.stderr]) {
+    expect(said.replaceAll(/\s+/g, " ")).toMatch(/archive is missing batches 1 to \d+/);
+  }
+});
+
+test.skipIf(!isRelease)(
+  "masters that 0.7.0 left with different gaps repair each other during the upgrade (release only)",
+  async () => {
+    using old = installRelease("0.7.0");
+    let current = old.cli;
+    await using cluster = await ProcessCluster.start({
+      masters: 3,
+      workers: 0,
+      env,
+      cli: () => current,
+    });
+    const jobs = new Jobs(cluster);
+    for (const master of cluster.masters) {
+      await master.stop();
+      await jobs.pastTrim();
+      await master.restart();
+      expect((await master.status())?.verdict).toContain("The archive lacks batches");
+    }
+    current = cli;
+    // The first has only masters of 0.7.0 to ask, and none of them has a complete archive.
+    for (const master of cluster.masters) {
+      await master.stop();
+      await master.restart();
+      await jobs.expectAllOn(master);
+    }
+  },
+);
