@@ -4,6 +4,7 @@ import { z } from "zod";
 import { measuredSchema } from "./compute/slot-samples.ts";
 import { eventKinds, eventLevels } from "./event.ts";
 import { devicesSchema } from "./fields.ts";
+import { archiveGapsSchema } from "./masters/master-views.ts";
 import { attemptStates, jobStates, shownTaskStates } from "./model.ts";
 import { workerStates } from "./model/workers.ts";
 import { serviceStates } from "./services/service-views.ts";
@@ -331,41 +332,6 @@ export const bulkSchema = z.object({
 });
 export type BulkView = z.infer<typeof bulkSchema>;
 
-export const masterSchema = z.object({
-  id: z.string(),
-  /** Only the leader knows the state of the standbys. A standby reports the others as "unknown". */
-  state: z.enum(["leading", "standing by", "away", "unknown"]),
-  incarnation: z.string(),
-  address: z.string(),
-  version: z.string().nullable(),
-  /** The release of its time zone data, such as "2025c". Schedules use the leader's. */
-  tzdata: z.string().optional(),
-  /** The term that the master leads in or has last applied. */
-  term: z.int().nullable(),
-  /** The last batch that the master applied. `lag` is the number of batches it is behind the leader. */
-  applied: z.int().nullable(),
-  lag: z.int().nullable(),
-  /** The index up to which the master's archive is on disk. */
-  watermark: z.int().nullable(),
-  /** The index of the master's newest verified snapshot, or 0. */
-  snapshot: z.int().nullable(),
-  /** The master's wall clock minus that of the responding master. */
-  clockMs: z.number().nullable(),
-  /** The time of the master's election. */
-  since: z.string().nullable(),
-});
-export type MasterView = z.infer<typeof masterSchema>;
-
-export const mastersSchema = z.object({
-  items: z.array(masterSchema),
-  term: z.int(),
-  /** A description of the failures that the cluster can survive. */
-  survives: z.string(),
-  /** Present if the set of masters can change. A client then drops the addresses that are no longer listed. */
-  disposable: z.boolean().optional(),
-});
-export type MastersView = z.infer<typeof mastersSchema>;
-
 export const statusSchema = z.object({
   verdict: z.string(),
   journal: z.object({
@@ -417,6 +383,8 @@ export const statusSchema = z.object({
     since: z.string().optional(),
     /** True if `bytesMax` makes the archive cover less time than `archiveMs`. */
     cutBySize: z.boolean().optional(),
+    /** Null if the archive is complete. Masters up to 0.7.0 omit it. */
+    gaps: archiveGapsSchema.nullable().optional(),
   }),
   /** The earliest time that this master can rebuild, and the disk space used by its history. */
   history: z

@@ -10,7 +10,8 @@ import type { TaskCounts } from "../../../protocol/model.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
 import { lasting, plural } from "../../../protocol/text.ts";
-import type { MasterView, StatusView } from "../../../protocol/views.ts";
+import type { MasterView } from "../../../protocol/masters/master-views.ts";
+import type { StatusView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -58,7 +59,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     masters: othersOf(master, state),
     survives: survives(master),
     ...counts,
-    archive: archiveView(master),
+    archive: { ...archiveView(master), gaps: master.repair.gaps ?? null },
     ...historyView(master.history),
     ...storeStatus(master),
   };

@@ -1,10 +1,10 @@
 // Bootstraps a new master (A6). If the journal begins after its newest snapshot, it copies the snapshot,
 // archive and history from another master before opening any of them. It logs whatever it cannot get.
 //
-// - A file gets its final name only when it is complete, verified and fsynced, so a crash changes nothing.
+// - A file gets its final name only when it is complete and verified. Snapshot and archive are installed together.
 // - A snapshot is verified by loading it, and an archive by opening it. The history drops torn records when
 //   it opens.
-// - Only missing files are copied. An existing archive or history stays, and reports its own gaps.
+// - Only missing files are copied. An existing archive stays until it is repaired in the background (A11).
 
 import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
@@ -15,12 +15,11 @@ import { renameDurably } from "../../../lib/files/whole-file.ts";
 import type { Journal } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { openArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
+import { inspectArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../../storage/history/history-folder.ts";
-import { isKeptName } from "../../storage/history/kept-snapshots.ts";
-import { openFromPeer, peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
-import { PeerDownload } from "./peer-download.ts";
-import type { HistoryFile } from "./peer-files.ts";
+import { install } from "../../storage/install.ts";
+import {  peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
+import { historyOf, PeerDownload } from "./peer-download.ts";
 import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import { latestUsableFile, readSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
 
@@ -34,6 +33,9 @@ export interface CatchUpOptions extends PeerAccess {
   /** How long to keep trying. */
   readonly tryMs?: number | undefined;
 }
+
+/** What a download of one file needs. */
+type FetchOptions = Pick<CatchUpOptions, "journal" | "token" | "dialer"> & Pick<PeerGet, "signal">;
 
 export interface CaughtUp {
   /** Whether anything had to be copied. */
@@ -59,10 +61,19 @@ export async function catchUp(options: CatchUpOptions): Promise<CaughtUp> {
     const took = async (what: string, copy: (address: string) => Promise<void>) => {
       if (!(await fromAny(options, what, copy))) lacks.push(what);
     };
-    await took("the state", (address) => takeSnapshot(options, download, address, trimmed));
-    if (existsSync(archiveFile(dir))) {
-      log.info("keeping the existing archive, which will report its gaps", { dir });
-    } else await took("the archive", (address) => takeArchive(options, download, address));
+    const files: Record<string, string> = {};
+    await took("the state", async (address) => {
+      const { file, index } = await fetchSnapshot(options, download, address, trimmed);
+      files[`snapshots/${snapshotName(index)}`] = file;
+    });
+    if (existsSync(join(dir, "archive.db"))) {
+      log.info("keeping the existing archive until it is repaired", { dir });
+    } else {
+      await took("the archive", async (address) => {
+        files["archive.db"] = await fetchArchive(options, download, address);
+      });
+    }
+    await install(dir, files);
     await took("the history", (address) => takeHistory(options, download, address));
   } finally {
     await download.close();
@@ -123,12 +134,24 @@ async function fromAny(
 // ── snapshot ─────────────────────────────────────────────────────────────────────────────
 
 async function takeSnapshot(
-  { dir, journal, token, dialer }: CatchUpOptions,
+  options: CatchUpOptions,
   download: PeerDownload,
   address: string,
   trimmed: number,
 ): Promise<void> {
-  const file = await download.get(address, peerFilePaths.snapshot, { token, dialer, resume: true });
+  const { file, index } = await fetchSnapshot(options, download, address, trimmed);
+  await keep(file, join(options.dir, "snapshots"), snapshotName(index));
+}
+
+/** Downloads and verifies a snapshot from which the journal continues. */
+export async function fetchSnapshot(
+  { journal, token, dialer, signal }: FetchOptions,
+  download: PeerDownload,
+  address: string,
+  trimmed: number,
+): Promise<{ file: string; index: number }> {
+  const get = { token, dialer, signal, resume: true };
+  const file = await download.get(address, peerFilePaths.snapshot, get);
   const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
     await download.discard(file); // otherwise the next try would resume it
     throw error;
@@ -142,29 +165,20 @@ async function takeSnapshot(
     );
   }
   decodeSnapshot(snapshot); // throws if it is damaged
-  await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));
+  return { file, index: snapshot.index };
 }
 
 // ── archive ──────────────────────────────────────────────────────────────────────────────
 
-function archiveFile(dir: string): string {
-  return join(dir, "archive.db");
-}
-
-/** The other master copies its whole archive before it sends the first byte. */
-const archiveBeginMs = 10 * 60_000;
-
-async function takeArchive(
-  { dir, journal, token, dialer }: CatchUpOptions,
+/** Downloads and verifies an archive, and returns its path. */
+export async function fetchArchive(
+  { journal, token, dialer, signal }: FetchOptions,
   download: PeerDownload,
   address: string,
-): Promise<void> {
-  const get = { token, dialer, resume: false, beginMs: archiveBeginMs };
-  const path = await download.get(address, peerFilePaths.archive, get);
-  // Opening verifies that the file is an intact archive of this journal.
-  const archive = await openArchive({ path, journalId: journal.journalId });
-  await archive[Symbol.asyncDispose]();
-  await keep(path, dir, "archive.db");
+): Promise<string> {
+  const path = await download.get(address, peerFilePaths.archive, { token, dialer, signal });
+  await inspectArchive({ path, journalId: journal.journalId });
+  return path;
 }
 
 // ── history ──────────────────────────────────────────────────────────────────────────────
@@ -186,34 +200,6 @@ async function takeHistory(
     const file = await download.get(address, path, { token, dialer, resume: true });
     await keep(file, folder, name);
   }
-}
-
-interface HistoryList {
-  readonly files: readonly HistoryFile[];
-  readonly snapshots: readonly string[];
-}
-
-async function historyOf(address: string, access: PeerAccess): Promise<HistoryList> {
-  const body = await openFromPeer(address, peerFilePaths.history, access);
-  const pieces: Uint8Array[] = [];
-  for await (const piece of body) pieces.push(piece as Uint8Array); // a stream without an encoding
-  const list = JSON.parse(Buffer.concat(pieces).toString()) as Record<string, unknown>;
-  const { files, snapshots } = list;
-  if (!Array.isArray(files) || !files.every(isHistoryFile)) {
-    throw new Error("its list of history files cannot be read");
-  }
-  // An earlier version lists no snapshots, and a later one may list kinds that this one cannot read.
-  return {
-    files,
-    snapshots: Array.isArray(snapshots) ? snapshots.map(String).filter(isKeptName) : [],
-  };
-}
-
-/** The names become local file names, so only segment names are accepted. */
-function isHistoryFile(file: unknown): file is HistoryFile {
-  if (typeof file !== "object" || file === null || !("name" in file)) return false;
-  const { name, first, last } = file as Partial<HistoryFile>;
-  return /^[\d-]+\.(gz|plain)$/.test(String(name)) && Number(first) <= Number(last);
 }
 
 /** Gives a verified file its final name. */

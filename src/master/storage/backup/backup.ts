@@ -13,10 +13,13 @@ import type { State } from "../../../core/state.ts";
 import { delay } from "../../../lib/abort.ts";
 import { version } from "../../../lib/version.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
+import type { IndexRange } from "../archive/archive.ts";
 import { inspectArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { historyOf, lookAtMasters, PeerDownload } from "../../deciding/recovery/peer-download.ts";
 import type { HistoryFile } from "../../deciding/recovery/peer-files.ts";
 import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
+import { surveyArchives } from "../repair/peer-archives.ts";
+import { batchesIn } from "../repair/ranges.ts";
 import { readSnapshot } from "../snapshots/snapshots.ts";
 import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
@@ -47,6 +50,8 @@ export interface BackupEnd {
   readonly missing?: number;
   /** The number of blobs of ended jobs that did not fit. Absent if there are none. */
   readonly leftOut?: number;
+  /** The batches that the archive is missing. Absent if it is complete. */
+  readonly archiveGaps?: readonly IndexRange[];
 }
 
 export interface BackedUp extends BackupEnd {
@@ -66,7 +71,7 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   const work = `${options.file}.parts`;
   const failures: SkeinError[] = [];
   try {
-    for (const source of options.addresses) {
+    for (const source of await mostCompleteFirst(options)) {
       const download = await PeerDownload.open(work);
       try {
         return await collect({ ...options, source, download }, work);
@@ -83,6 +88,14 @@ export async function backUp(options: BackupOptions): Promise<BackedUp> {
   if (failures.length === 1 && first) throw first;
   const message = `No master could supply its files: ${failures.map(({ message }) => message).join("; ")}`;
   throw new SkeinError("unreachable", message, { hint: lookAtMasters });
+}
+
+async function mostCompleteFirst(options: BackupOptions): Promise<readonly string[]> {
+  const { addresses } = options;
+  if (addresses.length < 2) return addresses;
+  const peers = await surveyArchives(addresses, options);
+  const missing = new Map(peers.map((peer) => [peer.address, batchesIn(peer.missing)]));
+  return addresses.toSorted((a, b) => (missing.get(a) ?? 0) - (missing.get(b) ?? 0));
 }
 
 /** The errors after which another master is tried. */
@@ -106,7 +119,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
   onStep("archive");
   const path = await fetchFile(options, peerFilePaths.archive);
   if (!path) throw new SkeinError("unreachable", `${options.source} has no archive.`);
-  const { added } = await inspectArchive({ path, journalId });
+  const { added, lacks: archiveGaps } = await inspectArchive({ path, journalId });
   files.set("archive.db", path);
   onStep("history");
   const from = snapshot ? (await readSnapshot(snapshot)).index : 1;
@@ -129,6 +142,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
     lacks: [...missing, ...leftOut].slice(0, lacksMax),
     ...(missing.length > 0 && { missing: missing.length }),
     ...(leftOut.length > 0 && { leftOut: leftOut.length }),
+    ...(archiveGaps.length > 0 && { archiveGaps }),
   };
   const gaps = gapsOf(state, (hash) => files.has(`payloads/${hash}`));
   // The file that is there may have the last copy of what this backup lacks.
