@@ -28,7 +28,9 @@ function archiveWith(dir: string, jobs: number) {
 
 async function afterRestart(dir: string): Promise<string> {
   await recoverInstall(dir);
-  const files = readdirSync(dir, { recursive: true }).filter((name) => !/-(wal|shm)$/.test(String(name)));
+  const files = readdirSync(dir, { recursive: true }).filter(
+    (name) => !/-(wal|shm)$/.test(String(name)),
+  );
   const connection = connect(dir);
   const jobs = single(connection.db, "SELECT count(*) FROM job_rows");
   const verdict = single(connection.db, "PRAGMA integrity_check");

@@ -18,7 +18,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { inspectArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../../storage/history/history-folder.ts";
 import { install } from "../../storage/install.ts";
-import {  peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
+import { peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
 import { historyOf, PeerDownload } from "./peer-download.ts";
 import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
 import { latestUsableFile, readSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
