@@ -33,8 +33,8 @@ interface Part {
   readonly file: string;
 }
 
-/** The other master copies its entire archive before it sends the first byte. */
-const archiveBeginMs = 10 * 60_000;
+/** The other master serves earlier requests, then copies and checks its entire archive, before it sends a byte. */
+const archiveBeginMs = 30 * 60_000;
 
 export class PeerDownload {
   readonly #dir: string;
