@@ -28,12 +28,13 @@ function archiveWith(dir: string, jobs: number) {
 
 async function afterRestart(dir: string): Promise<string> {
   await recoverInstall(dir);
-  const files = readdirSync(dir, { recursive: true }).filter((name) => !/-(wal|shm)$/.test(String(name)));
+  const names = readdirSync(dir, { recursive: true, encoding: "utf8" });
+  const files = names.filter((name) => !/-(wal|shm)$/.test(name));
   const connection = connect(dir);
   const jobs = single(connection.db, "SELECT count(*) FROM job_rows");
   const verdict = single(connection.db, "PRAGMA integrity_check");
   closeArchiveConnection(connection);
-  return `${String(jobs)} jobs, ${String(verdict)}: ${files.toSorted().join(" ")}`;
+  return `${String(jobs)} jobs, ${String(verdict)}: ${files.sort().join(" ")}`;
 }
 
 test("a master that is killed at any point of an install has all its old files or all the new ones", async () => {

@@ -39,7 +39,8 @@ async function endJob(): Promise<void> {
 }
 
 const status = () => call<StatusView>("/v1/status");
-const archivedJobs = async () => (await call<{ items: unknown[] }>("/v1/jobs?limit=1000")).items.length;
+const archivedJobs = async () =>
+  (await call<{ items: unknown[] }>("/v1/jobs?limit=1000")).items.length;
 
 async function backUpTo(name: string): Promise<string> {
   const { url, token } = master;

@@ -25,7 +25,7 @@ const zeros = Buffer.alloc(pageBytes);
 
 type Range = readonly [from: number, to: number];
 
-/** Clears `count` pages from the page `last` down. Returns the next page to clear, which is 0 after the first. */
+/** Clears `count` pages up to the page `last`. Returns the next page to clear, which is 0 after the first. */
 export function clearPages(fd: number, last: number, count: number): number {
   const head = readPage(fd, 1);
   const hasMap = head.readUInt32BE(52) > 0;
@@ -37,8 +37,8 @@ export function clearPages(fd: number, last: number, count: number): number {
   const page = Buffer.alloc(pageBytes);
   let map = { number: 0, bytes: head };
   let hasWritten = false;
-  // Page 1 holds the schema, and page 2 is the first of the map.
-  for (let number = top; number > Math.max(2, top - count); number--) {
+  // Page 1 holds the schema, and page 2 is the first of the map. Reading upward lets the system read ahead.
+  for (let number = Math.max(2, top - count) + 1; number <= top; number++) {
     const place = (number - 2) % pagesPerMap;
     if (place === 0) continue;
     if (map.number !== number - place) {
