@@ -32,7 +32,7 @@ class Jobs {
     const { index } = (await client.status()).journal;
     const spec = { task: "t", code: { kind: "command", argv: ["true"] } };
     const authorization = `Bearer ${this.#cluster.token}`;
-    await until(async () => {
+    const submit = async () => {
       const response = await fetch(`${leader.url}/v1/jobs`, {
         method: "POST",
         headers: { authorization, "content-type": "application/x-ndjson" },
@@ -41,6 +41,9 @@ class Jobs {
       const { id } = (await response.json()) as { id: string };
       await client.cancelJob(id);
       this.ids.push(id);
+    };
+    await until(async () => {
+      for (let n = 0; n < 5; n++) await submit();
       return (await client.status()).journal.trimmed > index + 5;
     });
   }

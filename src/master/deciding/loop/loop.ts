@@ -198,7 +198,8 @@ export class Loop {
     if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
     for (const look of held) look();
-    this.#candidacy.go();
+    // The archive may have a gap now, so leadership.ts decides again whether to stand.
+    this.#candidacy.withdraw();
     this.#turns.soon();
   }
 
@@ -249,9 +250,7 @@ export class Loop {
 
   /** Rebuilds a follower's state from a snapshot, because the next batch has been trimmed or the archive is replaced. */
   overtaken(why: string): void {
-    if (this.#rebuilding || this.leads || this.#halted) return;
-    this.#candidacy.withdraw(); // The archive may have a gap afterward.
-    this.#rebuild(why);
+    if (!this.#rebuilding && !this.leads && !this.#halted) this.#rebuild(why);
   }
 
   // ── failing ────────────────────────────────────────────────────────────────────────────

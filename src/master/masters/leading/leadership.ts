@@ -124,7 +124,7 @@ export class Leadership {
   /** Called with a state that was loaded up to the journal's head. */
   rebuilt(state: State): void {
     const { identity, clock, loop } = this.#ports;
-    if (!loop.isCandidate) this.#cause = null; // A trim that overtakes a candidate ends its candidacy.
+    if (!loop.isCandidate) this.#cause = null; // A rebuild ends a candidacy.
     this.#newsAt = clock.now();
     this.#termAt = clock.now();
     if (state.leader === null && state.term === 0) this.#campaign("nobody");
