@@ -45,7 +45,7 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   const store = seaweed && bucket && { SKEIN_STORE: seaweed.storeUrl(bucket), ...bucketKeys };
   const app = builtApp(new URL("./flow-tasks.ts", import.meta.url));
   // A rebooting master stays away for two snapshots.
-  const batches = postgres ? "2000" : "200";
+  const batches = postgres ? "2000" : "60";
   await using cluster = await ProcessCluster.start({
     masters: 3,
     workers: workers.length,
@@ -104,7 +104,9 @@ async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions):
     await sleep(random.between(200, 2_000));
     checkAllLive(cluster);
     const name = next();
-    const details = await (orderly[name] ?? kills[name])?.(target);
+    const fault = orderly[name] ?? kills[name];
+    if (!fault) throw new Error(`This journal has no fault named "${name}".`);
+    const details = await fault(target);
     // A task that loses three workers fails as poison (W9). Wait, so that no task meets many faults.
     await load.passed();
     await cluster.workersActive(workers.length);
