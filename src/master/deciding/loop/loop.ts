@@ -198,7 +198,8 @@ export class Loop {
     if (this.leads && !this.#machine.isLedBy(this.#identity)) this.#turns.depose();
     const held = this.#afterRebuild.splice(0);
     for (const look of held) look();
-    this.#candidacy.go();
+    // The archive may have a gap now, so leadership.ts decides again whether to stand.
+    this.#candidacy.withdraw();
     this.#turns.soon();
   }
 
@@ -247,7 +248,7 @@ export class Loop {
     for (const { done } of this.#inbox.drain()) done(redirect(leader?.addresses[0]));
   }
 
-  /** Rebuilds the state from a snapshot, because the next batch has been trimmed. */
+  /** Rebuilds a follower's state from a snapshot, because the next batch has been trimmed or the archive is replaced. */
   overtaken(why: string): void {
     if (!this.#rebuilding && !this.leads && !this.#halted) this.#rebuild(why);
   }
