@@ -80,7 +80,23 @@ export type {
   ScheduleView,
 } from "../protocol/schedules/schedule-routes.ts";
 export type { MastersView, MasterView } from "../protocol/masters/master-views.ts";
-export type { ChangedView, EventView, BulkView, JobView, ListedAttemptView, QueueDetailView, QueueView, StatusView, TaskDetailView, TaskView, JobLogsView, LogLineView, WhyView, WorkerDetailView, WorkerView } from "../protocol/views.ts";
+export type {
+  ChangedView,
+  EventView,
+  BulkView,
+  JobView,
+  ListedAttemptView,
+  QueueDetailView,
+  QueueView,
+  StatusView,
+  TaskDetailView,
+  TaskView,
+  JobLogsView,
+  LogLineView,
+  WhyView,
+  WorkerDetailView,
+  WorkerView,
+} from "../protocol/views.ts";
 export type { DeletedView } from "../protocol/apps/deleted-view.ts";
 export type {
   HookChangedView,

@@ -23,7 +23,21 @@ import { serviceRoutes } from "./services/service-routes.ts";
 import { summaryRoutes } from "./routes/summary-routes.ts";
 import { submitRoutes } from "./routes/submit-routes.ts";
 import { mastersSchema } from "./masters/master-views.ts";
-import { eventSchema, bulkSchema, jobSchema, listedAttemptSchema, queueDetailSchema, queueSchema, statusSchema, taskDetailSchema, taskSchema, versionSchema, whySchema, workerDetailSchema, workerSchema } from "./views.ts";
+import {
+  eventSchema,
+  bulkSchema,
+  jobSchema,
+  listedAttemptSchema,
+  queueDetailSchema,
+  queueSchema,
+  statusSchema,
+  taskDetailSchema,
+  taskSchema,
+  versionSchema,
+  whySchema,
+  workerDetailSchema,
+  workerSchema,
+} from "./views.ts";
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";

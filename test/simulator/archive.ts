@@ -1,7 +1,11 @@
 // One master's archive on its disk: what was added, and how much of it is fsynced. A crash loses the rest.
 
 import { isDeepStrictEqual } from "node:util";
-import type { Archive, ArchiveEvent, IndexRange } from "../../src/master/storage/archive/archive.ts";
+import type {
+  Archive,
+  ArchiveEvent,
+  IndexRange,
+} from "../../src/master/storage/archive/archive.ts";
 import { isNewIndex } from "../../src/master/storage/archive/archive.ts";
 import { MemoryArchive } from "../../src/master/storage/archive/memory-archive.fixture.ts";
 import { endReason } from "../../src/protocol/model.ts";

@@ -198,21 +198,24 @@ export const masterMutants: readonly Mutant[] = [
     25,
   ),
   one(
-    "a master with a gap in its archive runs for election like any other",
-    "src/master/masters/leading/leadership.ts",
-    "    const gaps = this.#ports.gaps();\n",
-    "    const gaps = undefined;\n",
-  ),
-  one(
     "a master keeps the gap in its archive",
     "src/master/deciding/perform.ts",
     "  master.repair.loaded();\n",
     "",
+    4,
   ),
   one(
-    "a master with a gap does not wait for one that is silent",
+    "a master with a gap in its archive leads like any other",
     "src/master/storage/repair/archive-repair.ts",
-    "return peer !== undefined && !isMoreComplete(peer.missing, this.#missing);",
-    "return true;",
+    "  get gaps(): ArchiveGaps | undefined {\n",
+    "  get gaps(): ArchiveGaps | undefined {\n    return undefined;\n",
+    46,
+  ),
+  one(
+    "a candidacy outlasts a rebuild that leaves a gap in the archive",
+    "src/master/deciding/loop/loop.ts",
+    "    this.#candidacy.withdraw();\n    this.#turns.soon();",
+    "    this.#candidacy.go();\n    this.#turns.soon();",
+    46,
   ),
 ];

@@ -104,5 +104,8 @@ export function checkElected(world: World, { master }: MasterLife, loop: Loop): 
     const isKnown = masters.has(id) && archive.changedAt < changedAt;
     return isKnown && isMoreComplete(archive.missing, missing);
   });
-  world.check(!better, `A11: ${master.id} leads without ${rangesText(missing)}, which ${better?.id} has`);
+  world.check(
+    !better,
+    `A11: ${master.id} leads without ${rangesText(missing)}, which ${better?.id} has`,
+  );
 }

@@ -51,10 +51,7 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     live: () => peers.live(),
     leaderCutMs: () => peers.leaderCutMs(),
     // A machine runs one incarnation at a time, so no other process answers at its address.
-    askNamesake: (_leader, done) => {
-      const ms = life.master.boots % 2 === 0 ? namesakeMs : 1;
-      process.later(ms, "nobody else answers", () => done(false));
-    },
+    askNamesake: (_leader, done) => findNobody(life, done),
     halt: (why) => master.halt(why),
     campaigning: () => {},
     survivesStopped: () => true,
@@ -105,6 +102,11 @@ export function wireMaster(world: World, life: MasterLife, grounded: LoadedState
     log,
   };
   return parts;
+}
+
+function findNobody({ master, process }: MasterLife, done: (answers: boolean) => void): void {
+  const ms = master.boots % 2 === 0 ? namesakeMs : 1;
+  process.later(ms, "nobody else answers", () => done(false));
 }
 
 function lookNow(life: MasterLife, tail: JournalTail, done: (answered: boolean) => void): void {
@@ -270,7 +272,8 @@ function createPeers(
 
 function perform(world: World, life: MasterLife, parts: Parts, durable: Durable): void {
   parts.loop.peek((state) => world.replicas.performed(life, state, durable));
-  if (durable.elected && world.damage?.victim !== life.master) checkElected(world, life, parts.loop);
+  if (durable.elected && world.damage?.victim !== life.master)
+    checkElected(world, life, parts.loop);
   performDurable(parts, durable, (why) => life.master.halt(why));
   world.tokens.performed(life, durable.effects);
 }

@@ -22,7 +22,10 @@ export interface WaitOptions extends ReadOptions {
   readonly timeout?: string;
 }
 
-type Master = Pick<MastersView["items"][number], "id" | "incarnation" | "state" | "applied" | "gaps">;
+type Master = Pick<
+  MastersView["items"][number],
+  "id" | "incarnation" | "state" | "applied" | "gaps"
+>;
 
 /** What the leader says at one moment. */
 export interface MemberSnapshot {
@@ -158,7 +161,9 @@ export class MemberTracker {
     for (const { id } of items) this.#masters.add(id);
     const due = this.#dueBatch(leader?.applied ?? 0, now);
     const here = items.filter(({ state }) => state === "leading" || state === "standing by");
-    const current = here.filter(({ applied, gaps }) => (applied ?? 0) >= due && !awaitsRepair(gaps));
+    const current = here.filter(
+      ({ applied, gaps }) => (applied ?? 0) >= due && !awaitsRepair(gaps),
+    );
     const regular = workers.filter(({ id }) => !isDrillWorker(id));
     const active = regular.filter(({ state, connected }) => state === "active" && connected);
     const before = this.#since;

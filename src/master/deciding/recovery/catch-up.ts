@@ -18,7 +18,12 @@ import { limits } from "../../../protocol/limits.ts";
 import { openArchive } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../../storage/history/history-folder.ts";
 import { isKeptName } from "../../storage/history/kept-snapshots.ts";
-import { openFromPeer, peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
+import {
+  openFromPeer,
+  peerFilePaths,
+  type PeerAccess,
+  type PeerGet,
+} from "../../masters/peers/peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
 import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";

@@ -47,7 +47,11 @@ export function filesOf({ snapshot, archive, segments, kept }: Checkpoint): Stor
 }
 
 /** Throws unless the folder's disk can take these bytes, and still has its reserve for the live archive. */
-export async function checkRoom(dir: string, bytes: number, what = "the cluster checkpoint"): Promise<void> {
+export async function checkRoom(
+  dir: string,
+  bytes: number,
+  what = "the cluster checkpoint",
+): Promise<void> {
   const { bavail, bsize } = await statfs(dir);
   const needed = Math.ceil(bytes) + limits.diskReserveBytes;
   if (needed <= bavail * bsize) return;
