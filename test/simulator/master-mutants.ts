@@ -198,13 +198,6 @@ export const masterMutants: readonly Mutant[] = [
     25,
   ),
   one(
-    "a master keeps the gap in its archive",
-    "src/master/deciding/perform.ts",
-    "  master.repair.loaded();\n",
-    "",
-    4,
-  ),
-  one(
     "a master with a gap in its archive leads like any other",
     "src/master/storage/repair/archive-repair.ts",
     "  get gaps(): ArchiveGaps | undefined {\n",
@@ -217,5 +210,12 @@ export const masterMutants: readonly Mutant[] = [
     "    this.#candidacy.withdraw();\n    this.#turns.soon();",
     "    this.#candidacy.go();\n    this.#turns.soon();",
     46,
+  ),
+  one(
+    "a master keeps the gap in its archive",
+    "src/master/deciding/perform.ts",
+    "  master.repair.loaded();\n",
+    "",
+    4,
   ),
 ];
