@@ -22,6 +22,7 @@ import { readBytesDefault, type Journal, type StoredBatch } from "../../../journ
 import type { Log } from "../../../lib/log.ts";
 import { ThreadCaller } from "../../../lib/thread-calls.ts";
 import { startThread } from "../../../lib/thread.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import { decodeEntries } from "../../deciding/state-machine/codec.ts";
@@ -216,7 +217,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       await archive.flush();
       madeIndex = this.newest = made.index;
       log.info("snapshot taken", { index: made.index, digest: made.digest });
-      if (loop.leads) await propose({ loop }, { kind: "noteSnapshot", ...made });
+      if (loop.leads) await propose({ loop }, { kind: "noteSnapshot", ...made }).catch(ifDeposed);
     } finally {
       await thread[Symbol.asyncDispose]();
     }
@@ -320,6 +321,11 @@ export class SnapshotKeeper implements AsyncDisposable {
     log.error("trimming the journal although the history is missing batches", { first, last, why });
     return true;
   }
+}
+
+/** A snapshot is still valid if its master lost leadership before it could record it. */
+function ifDeposed(error: unknown): void {
+  if (!(error instanceof SkeinError && error.code === "not_leading")) throw error;
 }
 
 function digestIn(batch: StoredBatch | undefined): string {
