@@ -45,6 +45,7 @@ export class Cluster {
   resting: ReadonlySet<number> = new Set();
   blobs = noBlobs;
   jobsMax = Infinity;
+  isArchiveCrowded = false;
   /** The number in the id of the last job. */
   ids = 0;
 
@@ -61,7 +62,7 @@ export class Cluster {
       1_700_000_000_000 + this.time,
       this.blobs,
     );
-    const turn = { ...opened, jobsMax: this.jobsMax };
+    const turn = { ...opened, jobsMax: this.jobsMax, isArchiveCrowded: this.isArchiveCrowded };
     const answer = decide(turn, request);
     let more = expire(turn);
     for (let i = 0; more && i < 1_000; i++) {

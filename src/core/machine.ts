@@ -22,8 +22,8 @@ import type {
 import { lose, type LoseWorkerRequest } from "./workers/lose-worker.ts";
 import { moveJournal, type MoveJournalRequest } from "./masters/move-journal.ts";
 import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./data/names.ts";
-import { freePayloads, keepLonger } from "./data/payloads.ts";
-import type { FreePayloadsRequest, KeepLongerRequest } from "./data/payloads.ts";
+import { forgetPruned, freePayloads, keepLonger } from "./data/payloads.ts";
+import type { ForgetPrunedRequest, FreePayloadsRequest, KeepLongerRequest } from "./data/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./jobs/queue.ts";
 import { settleHeld, type SettleHeldRequest } from "./workers/reconcile.ts";
 import { register, type RegisterRequest } from "./workers/register.ts";
@@ -121,6 +121,7 @@ type Command =
   | SendEventRequest
   | FreePayloadsRequest
   | KeepLongerRequest
+  | ForgetPrunedRequest
   | ChangeStoreRequest
   | KeepRequest
   | RemoveNameRequest
@@ -179,6 +180,7 @@ export interface Answers {
   readonly forgetWorker: Answer;
   readonly freePayloads: ReturnType<typeof freePayloads>;
   readonly keepLonger: Answer;
+  readonly forgetPruned: Answer;
   readonly resultsWait: Answer;
   readonly changeStore: Answer;
   readonly keep: Answer;
@@ -295,6 +297,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return sendEvent(turn, request);
     case "freePayloads":
       return freePayloads(turn, request);
+    case "forgetPruned":
+      return forgetPruned(turn, request);
     case "keepLonger":
       return keepLonger(turn, request);
     case "resultsWait":

@@ -226,7 +226,7 @@ function settleSome(turn: Turn): void {
   }
 }
 
-/** Retires finished jobs when they are old or there are too many. */
+/** Retires finished jobs when they are old, there are too many, or the archive needs their space. */
 function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
   const { state } = turn;
   let retired = 0;
@@ -235,7 +235,12 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
     const crowded =
       state.finished.size > limits.finishedJobsMax || state.finishedTasks > limits.finishedTasksMax;
     const old = job !== undefined && turn.time - job.endedTime > limits.finishedMs;
-    if (!job || (!crowded && !old) || retired >= 256 + fresh.size) return;
+    if (!job || retired >= 256 + fresh.size) return;
+    if (!crowded && !old) {
+      if (!turn.isArchiveCrowded) return;
+      // A job with many tasks may be pruned as soon as it retires, so its caller first gets time to read it.
+      if (job.tasks.count > 1 && turn.time - job.endedTime <= limits.keepMsMin) continue;
+    }
     if (mayAwaitSweep(state, job)) return;
     if (fresh.has(number)) continue;
     emit(turn, { kind: "retired", v: 1, job: number });

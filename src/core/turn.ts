@@ -25,6 +25,8 @@ export interface Turn {
   readonly blobs: BlobFacts;
   /** The most jobs that fit into the leader's heap. */
   readonly jobsMax: number;
+  /** The jobs in the state take space that the archive needs, so finished ones are retired early (A11). */
+  readonly isArchiveCrowded?: boolean | undefined;
   readonly entries: Entry[];
   readonly effects: Effect[];
   /** The work spent on sweeping stopped jobs in this turn, measured in tasks. */

@@ -12,6 +12,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
+import { systemClock } from "../lib/clock.ts";
 import { featureLevels } from "../core/masters/feature-level.ts";
 import type { State } from "../core/state.ts";
 import { Closer } from "../lib/closer.ts";
@@ -44,7 +45,8 @@ import { journalUrlOf } from "./storage/disk/journal-url.ts";
 import { readKeyFiles } from "./storage/disk/key-files.ts";
 import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts";
 import { isReadOnly, OwnFolder } from "./storage/disk/own-folder.ts";
-import { EngineWarnings, UsageWatch } from "./storage/disk/usage-watch.ts";
+import { EarlyTrims } from "./storage/disk/early-trims.ts";
+import { EngineWarnings, UsageWatch, type LoadedParts } from "./storage/disk/usage-watch.ts";
 import { tryBucket } from "./wiring/blob-store.ts";
 import { shareSizes } from "./wiring/checkpoint-wiring.ts";
 import type { Master, Stores } from "./wiring/parts.ts";
@@ -218,9 +220,18 @@ async function createMaster(
   });
   usage.onRoom(() => master.loop.poke());
   superviseParts(master, opening);
-  usage.include(master.database?.room);
+  usage.include(loadedParts(master));
   await master.database?.room.watch();
   return master;
+}
+
+function loadedParts({ database, loop, snapshots, log }: Master): LoadedParts {
+  const ports = { leads: () => loop.leads, snapshot: () => snapshots.take() };
+  return {
+    database: database?.room,
+    earlyTrims: new EarlyTrims({ ...ports, clock: systemClock, log }),
+    stateBytes: () => loop.peek(({ bytes }) => bytes),
+  };
 }
 
 function watchUsage({ log }: MasterOptions, stores: Stores, halt: (why: Error) => void) {

@@ -415,9 +415,15 @@ export const statusSchema = z.object({
     bytesMax: z.int().optional(),
     /** Every job that ended after this time is kept. Absent while no job has been deleted. */
     since: z.string().optional(),
-    /** True if `bytesMax` makes the archive cover less time than `archiveMs`. */
+    /** True if the lack of space makes the archive cover less time than `archiveMs`. */
     cutBySize: z.boolean().optional(),
+    /** The size that the archive can really reach, if the database or the disk has less space than `bytesMax`. */
+    fits: z.object({ bytes: z.int(), in: z.enum(["database", "disk"]) }).optional(),
   }),
+  /** How long the id of a finished job prevents duplicates at present, and the queues that keep ids for less. */
+  ids: z
+    .object({ keptMs: z.int(), queues: z.array(z.object({ name: z.string(), keptMs: z.int() })) })
+    .optional(),
   /** The earliest time that this master can rebuild, and the disk space used by its history. */
   history: z
     .object({

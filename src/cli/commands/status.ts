@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { AnyView } from "../../client/index.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { fromLeader } from "../connection/connection.ts";
-import { ago, count, plural, sizeText } from "../../protocol/text.ts";
+import { ago, count, duration, listed, plural, sizeText } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
 import { jobCountsText } from "../text/job-text.ts";
@@ -62,6 +62,7 @@ function statusPage(view: Status, cli: Cli): string {
       ["version", master && `${master.version} (node ${master.node}, pid ${master.pid})`],
       ["journal", [journal.engine, batches, size, snapshot].filter(Boolean).join(", ")],
       ...storeFields(view, cli),
+      ["ids", idsText(view)],
       ["history", historyText(view, cli)],
       ["memory", `${sizeText(view.stateBytes)} of state`],
       ["survives", view.survives],
@@ -99,6 +100,18 @@ function servicesText({ services = {} }: Status): string {
   return Object.entries(services)
     .map(([state, n]) => `${count(n)} ${state}`)
     .join(", ");
+}
+
+/** Empty if the master does not say. */
+function idsText({ ids, archive }: Status): string {
+  if (!ids || !archive) return "";
+  const { bytes = 0, bytesMax = 0, fits, cutBySize } = archive;
+  const space = `${sizeText(bytes)} of ${sizeText(fits?.bytes ?? bytesMax)}`;
+  const bound = fits ? `, limited by the ${fits.in}` : "";
+  const why = cutBySize ? "because the archive is full" : "or until the archive is full";
+  const queues = ids.queues.map(({ name, keptMs }) => `${duration(keptMs)} in ${name}`);
+  const shorter = queues.length > 0 ? `; only ${listed(queues, 3)}` : "";
+  return `remembered for ${duration(ids.keptMs)}, ${why} (${space}${bound})${shorter}`;
 }
 
 /** Empty if the master does not say. */

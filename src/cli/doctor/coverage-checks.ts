@@ -2,6 +2,7 @@
 // says whether that is so. It is only a warning, because the cluster works as before.
 
 import type { StatusView } from "../../client/index.ts";
+import { moreSpace } from "../../protocol/data/archive-bounds.ts";
 import { limits } from "../../protocol/limits.ts";
 import { duration, plural, sizeText } from "../../protocol/text.ts";
 import { warn, type Finding } from "./finding.ts";
@@ -32,11 +33,14 @@ export function checkCoverage(
     const coveredMs = Math.max(60_000, now - Date.parse(since));
     const days = plural(wantedMs / dayMs, "day");
     const neededGiB = Math.ceil(Math.max((bytes * wantedMs) / coveredMs, 1.1 * bytesMax) / gib);
+    const fits = name === "archive" ? status.archive.fits : undefined;
+    const filled = fits ? `the space in its ${fits.in}` : `its ${sizeText(bytesMax)}`;
+    const space = fits ? `${moreSpace[fits.in]} too.` : "Its disk needs that much space.";
     return warn(
       `${name}'s reach`,
       `${duration(coveredMs)} instead of ${days}`,
-      `The ${name} of ${status.master.id} has filled its ${sizeText(bytesMax)}, so its oldest entries are deleted early. ${loss}`,
-      `If you need ${days} at this load, start each master with about \`--${name} ${neededGiB}GiB\`. Its disk needs that much space.`,
+      `The ${name} of ${status.master.id} has filled ${filled}, so its oldest entries are deleted early. ${loss}`,
+      `If you need ${days} at this load, start each master with about \`--${name} ${neededGiB}GiB\`. ${space}`,
     );
   });
 }

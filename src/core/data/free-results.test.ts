@@ -105,3 +105,17 @@ it.each([0, limits.finishedMs + 1])("after %i ms, a large job is freed in slices
     0,
   ]);
 });
+
+it("a crowded archive has single tasks retired immediately, and larger jobs after an hour", () => {
+  const { cluster, ran } = setUp();
+  const large = cluster.read([[], []]);
+  for (const task of [0, 1]) cluster.end(large, task);
+  const small = ran(1);
+  const inState = () => [large, small].map(({ number }) => cluster.state.jobs.has(number));
+  expect(inState()).toEqual([true, true]);
+  cluster.isArchiveCrowded = true;
+  cluster.wait(1);
+  expect(inState()).toEqual([true, false]);
+  cluster.wait(limits.keepMsMin);
+  expect(inState()).toEqual([false, false]);
+});

@@ -38,6 +38,18 @@ export function forgetKept(state: State, job: number): void {
   state.kept.delete(job);
 }
 
+export interface ForgetPrunedRequest {
+  readonly kind: "forgetPruned";
+  /** Retired jobs that the archive has pruned before their time. */
+  readonly jobs: readonly number[];
+}
+
+export function forgetPruned(turn: Turn, request: ForgetPrunedRequest): Answer {
+  const jobs = request.jobs.filter((job) => turn.state.kept.has(job));
+  if (jobs.length > 0) emit(turn, { kind: "forgotten", v: 1, jobs });
+  return { ok: true };
+}
+
 export interface KeepLongerRequest {
   readonly kind: "keepLonger";
   /** Invoked children that the archive keeps beyond their time, because a retry may need them (Q14). */

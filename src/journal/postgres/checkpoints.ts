@@ -2,6 +2,7 @@
 
 import type { Head } from "../journal.ts";
 import type { Database } from "./database.ts";
+import { deletedPartsMax } from "./parts.ts";
 import { sql, type Sql } from "./sql.ts";
 
 export function checkpointsLayout(schema: Sql): Sql {
@@ -52,11 +53,29 @@ export async function insertCheckpoint(
   return rows.length > 0;
 }
 
+/**
+ * Deletes an object of a replaced checkpoint, in slices. The statement itself checks that no row names the object,
+ * because a failover of the database may have brought that checkpoint back.
+ */
+export async function deleteReplaced(database: Database, key: string): Promise<void> {
+  const { schema } = database;
+  const slice = sql`delete from ${schema}.parts where ctid = any (array(
+      select ctid from ${schema}.parts where key = ${key} limit ${deletedPartsMax}))
+    and not exists (select from ${schema}.checkpoints where strpos(manifest, ${key}) > 0)
+    returning 1`;
+  while ((await database.write(slice)).length === deletedPartsMax);
+}
+
 /** The bytes of the batches after this one. */
 export async function bytesSince(database: Database, index: number): Promise<number> {
-  const { schema } = database;
-  const [row] = await database.bulk<{ bytes: number }>(sql`
-    select (select total from ${schema}.batches order by index desc limit 1) - total + length(bytes) as bytes
-    from ${schema}.batches where index = ${index + 1}`);
+  const bytes = bytesAfter(database.schema, sql`${index}`);
+  const [row] = await database.bulk<{ bytes: number }>(sql`select ${bytes} as bytes`);
   return row?.bytes ?? 0;
+}
+
+/** An expression for the bytes of the batches after an index. */
+export function bytesAfter(schema: Sql, index: Sql): Sql {
+  return sql`coalesce((
+    select (select total from ${schema}.batches order by index desc limit 1) - total + length(bytes)
+    from ${schema}.batches where index = ${index} + 1), 0)`;
 }

@@ -10,7 +10,7 @@ import { sql, type Sql } from "./sql.ts";
 
 const partBytes = 1024 * 1024;
 const listedKeysMax = 1_000;
-const deletedPartsMax = 64;
+export const deletedPartsMax = 64;
 
 export function partsLayout(schema: Sql): Sql {
   return sql`

@@ -2,6 +2,7 @@
 // PostgreSQL keeps the room of deleted rows for new ones. The outbox belongs to the application, and does not count.
 
 import { batchesBytes } from "./batches.ts";
+import { bytesAfter } from "./checkpoints.ts";
 import type { Database } from "./database.ts";
 import { logsBytes } from "./logs.ts";
 import { sql } from "./sql.ts";
@@ -16,12 +17,21 @@ export interface TableBytes {
   readonly hasSecrets: boolean;
 }
 
+export interface TableUsage extends TableBytes {
+  /** The index of the newest cluster checkpoint, or 0. */
+  readonly checkpointIndex: number;
+  /** The bytes of the batches after that checkpoint. */
+  readonly freshBytes: number;
+}
+
 /** The sum reads only the small rows that point to the parts, and none of their bytes. */
-export async function measureTables(database: Database): Promise<TableBytes> {
+export async function measureTables(database: Database): Promise<TableUsage> {
   const { schema } = database;
-  const [row] = await database.bulk<TableBytes>(sql`
+  const newest = sql`(select coalesce(max(index), 0) from ${schema}.checkpoints)`;
+  const [row] = await database.bulk<TableUsage>(sql`
     select ${batchesBytes(schema)} as "journalBytes", ${logsBytes(schema)} as "logBytes",
       coalesce(sum(length(bytes)), 0) as "objectBytes",
+      ${newest} as "checkpointIndex", ${bytesAfter(schema, newest)} as "freshBytes",
       exists (select from ${schema}.cluster where token is not null or tls_key is not null) as "hasSecrets",
       current_setting('synchronous_standby_names') <> '' as "hasSynchronousStandby"
     from ${schema}.parts`);

@@ -8,7 +8,9 @@ import { measureTables } from "../../journal/postgres/usage.ts";
 import { systemClock as clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import { freshLeader } from "../masters/leading/known-leader.ts";
-import { DatabaseQuota } from "../storage/disk/database-quota.ts";
+import { archiveLimit, pruneQuery } from "../storage/disk/archive-limit.ts";
+import { DatabaseQuota, type MasterContent } from "../storage/disk/database-quota.ts";
+import { cutoffToFree } from "../storage/disk/value-retention.ts";
 import { DatabaseLogs } from "../storage/logs/database-logs.ts";
 import type { Master, Stores } from "./parts.ts";
 
@@ -30,16 +32,26 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
   const room = new DatabaseQuota({
     ...shared,
     bytesMax: stores.databaseBytesMax ?? limits.databaseBytesMax,
-    measure: () => measureTables(database),
-    neededBytes: () =>
-      loop.peek(neededPayloadBytes) + (parts().checkpoints?.facts.databaseBytes ?? 0),
-    historyBytes: () => parts().checkpoints?.facts.databaseHistoryBytes ?? 0,
+    async measure() {
+      const tables = await measureTables(database);
+      // A standby must prune as the leader does, so it needs the sizes of the newest checkpoint too.
+      const { checkpoints } = stores;
+      const isKnown = tables.checkpointIndex === (checkpoints?.facts.newest?.index ?? 0);
+      if (!loop.leads && !isKnown) await checkpoints?.read();
+      return tables;
+    },
+    content: () => loop.peek((state) => contentOf(stores, state)),
+    unretiredBytes: () => stores.archive.extent.unretiredBytes + stores.archive.queuedBytes,
+    cutoffToFree: (bytes) =>
+      loop.peek((state) => cutoffToFree(state, bytes, stores.retentionClock.wall())),
     boundHistory(bytes) {
       const { checkpoints } = parts();
       if (checkpoints && !stores.objects.bucket) checkpoints.historyBytesMax = bytes;
     },
-    contentBytes: () => stores.archive.extent.bytes + loop.peek(({ bytes }) => bytes),
-    checkpoint: async () => parts().checkpoints?.make(),
+    async checkpoint() {
+      await stores.archive.prune(pruneQuery(archiveLimit(parts()), stores.retentionClock.wall()));
+      await stores.checkpoints?.make();
+    },
   });
   const logs = new DatabaseLogs({
     ...shared,
@@ -51,6 +63,22 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
     bytesMax: () => room.facts?.logBytesMax ?? limits.databaseLogsBytesMax,
   });
   return { room, logs };
+}
+
+function contentOf({ archive, checkpoints, objects }: Stores, state: State): MasterContent {
+  const { newest, databaseBytes = 0, databaseHistoryBytes = 0 } = checkpoints?.facts ?? {};
+  return {
+    valueBytes: neededPayloadBytes(state),
+    checkpointBytes: databaseBytes,
+    historyBytes: databaseHistoryBytes,
+    stateBytes: state.bytes,
+    archive: archive.extent,
+    newest: newest && {
+      snapshotBytes: newest.snapshotBytes,
+      archiveRatio: (newest.bytes - newest.snapshotBytes) / newest.archiveBytes,
+    },
+    hasBucket: objects.bucket !== undefined,
+  };
 }
 
 /** The values of a deleted job stay in the list during their grace. An unused bundle stays for weeks, so it counts. */

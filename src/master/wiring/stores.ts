@@ -19,6 +19,7 @@ import { openArchive } from "../storage/archive/sqlite/sqlite-archive.ts";
 import { openDataDir, type DataDir } from "../storage/disk/data-dir.ts";
 import { journalUrlOf } from "../storage/disk/journal-url.ts";
 import { knownMasters } from "../storage/disk/known-masters.ts";
+import { defaultOnDisk, diskBytesOf } from "../storage/disk-share.ts";
 import { retentionOf } from "../storage/history/history-size.ts";
 import { openHistory } from "../storage/history/history.ts";
 import { openLogStore } from "../storage/logs/log-store.ts";
@@ -97,7 +98,8 @@ export async function openStores(
   const sizes = database
     ? await onceEngineAnswers(() => attachFolder(database, dir.own, options), options)
     : options;
-  const retain = retentionOf(dir.own, sizes.historyBytes, log);
+  const diskBytes = await diskBytesOf(dir.own);
+  const retain = retentionOf(dir.own, sizes.historyBytes, log, diskBytes);
   const archiveBytesMax =
     rememberedSize(dir.own, "archive", sizes.archiveBytes, log) ?? limits.archiveBytesMax;
   const remembered = [...knownMasters(dir.own), ...(joined?.masters ?? [])];
@@ -125,8 +127,9 @@ export async function openStores(
     copySnapshot({ ...others, addresses: () => [...known, ...others.addresses()] });
   const folder = { ...keep, dir: dir.own, journal, archive, history, objects, copy };
   const keepers = await openKeepers(folder, options, opening);
+  const logsKept = { ms: limits.logsMs, bytes: defaultOnDisk(limits.logsBytesMax, diskBytes) };
   const logStore = opening.use(
-    await openLogStore({ dir: join(dir.own, "logs"), log, retentionClock }),
+    await openLogStore({ dir: join(dir.own, "logs"), log, retentionClock, retain: logsKept }),
   );
   return {
     journal,

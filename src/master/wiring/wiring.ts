@@ -58,9 +58,10 @@ import { peerDial } from "../masters/peers/peer-link.ts";
 import { Peers } from "../masters/peers/peers.ts";
 import { namesakeAnswers } from "../masters/peers/who-answers.ts";
 import { PastClient } from "../past/past-client.ts";
+import { archiveLimit, isArchiveCrowded } from "../storage/disk/archive-limit.ts";
 import type { Neighbors } from "../storage/disk/neighbors.ts";
 import { lastKnownWall, MasterRetention } from "../storage/disk/retention.ts";
-import type { UsageWatch } from "../storage/disk/usage-watch.ts";
+import { stopsWork, type UsageWatch } from "../storage/disk/usage-watch.ts";
 import { KeptLogs } from "../storage/logs/kept-logs.ts";
 import { checkBucket } from "../storage/store/store.ts";
 import { exitDial } from "../workers/exit-probe.ts";
@@ -207,9 +208,8 @@ function startRetention(master: Master): MasterRetention {
   master.retentionClock.beginAt(master.loop.peek(lastKnownWall) ?? systemClock.wall());
   return new MasterRetention({
     ...master,
-    get archiveBytesMax() {
-      return master.archiveBytesMax;
-    },
+    archiveLimit: () => archiveLimit(master),
+    isArchiveCrowded: () => isArchiveCrowded(master),
     logs: master.logStore,
     clock: systemClock,
   });
@@ -267,6 +267,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     },
     retentionClock: stores.retentionClock,
     jobsMax: Math.floor(getHeapStatistics().heap_size_limit / limits.heapBytesPerJob),
+    isArchiveCrowded: () => isArchiveCrowded(parts()),
     dispatchMax: () => usage.dispatchMax(),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),
@@ -597,7 +598,7 @@ function wireServices(wiring: Wiring): Pick<Master, "services" | "pools"> {
     hasSilentGateway: () => services.term?.hasSilentGateway ?? true,
   });
   services.watch(() => scaler.changed());
-  const isStopped = () => parts().usage().share >= limits.stopDispatchAt;
+  const isStopped = () => stopsWork(parts().usage());
   const lastCopiesOn = (worker: number) => parts().blobs.lastCopiesOn(worker);
   const isBuilding: PoolsPorts["isBuilding"] = (job, worker) =>
     parts().sessions.conditions.preparing(job, worker) !== undefined;

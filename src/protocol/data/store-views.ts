@@ -8,6 +8,8 @@ export const databaseSchema = z.object({
   /** The bytes that count against `bytesMax`, which is `--database-max`. */
   bytes: z.number(),
   bytesMax: z.number(),
+  /** The bytes that cannot be evicted, including what unfinished work will take in checkpoints. Submits are admitted by this. */
+  committedBytes: z.number().optional(),
   journalBytes: z.number(),
   /** Values, checkpoints and history, including `leavingBytes`. */
   objectBytes: z.number(),

@@ -40,7 +40,8 @@ export const storageLimits = {
    */
   keptJobsMax: 1_000_000,
   /**
-   * Maximum size of the archive on disk. Override it with `--archive`.
+   * Maximum size of the archive on disk. Override it with `--archive`. It is lower if the database or the disk has
+   * less space.
    * @reached The oldest jobs are removed.
    * @user
    */
@@ -213,6 +214,11 @@ export const storageLimits = {
    */
   diskReserveBytes: 64 * mib,
   /**
+   * Largest share of a master's disk that its history, and its logs, take by default.
+   * @reached The oldest history or logs are deleted.
+   */
+  diskShareMax: 0.125,
+  /**
    * Usage of the journal quota or disk at which trims stop waiting for the history, so that an unwritable history
    * cannot fill the journal.
    * @reached Trims proceed, and the history reports the gap.
@@ -221,7 +227,7 @@ export const storageLimits = {
   /**
    * Default for `--database-max`, which limits the live data in Skein's PostgreSQL tables, because free disk space is
    * not visible from SQL. Provision twice this much disk for the database.
-   * @reached It is enforced as the journal quota. Results are never evicted to meet it.
+   * @reached It is enforced as the journal quota. The oldest finished jobs are removed before submits are rejected.
    * @user
    */
   databaseBytesMax: 10 * 1_024 * mib,
@@ -238,7 +244,26 @@ export const storageLimits = {
    */
   databaseDropsAt: 0.6,
   /**
-   * Additional space, as a fraction of `--database-max`, that deleted values and checkpoints can occupy during their
+   * Usage of `--database-max` up to which finished jobs may fill the database.
+   * @reached The oldest finished jobs are removed from the archive, and so from the next cluster checkpoints.
+   * @user
+   */
+  databaseTargetShare: 0.66,
+  /**
+   * Usage of `--database-max` at which stored inputs and results are evicted.
+   * @reached The oldest finished jobs are removed with their values, but not before `resultsKeptMs`.
+   * @user
+   */
+  databaseEvictsAt: 0.75,
+  /**
+   * Usage of `--database-max` by stored values, the journal and the results of current jobs at which accepted work
+   * stops, to protect the database's disk. Waiting inputs do not count.
+   * @reached No task or step starts. Results are still accepted.
+   * @user
+   */
+  databaseStopsAt: 1.2,
+  /**
+   * Additional space, as a fraction of `--database-max`, that deleted values can occupy during their
    * grace period.
    * @reached The excess counts toward the quota for up to two hours.
    */

@@ -23,6 +23,7 @@ export const absentFields = {
     "masters",
     "survives",
     "archive",
+    "ids",
     "history",
     "database",
     "store",

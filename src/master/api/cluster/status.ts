@@ -13,6 +13,7 @@ import { lasting, plural } from "../../../protocol/text.ts";
 import type { MasterView, StatusView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
+import { archiveLimit, isAtLimit } from "../../storage/disk/archive-limit.ts";
 import type { Master } from "../../wiring/parts.ts";
 import {
   cpus,
@@ -59,6 +60,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     survives: survives(master),
     ...counts,
     archive: archiveView(master),
+    ids: idsView(master, state),
     ...historyView(master.history),
     ...storeStatus(master),
   };
@@ -87,17 +89,27 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
   };
 }
 
-export function archiveView({
-  archive,
-  archiveBytesMax: bytesMax,
-  retentionClock,
-}: Master): StatusView["archive"] {
+export function archiveView(master: Master): StatusView["archive"] {
+  const { archive, archiveBytesMax: bytesMax, retentionClock } = master;
   const { bytes, prunedUntil } = archive.extent;
+  const limit = archiveLimit(master);
   // After the size was raised, the archive covers too little for a while, but its size no longer cuts it.
   const cutBySize =
-    prunedUntil > retentionClock.wall() - limits.archiveMs && bytes > 0.9 * bytesMax;
+    prunedUntil > retentionClock.wall() - limits.archiveMs && isAtLimit(archive.extent, limit);
   const since = prunedUntil > 0 && { since: new Date(prunedUntil).toISOString() };
-  return { watermark: archive.watermark, bytes, bytesMax, ...since, cutBySize };
+  const fits = limit.by !== "archive" && { fits: { bytes: limit.bytes, in: limit.by } };
+  return { watermark: archive.watermark, bytes, bytesMax, ...since, cutBySize, ...fits };
+}
+
+function idsView({ archive, retentionClock }: Master, { queues }: State): StatusView["ids"] {
+  const reachMs = Math.max(0, Math.round(retentionClock.wall() - archive.extent.prunedUntil));
+  const keptMs = Math.min(limits.archiveMs, reachMs);
+  const shorter = [...queues.values()].flatMap(({ name, settings }) => {
+    const { keepMs = Infinity, keepFailedMs = keepMs } = settings;
+    const own = Math.min(keepMs, keepFailedMs);
+    return own < keptMs ? [{ name, keptMs: own }] : [];
+  });
+  return { keptMs, queues: shorter.toSorted((a, b) => a.keptMs - b.keptMs) };
 }
 
 function historyView(history: Master["history"]): Pick<StatusView, "history"> {

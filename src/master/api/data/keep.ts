@@ -40,7 +40,7 @@ async function keep(
 ): Promise<NameView> {
   const asked = askedBy(call);
   const forMs = timeOf(call.query.for);
-  checkCapacity(master);
+  checkCapacity(master, call.bearer);
   // The decision checks this again. Here it saves a wasted upload.
   const refusal = master.loop.peek((state) => checkKeep({ state, wall: clock.wall() }, asked));
   if (refusal) throw toError(refusal);

@@ -22,7 +22,7 @@ export async function handleSave(
   const { step } = call.params;
   const asked = { ...present(call.bearer.pass, "the pass required by the route"), step };
   if (!master.loop.leads) throw notLeading(master);
-  checkCapacity(master);
+  checkCapacity(master, call.bearer);
   // The decision checks this again. Here it saves a wasted upload.
   const refusal = master.loop.peek((state) => checkSave(state, asked));
   if (refusal) throw toError(refusal);

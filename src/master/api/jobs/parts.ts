@@ -19,7 +19,7 @@ export async function handlePart(
 ): Promise<RouteResponse<"part">> {
   const { master } = context;
   const { params, query, bytes } = call;
-  checkCapacity(master);
+  checkCapacity(master, call.bearer);
   context.poisoned.check(bytes);
   const payloads = query.payloads ? query.payloads.split(",") : [];
   if (!payloads.every((hash) => hashPattern.test(hash))) {

@@ -65,7 +65,7 @@ export async function retry(
 ): Promise<JobView> {
   const { master } = context;
   const mode = modeOf(request);
-  checkCapacity(master);
+  checkCapacity(master, request.actor);
   await checkArchived(context, number);
   const source = await seeJob<RetrySource>(
     context,

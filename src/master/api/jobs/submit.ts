@@ -18,6 +18,7 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { toError, type Accepted } from "../../deciding/loop/propose.ts";
 import { fullDatabase } from "../../health/troubles/of-database.ts";
+import { stopsWork } from "../../storage/disk/usage-watch.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { confirmLead, dependsOnState } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
@@ -93,7 +94,7 @@ async function decide<Answer>(
 ): Promise<Answer> {
   const { master } = context;
   const { lines, bearer, bytes } = submission;
-  checkCapacity(master);
+  checkCapacity(master, bearer);
   context.poisoned.check(bytes);
   const head = resolveHead(master, submission.head);
   const { spec } = head;
@@ -174,19 +175,35 @@ function contentOf({ head, lines, bytes }: Submission): Uint8Array {
 
 const nothingAfter = { after: [], archived: new Map<string, string>() };
 
-/** Refuses new work, with a retry time, if the journal or the inbox is full (J7). Results are still accepted. */
-export function checkCapacity(master: Master): void {
-  const { usage, database } = master;
-  const { share } = usage();
-  if (share >= limits.refuseSubmitsAt) {
-    const full = fullDatabase(database?.room.facts);
-    if (full) throw new SkeinError("journal_full", full.text, { hint: full.todo, retryAfter: 10 });
-    const percent = Math.floor(share * 100);
-    throw new SkeinError("journal_full", `The journal or its disk is ${percent} % full.`, {
-      retryAfter: 10,
-    });
-  }
+/**
+ * Refuses new work, with a retry time, if the journal or the inbox is full (J7). The calls of a running task belong
+ * to accepted work. Those of a replica do not, because its callers can add work without limit.
+ */
+export function checkCapacity(master: Master, bearer?: Bearer): void {
+  const { share } = master.usage();
+  const isFull = share >= limits.refuseSubmitsAt;
+  if (isFull && !isOfTask(master, bearer)) throw noRoom(master);
+  checkReserve(master);
+}
+
+function isOfTask({ loop }: Master, bearer: Bearer | undefined): boolean {
+  const pass = bearer?.pass;
+  return pass !== undefined && !loop.peek(({ jobs }) => jobs.get(pass.job)?.spec.serves);
+}
+
+/** Accepted work may use the reserve that submits leave, so its calls are refused only while no task can start. */
+export function checkReserve(master: Master): void {
+  if (stopsWork(master.usage())) throw noRoom(master);
   checkInbox(master);
+}
+
+function noRoom({ usage, database }: Master): SkeinError {
+  const full = fullDatabase(database?.room);
+  if (full) return new SkeinError("journal_full", full.text, { hint: full.todo, retryAfter: 10 });
+  const percent = Math.floor(usage().share * 100);
+  return new SkeinError("journal_full", `The journal or its disk is ${percent} % full.`, {
+    retryAfter: 10,
+  });
 }
 
 export function checkInbox({ loop }: Master): void {

@@ -117,3 +117,15 @@ test("the status says how far back the archive reaches, and whether its size is 
   const full = { ...world.master, archiveBytesMax: stored.extent.bytes };
   expect(archiveView(full)).toMatchObject({ since, cutBySize: true });
 });
+
+test("the status says how long ids are remembered, and which queues keep them for less", async () => {
+  const ids = async () => routes.status.answer.parse((await world.get("/v1/status")).json).ids;
+  const days30 = 30 * 86_400_000;
+  await world.call("PATCH", "/v1/queues/mail", { body: JSON.stringify({ keepMs: 3_600_000 }) });
+  expect(await ids()).toEqual({ keptMs: days30, queues: [{ name: "mail", keptMs: 3_600_000 }] });
+  const { archive } = world;
+  const [row] = await archive.job(jobs["a"] ?? "");
+  archive.add(archive.added + 1, 0, [{ kind: "retired", job: row?.number ?? 0 }]);
+  await archive.prune({ bytesMax: 0 });
+  expect((await ids())?.keptMs).toBeLessThan(3_600_000);
+});

@@ -51,7 +51,7 @@ export async function handleEnqueue(
   call: Call<"enqueue">,
 ): Promise<RouteResponse<"enqueue">> {
   const { master, clock } = context;
-  checkCapacity(master);
+  checkCapacity(master, call.bearer);
   context.poisoned.check(call.bytes);
   const members = readMembers(call.bytes, Math.floor(clock.wall()));
   const { bearer: actor, bytes, request } = call;

@@ -10,7 +10,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { exactField, refuseTags } from "../http/validation.ts";
 import { jobIsGone } from "../jobs/lookup.ts";
-import { checkCapacity } from "../jobs/submit.ts";
+import { checkReserve } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
 import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
 
@@ -24,7 +24,7 @@ export async function handleSendEvent(
   const job = await findNamedJob(context, call, "send an event");
   const task = "task" in body ? body.task : undefined;
   const value = jsonOf(call.bytes, body.value);
-  checkCapacity(master);
+  checkReserve(master);
   const request = { kind: "sendEvent", job, task, name, value, actor } as const;
   const { outcome } = await propose(master, request, value.length + 512);
   return { outcome: outcome === "ended" ? await afterEnd(master, job, task ?? 0, name) : outcome };

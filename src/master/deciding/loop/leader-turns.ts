@@ -194,7 +194,9 @@ export class LeaderTurns {
     const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
     const latestWall = Math.max(latest, wall);
-    return { ...turn, jobsMax, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
+    const isArchiveCrowded = this.#ports.isArchiveCrowded?.();
+    const wallGainMax = this.#wallWatch.gainMax(wall);
+    return { ...turn, jobsMax, latestWall, wallGainMax, isArchiveCrowded };
   }
 
   #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {

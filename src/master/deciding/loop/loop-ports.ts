@@ -52,6 +52,8 @@ export interface LoopPorts {
   readonly retentionClock?: Pick<ConservativeClock, "wall" | "latest">;
   /** The most jobs that fit into this process's heap. */
   readonly jobsMax?: number;
+  /** Whether finished jobs should be retired early, so that the archive can prune them. */
+  isArchiveCrowded?(): boolean;
   /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;

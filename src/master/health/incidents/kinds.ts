@@ -116,7 +116,7 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (_, was) => `The archive ${was} too small to retain jobs for a day`,
     remedy: () => [
       say(
-        "Start the masters with a larger `--archive`, or shorten the retention of busy queues.",
+        "Give the archive more space, or shorten the retention of busy queues.",
         "skein queue list",
       ),
     ],

@@ -38,6 +38,16 @@ test("on a full disk the calls of a task wait, and those of a person or a replic
   expect(await save()).toEqual({ step: 1 });
 });
 
+test("a task may use the reserve that submits leave, but a person or a replica may not", async () => {
+  const replica = await replicaOf(world, "ci");
+  world.usage.share = 0.85;
+  expect(await save()).toEqual({ step: 1 });
+  expect(await keep(pass)).not.toHaveProperty("code");
+  expect(await submitAs(world, pass)).toMatch(/^\w{16}$/);
+  for (const other of [owner, replica.pass])
+    expect(await keep(other)).toMatchObject({ code: "journal_full" });
+});
+
 test("a task whose owner has no token waits for a new one, and the status says so", async () => {
   await endName(world, "ci");
   expect(await save()).toMatchObject({ code: "unauthorized", waits: true });

@@ -7,6 +7,7 @@ import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader } from "../../masters/leading/known-leader.ts";
+import { archiveLimit } from "../../storage/disk/archive-limit.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
@@ -98,7 +99,7 @@ function findWatched(master: Master, state: State, time: number) {
   const excuseOf = (id: string) => evidence.excuseOf(id);
   return {
     self: ofOwnProcess(master, state),
-    database: master.loop.leads ? ofDatabase(master.database?.room.facts) : [],
+    database: master.loop.leads ? ofDatabase(master.database?.room) : [],
     standbys: master.loop.leads ? ofStandbys(state, master.peers.live(), excuseOf) : [],
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
@@ -107,12 +108,12 @@ function findWatched(master: Master, state: State, time: number) {
     outbox: master.outbox ? ofOutbox(master.outbox.facts) : [],
     hooks: ofHooks(state, master.token, systemClock.wall()),
     tokens: ofTokens(state, systemClock.wall()),
-    retention: ofRetention(
-      state,
-      master.archive.extent,
-      master.archiveBytesMax,
-      master.retentionClock.wall(),
-    ),
+    retention: ofRetention(state, {
+      extent: master.archive.extent,
+      limit: archiveLimit(master),
+      bytesMax: master.archiveBytesMax,
+      wall: master.retentionClock.wall(),
+    }),
     ids: master.loop.leads ? ofIds(state, master.archive.lacks, time) : [],
     store: master.store ? ofStore(master.store.facts()) : [],
     checkpoints: ofCheckpoints(master.checkpoints?.facts.failure),

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
 import { appsLevel } from "../../../core/masters/feature-level.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { ofRetention } from "./of-retention.ts";
 
 const hour = 3_600_000;
@@ -10,7 +11,12 @@ test("a full archive is a trouble only for the queues that it keeps for less tha
   const cluster = new Cluster();
   cluster.state.featureLevel = appsLevel;
   const found = (hours: number, bytes = 1_000) =>
-    ofRetention(cluster.state, { bytes, prunedUntil: now - hours * hour }, 1_000, now);
+    ofRetention(cluster.state, {
+      extent: { bytes, prunedUntil: now - hours * hour },
+      limit: { bytes: 1_000, by: "archive", endedBefore: 0 },
+      bytesMax: 1_000,
+      wall: now,
+    });
   cluster.setQueue({ keepMs: hour }, null, "pings");
   expect(found(3)).toEqual([]);
   cluster.setQueue({ keepMs: hour, keepFailedMs: 48 * hour }, null, "mail");
@@ -21,4 +27,16 @@ test("a full archive is a trouble only for the queues that it keeps for less tha
     },
   ]);
   expect([found(25), found(3, 500)]).toEqual([[], []]);
+});
+
+test("a chosen size that does not fit is a warning, and the default size is not", () => {
+  const found = (bytesMax: number) =>
+    ofRetention(new Cluster().state, {
+      extent: { bytes: 1_000, prunedUntil: now - 48 * hour },
+      limit: { bytes: 1_000, by: "disk", endedBefore: 0 },
+      bytesMax,
+      wall: now,
+    });
+  expect(found(2 ** 30)[0]?.text).toMatch(/is 1.0 GiB, but only 1000 B fit on .* a larger disk/);
+  expect(found(limits.archiveBytesMax)).toEqual([]);
 });

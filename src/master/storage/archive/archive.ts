@@ -436,6 +436,8 @@ export interface PruneQuery {
   readonly bytesMax?: number;
   /** The space that is guaranteed to retired jobs, even if the archive then exceeds `bytesMax`. */
   readonly retiredBytesMin?: number;
+  /** Returns unused pages to the file system even if they are a small part of the file. */
+  readonly compacts?: boolean;
 }
 
 export interface Pruned {
@@ -445,6 +447,11 @@ export interface Pruned {
 
 export interface ArchiveExtent {
   readonly bytes: number;
+  /** The part of `bytes` that cannot be pruned, because its jobs are still in the state. */
+  readonly unretiredBytes: number;
+  /** The size of the file, and of the pages in it that are in use. */
+  readonly fileBytes: number;
+  readonly usedBytes: number;
   /** The latest end of a pruned job, in wall clock time. It is 0 while none was pruned. */
   readonly prunedUntil: number;
 }

@@ -439,8 +439,7 @@ export class MemoryArchive implements Archive {
     const retired = [...this.#jobs.values()]
       .filter(({ row }) => row.retired)
       .sort((a, b) => (a.row.ended ?? 0) - (b.row.ended ?? 0) || a.row.number - b.row.number);
-    const unretired = [...this.#jobs.values()].filter(({ row }) => !row.retired);
-    const floor = unretired.reduce((sum, job) => sum + job.bytes, retiredBytesMin);
+    const floor = this.#unretiredBytes() + retiredBytesMin;
     for (const { row } of retired) {
       const old = endedBefore !== undefined && (row.ended ?? 0) < endedBefore;
       const much = this.#bytes() > Math.max(bytesMax, floor);
@@ -470,8 +469,14 @@ export class MemoryArchive implements Archive {
     return jobs.reduce((sum, { bytes }) => sum + bytes, kinds);
   }
 
+  #unretiredBytes(): number {
+    return [...this.#jobs.values()].reduce((sum, job) => sum + (job.row.retired ? 0 : job.bytes), 0);
+  }
+
   get extent(): ArchiveExtent {
-    return { bytes: this.#bytes(), prunedUntil: this.#disk.prunedUntil };
+    const [bytes, { prunedUntil }] = [this.#bytes(), this.#disk];
+    const unretiredBytes = this.#unretiredBytes();
+    return { bytes, unretiredBytes, fileBytes: bytes, usedBytes: bytes, prunedUntil };
   }
 
   async usage(): Promise<ArchiveUsage> {

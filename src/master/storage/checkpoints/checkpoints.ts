@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { places } from "../../../core/store/list.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
-import { bytesSince } from "../../../journal/postgres/checkpoints.ts";
+import { bytesSince, deleteReplaced } from "../../../journal/postgres/checkpoints.ts";
 import type { Database } from "../../../journal/postgres/database.ts";
 import { readMemos, writeMemo } from "../../../journal/postgres/memos.ts";
 import { delay, unlessAborted } from "../../../lib/abort.ts";
@@ -32,13 +32,17 @@ export interface CheckpointsOptions extends Pick<
   readonly isEager: boolean;
 }
 
-/** On a standby, these are as of its start or its last term. */
+/** On a standby, these are as of its last measurement of the database. */
 export interface CheckpointFacts {
   readonly count: number;
   /** `bytes` is what its snapshot and archive take in the store, and `archiveBytes` the size of the archive's file. */
   readonly newest:
     | (Pick<Checkpoint, "index" | "wall"> &
-        Pick<StoredFile, "place" | "bytes"> & { readonly archiveBytes: number })
+        Pick<StoredFile, "place" | "bytes"> & {
+          readonly archiveBytes: number;
+          /** The part of `bytes` that the snapshot takes. */
+          readonly snapshotBytes: number;
+        })
     | undefined;
   readonly historyBytes: number;
   /** What the objects of both checkpoints take in the database. */
@@ -112,6 +116,7 @@ export class Checkpoints {
         place: row.archive.place,
         bytes: row.snapshot.bytes + row.archive.bytes,
         archiveBytes: row.archive.size,
+        snapshotBytes: row.snapshot.bytes,
       },
       historyBytes: row ? bytesOf(row) : 0,
       databaseBytes: inDatabase(this.#rows.flatMap(filesOf)),
@@ -241,7 +246,8 @@ export class Checkpoints {
   async #settle({ loop, store }: Leader, uploaded: readonly Pick<StoredFile, "place" | "key">[]) {
     const { signal } = this.#ending;
     const term = loop.peek((state) => state.term);
-    const known = [...(term === this.#term ? this.#rows.flatMap(filesOf) : []), ...uploaded];
+    const before = term === this.#term ? this.#rows.flatMap(filesOf) : [];
+    const known = [...before, ...uploaded];
     await this.read();
     const [, older] = this.#rows;
     const named = new Set(this.#rows.flatMap(filesOf).map(({ key }) => key));
@@ -251,6 +257,9 @@ export class Checkpoints {
       while (keys.length > 0)
         await unlessAborted(store.discard(place, keys.splice(0, 1_000)), signal);
     }
+    // Waiting for the trash would fill the database of a busy cluster, and no master can start from these any longer.
+    for (const { key } of before.filter((file) => file.place === "database" && !named.has(file.key)))
+      await unlessAborted(deleteReplaced(this.#options.database, key), signal);
     const upTo = loop.peek(({ snapshotIndex }) => Math.min(snapshotIndex, older?.index ?? 0));
     if (upTo === 0) return;
     // An earlier entry may have had no effect, because the database was away or had lost its checkpoint.

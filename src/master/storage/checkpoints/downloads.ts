@@ -25,7 +25,7 @@ import { snapshotName } from "../snapshots/snapshots.ts";
 import { diskError, StoreError } from "../store-error.ts";
 import { checkBucket } from "../store/store.ts";
 import { checked, isDamage } from "../store/monitored-store.ts";
-import { checkRoom, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
+import { checkRoom, filesOf, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
 
 export interface DownloadOptions {
   /** The master's own folder. */
@@ -152,7 +152,10 @@ export class Downloads implements AsyncDisposable {
         await checkRoom(dir, stored.bytes);
         await history.adopt({ ...stored, file: await this.#get(stored, basename(stored.file)) });
       });
-      if (why) log.warn("stored history file is corrupt", { file: stored.file, why });
+      // A newer checkpoint may have dropped the file meanwhile.
+      const named = why ? (await readCheckpoints(database)).flatMap(filesOf) : [];
+      if (named.some(({ key }) => key === stored.key))
+        log.warn("stored history file is corrupt", { file: stored.file, why });
     }
     await history.prune();
   }

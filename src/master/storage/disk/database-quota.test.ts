@@ -7,12 +7,14 @@ import { DatabaseQuota } from "./database-quota.ts";
 
 const mib = 2 ** 20;
 const empty = { journal: 0, values: 0, history: 0, logs: 0, trash: 0, content: 0 };
+const idle = { fresh: 0, waiting: 0, results: 0, ratio: 0.5 };
 
 /** A database with a limit of 100 MiB. The sizes are in MiB. */
-async function roomWith(given: Partial<typeof empty>) {
-  const now = { ...empty, ...given, leads: true, isAway: false, measureMs: 0 };
+async function roomWith(given: Partial<typeof empty & typeof idle>) {
+  const now = { ...empty, ...idle, hasBucket: false, ...given, leads: true, isAway: false, measureMs: 0 };
   const seen = { checkpoints: 0, measures: 0, historyMax: Infinity };
   const clock = new HandClock();
+  const unretiredBytes = () => (now.waiting + now.results) * mib;
   const room = new DatabaseQuota({
     bytesMax: 100 * mib,
     clock,
@@ -31,12 +33,26 @@ async function roomWith(given: Partial<typeof empty>) {
         logBytes,
         hasSynchronousStandby: false,
         hasSecrets: false,
+        checkpointIndex: 1,
+        freshBytes: now.fresh * mib,
       };
     },
-    neededBytes: () => (now.values + now.history) * mib,
-    historyBytes: () => now.history * mib,
+    content() {
+      const [bytes, stateBytes] = [now.content * mib + unretiredBytes(), now.waiting * mib];
+      const sizes = { bytes, fileBytes: bytes, usedBytes: bytes, unretiredBytes: unretiredBytes() };
+      return {
+        valueBytes: now.values * mib,
+        checkpointBytes: now.history * mib,
+        historyBytes: now.history * mib,
+        stateBytes,
+        archive: { ...sizes, prunedUntil: 0 },
+        newest: { snapshotBytes: stateBytes * now.ratio, archiveRatio: now.ratio },
+        hasBucket: now.hasBucket,
+      };
+    },
+    unretiredBytes,
+    cutoffToFree: (bytes) => bytes / mib,
     boundHistory: (bytes) => (seen.historyMax = bytes / mib),
-    contentBytes: () => now.content * mib,
     checkpoint: async () => void seen.checkpoints++,
   });
   async function pass(steps: number, each = (_step: number) => {}, stepMs = 60_000) {
@@ -47,25 +63,25 @@ async function roomWith(given: Partial<typeof empty>) {
     }
   }
   await room.watch();
-  return { room, now, seen, pass, said: () => ofDatabase(room.facts)[0] };
+  return { room, now, seen, pass, said: () => ofDatabase(room)[0] };
 }
 
 test.each([
   [20, 30, 40],
   [45, 5, 15],
-  [55, 0, 5],
-  [65, 0, 0],
+  [55, 2.5, 5],
+  [65, 2.5, 0],
+  [75, 0, 0],
 ])("beside %i of values and 10 of history, logs get %i and history %i", async (values, ...rest) => {
   const { room, seen } = await roomWith({ values, history: 10, logs: 20 });
   expect([(room.facts?.logBytesMax ?? NaN) / mib, seen.historyMax]).toEqual(rest);
 });
 
 test("deleted data does not count, unless it would fill the database's disk", async () => {
-  const { room, now, pass, said, seen } = await roomWith({ values: 30, trash: 50 });
+  const { room, now, pass, said } = await roomWith({ values: 30, trash: 50 });
   expect([room.share, said()]).toEqual([0.3, undefined]);
   await pass(2, () => (now.trash = 105));
-  expect(said()?.text).toMatch(/85 % .* rejected\. Deleted data will free 55.* within two hours/);
-  expect(seen.checkpoints).toBe(0);
+  expect(said()?.text).toMatch(/85 % .* rejected\..* Deleted data will free 55.* within two hours/);
 });
 
 test("a full database gets two checkpoints, and two more only when deletions have ended", async () => {
@@ -94,7 +110,7 @@ test("steady growth is a trouble a day before submits are refused, with the choi
   await pass(90, grow);
   expect(said()).toBeUndefined();
   await pass(60, grow);
-  expect(said()?.text).toMatch(/within 24 hours.*--store.*--database-max.*--archive.*--keep/);
+  expect(said()?.text).toMatch(/within 24 hours.*--store.*--database-max.*--keep/);
   expect(said()?.troubles?.[0]?.name).toBe("DatabaseFilling");
   await pass(70);
   expect(said()).toBeUndefined();
@@ -120,4 +136,58 @@ test("the last size holds while the database is away, and slow measurements beco
   seen.measures = 0;
   await pass(60, undefined, 1_000);
   expect([room.share, seen.measures]).toEqual([0.1, 6]);
+});
+
+test.each([
+  [{ ratio: 0.25 }, 94],
+  [{ ratio: 1 }, 23],
+  [{ ratio: 1, values: 20 }, 13],
+  [{ ratio: 1, waiting: 10 }, 13],
+  [{ ratio: 1, values: 70 }, 6],
+])("with %j, the archive's file may have %i", async (given, expected) => {
+  const { room } = await roomWith(given);
+  expect(Math.round(room.archiveFileBytesMax / mib)).toBe(expected);
+});
+
+test("with a bucket, the archive and a backlog take no space in the database", async () => {
+  const { room, now, pass } = await roomWith({ waiting: 50, journal: 10 });
+  await pass(1, () => (now.hasBucket = true));
+  expect([room.archiveFileBytesMax, room.share]).toEqual([Infinity, 0.1]);
+});
+
+test("a waiting input counts five times when it arrives, and less once a checkpoint has compressed it", async () => {
+  const { room, now, pass, said } = await roomWith({});
+  now.waiting = 17;
+  expect(room.share).toBe(0.85);
+  expect(said()?.text).toMatch(/using 0 % .* will need 85 %, so submits are rejected\. Accepted/);
+  await pass(1);
+  expect(room.share).toBe(0.34);
+});
+
+test("finished jobs, history and logs reject submits only if the tables reach the quota", async () => {
+  const { room, now, pass } = await roomWith({ history: 95, content: 200 });
+  expect(room.share).toBe(0);
+  await pass(1, () => (now.logs = 5));
+  expect(room.share).toBe(0.8);
+});
+
+test("no backlog stops accepted work, but its results can", async () => {
+  const { room, now, pass, said } = await roomWith({ waiting: 200, values: 95 });
+  expect(room.isExhausted).toBe(false);
+  await pass(1, () => (now.results = 30));
+  expect([room.isExhausted, said()?.text]).toEqual([true, expect.stringMatching(/no tasks start/)]);
+});
+
+test("a checkpoint is due when the journal has grown by a twelfth of the quota", async () => {
+  const { now, pass, seen } = await roomWith({ journal: 8, fresh: 8 });
+  expect(seen.checkpoints).toBe(0);
+  await pass(1, () => (now.fresh = 9));
+  expect(seen.checkpoints).toBe(1);
+});
+
+test("old jobs make way for the stored values above three quarters of the quota", async () => {
+  const { room, now, pass } = await roomWith({ values: 75 });
+  expect(room.endedBefore).toBe(0);
+  await pass(1, () => (now.values = 78));
+  expect(room.endedBefore).toBe(3);
 });

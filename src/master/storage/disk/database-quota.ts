@@ -1,37 +1,52 @@
 // Enforces `--database-max`, the quota for Skein's tables in PostgreSQL. A quota is needed because SQL cannot query
-// free disk space (O19). As usage grows, old logs are deleted first, then old history, and finally submits are
-// refused. Results are never deleted to meet the quota.
+// free disk space (O19). As usage grows, old logs and history are deleted first, then the oldest finished jobs, and
+// finally submits are refused. Accepted work continues beyond the quota, because finishing it is what frees space.
 
-import type { TableBytes } from "../../../journal/postgres/usage.ts";
+import type { TableBytes, TableUsage } from "../../../journal/postgres/usage.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
+import { databaseBudget, logsShareMin } from "./database-budget.ts";
+import type { DatabaseBudget, DatabaseContent } from "./database-budget.ts";
 
 export interface DatabaseRoomPorts {
   readonly bytesMax: number;
   readonly clock: Clock;
   readonly log: Log;
   readonly leads: () => boolean;
-  readonly measure: () => Promise<TableBytes>;
-  /** The bytes of objects in the database that are needed. The others go when their grace has passed. */
-  readonly neededBytes: () => number;
-  /** The bytes of the history in the database. */
-  readonly historyBytes: () => number;
+  readonly measure: () => Promise<TableUsage>;
+  readonly content: () => MasterContent;
+  /** The archive's bytes of the jobs in the state. This is read on every submit. */
+  readonly unretiredBytes: () => number;
   readonly boundHistory: (bytes: number) => void;
-  /** The size of the state and the archive, which a checkpoint copies. */
-  readonly contentBytes: () => number;
+  /** The time before which jobs must have ended to free this many bytes of stored values, or 0. */
+  readonly cutoffToFree: (bytes: number) => number;
   readonly checkpoint: () => Promise<void>;
+}
+
+export interface MasterContent extends Omit<DatabaseContent, "journalBytes" | "freshBytes"> {
+  /** The objects of both checkpoints in the database, including `historyBytes`. */
+  readonly checkpointBytes: number;
+  readonly historyBytes: number;
 }
 
 export interface RoomFacts extends TableBytes {
   /** The bytes that count against `bytesMax`. */
   readonly bytes: number;
   readonly bytesMax: number;
+  /** The bytes that cannot be evicted, including what unfinished work will take in checkpoints. */
+  readonly committedBytes: number;
   readonly leavingBytes: number;
   readonly logBytesMax: number;
   /** When submits will be refused at the present rate. Absent unless the tables grow steadily. */
   readonly fullInMs?: number | undefined;
+}
+
+interface Measurement {
+  readonly facts: RoomFacts;
+  readonly budget: DatabaseBudget;
+  readonly unretiredBytes: number;
 }
 
 const lookMs = { leader: 1_000, standby: 5_000, most: 10_000 };
@@ -44,16 +59,18 @@ const worthShare = 0.01;
 const retryMs = 10_000;
 
 export class DatabaseQuota {
-  /** Undefined before the first measurement. It keeps its value while the database is away. */
-  facts: RoomFacts | undefined;
+  /** Jobs that ended before this time must go, because their stored values crowd the database. */
+  endedBefore = 0;
   readonly #ports: DatabaseRoomPorts;
-  /** The bytes that cannot give way, once a minute. */
+  /** It keeps its value while the database is away. */
+  #last: Measurement | undefined;
+  /** The committed bytes without the journal, which rises and falls, once a minute. */
   #samples: { readonly at: number; readonly bytes: number }[] = [];
   #contentBytes = 0;
   /** The most content and the least journal since the checkpoints were last renewed. */
   #since = { contentBytes: Infinity, journalBytes: 0 };
   #triedHistoryBytes = 0;
-  #renewAt = -Infinity;
+  #checkpointAt = -Infinity;
   #cancel: CancelTimer | undefined;
   #hasFailed = false;
   #isStopped = false;
@@ -62,8 +79,26 @@ export class DatabaseQuota {
     this.#ports = ports;
   }
 
+  /** Undefined before the first measurement. Work that has arrived since is committed too, so a burst cannot overshoot. */
+  get facts(): RoomFacts | undefined {
+    if (!this.#last) return undefined;
+    const { facts, budget, unretiredBytes } = this.#last;
+    const arrived = Math.max(0, this.#ports.unretiredBytes() - unretiredBytes);
+    return { ...facts, committedBytes: facts.committedBytes + arrived * budget.copiesPerInput };
+  }
+
   get share(): number {
-    return (this.facts?.bytes ?? 0) / this.#ports.bytesMax;
+    const { facts } = this;
+    return facts ? admissionShare(facts) : 0;
+  }
+
+  /** Whether accepted work has written so much that it must stop, before it fills the database's disk. */
+  get isExhausted(): boolean {
+    return (this.#last?.budget.outputBytes ?? 0) >= this.#ports.bytesMax * limits.databaseStopsAt;
+  }
+
+  get archiveFileBytesMax(): number {
+    return this.#last?.budget.archiveFileBytesMax ?? Infinity;
   }
 
   /** Measures now, and from then on until `stop`. It never rejects. */
@@ -90,27 +125,40 @@ export class DatabaseQuota {
     this.#cancel?.();
   }
 
-  #judge(tables: TableBytes): void {
-    const { bytesMax, boundHistory, leads, clock } = this.#ports;
-    const leavingBytes = Math.max(0, tables.objectBytes - this.#ports.neededBytes());
+  #judge({ freshBytes, checkpointIndex: _, ...tables }: TableUsage): void {
+    const { bytesMax, leads, clock } = this.#ports;
+    const { journalBytes, objectBytes, logBytes } = tables;
+    const content = this.#ports.content();
+    const { historyBytes, valueBytes, checkpointBytes } = content;
+    const budget = databaseBudget({ ...content, journalBytes, freshBytes }, bytesMax);
+    const leavingBytes = Math.max(0, objectBytes - valueBytes - checkpointBytes);
     // Submits resume as soon as jobs are deleted. But what waits for its deletion must still fit on the disk.
     const excused = Math.min(leavingBytes, Math.floor(bytesMax * limits.databaseLeavingShare));
-    const bytes = tables.journalBytes + tables.objectBytes + tables.logBytes - excused;
-    const historyBytes = this.#ports.historyBytes();
-    const needed = bytes - tables.logBytes - historyBytes;
+    const bytes = journalBytes + objectBytes + logBytes - excused;
+    const committedBytes = budget.committedBytes + leavingBytes - excused;
+    const needed = Math.max(bytes - logBytes - historyBytes, budget.plannedBytes);
     const spare = Math.max(0, Math.floor(bytesMax * limits.databaseDropsAt) - needed);
-    const logBytesMax = Math.min(limits.databaseLogsBytesMax, Math.max(0, spare - historyBytes));
-    const fullInMs = this.#forecast(needed);
-    this.facts = { ...tables, bytes, bytesMax, leavingBytes, logBytesMax, fullInMs };
-    boundHistory(spare);
-    const isUseful = this.#wouldFree(tables) || this.#wouldDrop(historyBytes, spare);
-    // The replaced checkpoints would only add to what is not excused.
-    const mayRenew = leads() && excused === leavingBytes && clock.now() >= this.#renewAt;
-    if (isUseful && mayRenew) void this.#renew(historyBytes);
+    const isFilling = committedBytes > bytesMax * pastLimits.diskFullShare;
+    const forLogs = Math.max(isFilling ? 0 : bytesMax * logsShareMin, spare - historyBytes);
+    const logBytesMax = Math.min(limits.databaseLogsBytesMax, Math.floor(forLogs));
+    const fullInMs = this.#forecast(committedBytes - journalBytes, committedBytes);
+    const sizes = { bytes, bytesMax, committedBytes, leavingBytes, logBytesMax, fullInMs };
+    const unretiredBytes = this.#ports.unretiredBytes();
+    this.#last = { facts: { ...tables, ...sizes }, budget, unretiredBytes };
+    this.#ports.boundHistory(spare);
+    const excess = budget.committedBytes - bytesMax * limits.databaseEvictsAt;
+    this.endedBefore = excess > 0 ? this.#ports.cutoffToFree(excess) : 0;
+
+    const contentBytes = content.archive.bytes + content.stateBytes;
+    const wouldFree = this.#wouldFree(this.#last, contentBytes);
+    if (!leads() || clock.now() < this.#checkpointAt) return;
+    if (wouldFree || this.#wouldDrop(bytes, historyBytes, spare))
+      void this.#checkpoint(() => this.#renew(historyBytes));
+    else if (freshBytes >= budget.spanBytes) void this.#checkpoint(this.#ports.checkpoint);
   }
 
-  /** Compares the peaks of three spans. So neither one large upload nor the rise between two trims looks like growth. */
-  #forecast(bytes: number): number | undefined {
+  /** Compares the peaks of three spans. So one large upload does not look like growth. */
+  #forecast(bytes: number, committedBytes: number): number | undefined {
     const at = this.#ports.clock.now();
     if (at - (this.#samples.at(-1)?.at ?? -Infinity) >= sampleMs) {
       this.#samples = [...this.#samples, { at, bytes }].slice(-samples.most);
@@ -122,42 +170,59 @@ export class DatabaseQuota {
       Math.max(...all.slice(n * third, (n + 1) * third).map((one) => one.bytes));
     const rise = Math.min(peak(1) - peak(0), peak(2) - peak(1));
     if (rise <= 0) return undefined;
-    const left = Math.max(0, this.#ports.bytesMax * limits.refuseSubmitsAt - bytes);
+    const left = Math.max(0, this.#ports.bytesMax * limits.refuseSubmitsAt - committedBytes);
     return Math.round(((left / rise) * (at - (all[0]?.at ?? at))) / 3);
   }
 
-  #wouldFree({ journalBytes }: TableBytes): boolean {
-    const contentBytes = this.#ports.contentBytes();
+  /** Checkpoints of a large backlog are costly, so a small gain counts only if it may end the refusals. */
+  #wouldFree({ facts, budget }: Measurement, contentBytes: number): boolean {
+    const { journalBytes, committedBytes, bytesMax } = facts;
     const isStillDeleting = contentBytes < this.#contentBytes;
     this.#contentBytes = contentBytes;
     const since = this.#since;
     since.contentBytes = Math.max(since.contentBytes, contentBytes);
     since.journalBytes = Math.min(since.journalBytes, journalBytes);
     const gain = since.contentBytes - contentBytes + journalBytes - since.journalBytes;
-    const isDue = this.share >= limits.refuseSubmitsAt;
-    return isDue && !isStillDeleting && gain >= this.#ports.bytesMax * worthShare;
+    const excess = committedBytes - bytesMax * limits.refuseSubmitsAt;
+    const gainMin = Math.max(bytesMax * worthShare, Math.min(excess, budget.spanBytes));
+    return this.share >= limits.refuseSubmitsAt && !isStillDeleting && gain >= gainMin;
   }
 
-  /** History goes with the next checkpoints. They are hurried only when submits would soon be refused. */
-  #wouldDrop(historyBytes: number, spare: number): boolean {
-    const isDue = this.share > pastLimits.diskFullShare && historyBytes !== this.#triedHistoryBytes;
-    return isDue && historyBytes - spare >= this.#ports.bytesMax * worthShare;
+  /** History goes with the next checkpoints. They are hurried only when the tables are nearly full. */
+  #wouldDrop(bytes: number, historyBytes: number, spare: number): boolean {
+    const { bytesMax } = this.#ports;
+    const isDue =
+      bytes > bytesMax * pastLimits.diskFullShare && historyBytes !== this.#triedHistoryBytes;
+    return isDue && historyBytes - spare >= bytesMax * worthShare;
   }
 
   /** Two checkpoints stay, and a trim stops at the older. So only the second new one frees all that can go. */
   async #renew(historyBytes: number): Promise<void> {
-    const { checkpoint, clock, log } = this.#ports;
     const contentBytes = this.#contentBytes;
-    this.#renewAt = Infinity;
+    await this.#ports.checkpoint();
+    await this.#ports.checkpoint();
+    this.#since = { contentBytes, journalBytes: Infinity };
+    this.#triedHistoryBytes = historyBytes;
+  }
+
+  async #checkpoint(make: () => Promise<void>): Promise<void> {
+    const { clock, log } = this.#ports;
+    this.#checkpointAt = Infinity;
     try {
-      await checkpoint();
-      await checkpoint();
-      this.#since = { contentBytes, journalBytes: Infinity };
-      this.#triedHistoryBytes = historyBytes;
-      this.#renewAt = clock.now();
+      await make();
+      this.#checkpointAt = clock.now();
     } catch (error) {
+      if (this.#isStopped) return;
       log.warn("failed to create a checkpoint to free space in the database", { error });
-      this.#renewAt = clock.now() + retryMs;
+      this.#checkpointAt = clock.now() + retryMs;
     }
   }
+}
+
+/**
+ * The share by which submits are admitted. Finished jobs, history and logs are evicted instead of rejecting submits,
+ * so they count only if the tables reach the quota itself.
+ */
+export function admissionShare({ bytes, committedBytes, bytesMax }: RoomFacts): number {
+  return Math.max(committedBytes / bytesMax, bytes >= bytesMax ? limits.refuseSubmitsAt : 0);
 }

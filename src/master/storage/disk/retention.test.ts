@@ -7,6 +7,8 @@ import { silentLog } from "../../../lib/log.ts";
 import { MasterRetention, type RetentionOptions } from "./retention.ts";
 
 const hour = 60 * 60_000;
+const extent = { prunedUntil: 0 };
+const archiveLimit = () => ({ bytes: Infinity, by: "archive", endedBefore: 0 }) as const;
 
 test("a payload that nobody names nor asks for is freed after an hour; one that a report waits for is not", async () => {
   const clock = new HandClock();
@@ -21,12 +23,13 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
       then({ ok: true });
     },
   } as unknown as RetentionOptions["loop"];
-  const archive = { prune: async () => ({ jobs: 0 }) } as unknown as RetentionOptions["archive"];
+  const archive = { prune: async () => ({ jobs: 0 }), extent } as unknown as RetentionOptions["archive"];
   let wantedAt = 0;
   const retention = new MasterRetention({
     loop,
     archive,
-    archiveBytesMax: Infinity,
+    archiveLimit,
+    isArchiveCrowded: () => false,
     clock,
     retentionClock: clock,
     log: silentLog,
@@ -68,7 +71,9 @@ test("a queue's jobs expire by the clock that doubts a jump, and an idle master 
       peek: <T>(see: (of: typeof state) => T) => see(state),
       read: <T>(see: (of: typeof state) => T, then: (seen: T) => void) => then(see(state)),
     },
-    archive: { prune, jobs },
+    archive: { prune, jobs, extent },
+    archiveLimit,
+    isArchiveCrowded: () => false,
     clock,
     retentionClock: { wall: () => 5 * hour },
     log: silentLog,

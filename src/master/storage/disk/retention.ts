@@ -12,13 +12,16 @@ import type { LogStore } from "../logs/log-store.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { PayloadCopies } from "../../masters/payloads/payload-copies.ts";
 import type { History } from "../history/history.ts";
+import { pruneQuery, type ArchiveLimit } from "./archive-limit.ts";
 import { keepNeededChildren } from "./child-retention.ts";
 import { expireByQueue } from "./queue-retention.ts";
+import { forgetPruned } from "./value-retention.ts";
 
 export interface RetentionOptions {
   readonly loop: Loop;
   readonly archive: Archive;
-  readonly archiveBytesMax: number;
+  readonly archiveLimit: () => ArchiveLimit;
+  readonly isArchiveCrowded: () => boolean;
   readonly payloads: Pick<PayloadStore, "hashes">;
   readonly copies: Pick<PayloadCopies, "wantedSince" | "forgetWanted">;
   readonly logs: Pick<LogStore, "prune">;
@@ -33,11 +36,6 @@ const everyMs = 10 * 60_000;
 /** A busy cluster adds a gigabyte of jobs in ten minutes, so jobs are pruned more often than the rest. */
 const jobsEveryMs = 5_000;
 const queuesEveryMs = 60_000;
-/**
- * The share of the archive's size that retired jobs always keep. A large running job cannot be pruned, and would
- * otherwise push out every other job before its result is read.
- */
-const retiredShare = 1 / 4;
 /** An upload becomes an orphan when it has been neither named nor requested for this long. */
 const orphanMs = 60 * 60_000;
 /** The most hashes in one entry. */
@@ -51,6 +49,7 @@ export class MasterRetention {
   readonly #orphans = new Map<string, number>();
   /** What was pruned since it was last logged. */
   #pruned = { jobs: 0, bytes: 0 };
+  #toldBound: ArchiveLimit["by"] | undefined;
   #stopped = false;
 
   constructor(options: RetentionOptions) {
@@ -77,6 +76,8 @@ export class MasterRetention {
   #jobsLater(): void {
     this.#options.clock.after(jobsEveryMs, () => {
       if (this.#stopped) return;
+      // An idle leader makes no turn, and only a turn retires the finished jobs that crowd the archive.
+      if (this.#options.isArchiveCrowded()) this.#options.loop.poke();
       this.#prune({})
         .catch(() => {
           // The archive reports its own troubles, and `run` logs the failure if it lasts.
@@ -97,13 +98,21 @@ export class MasterRetention {
   }
 
   async #prune(more: Pick<PruneQuery, "rowsMax">): Promise<void> {
-    const { archive, archiveBytesMax: bytesMax, retentionClock } = this.#options;
-    const endedBefore = retentionClock.wall() - limits.archiveMs;
-    const retiredBytesMin = bytesMax * retiredShare;
-    const query = { endedBefore, bytesMax, retiredBytesMin, ...more };
+    const { archive, archiveLimit, retentionClock, log } = this.#options;
+    const limit = archiveLimit();
+    const query = { ...more, ...pruneQuery(limit, retentionClock.wall()) };
     const { jobs, bytes } = await archive.prune(query);
     this.#pruned.jobs += jobs;
     this.#pruned.bytes += bytes;
+    const { by } = limit;
+    const isEarly = archive.extent.prunedUntil > retentionClock.wall() - limits.archiveMs;
+    if (by === "archive" || !isEarly) return;
+    if (this.#toldBound !== by)
+      log.warn(`removing finished jobs early, because the ${by} has no space for more`, {
+        archiveBytesMax: limit.bytes,
+      });
+    this.#toldBound = by;
+    if (by === "database" && this.#options.loop.leads) await forgetPruned(this.#options);
   }
 
   async run(): Promise<void> {

@@ -7,6 +7,7 @@ import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
 import type { DatabaseQuota } from "./database-quota.ts";
+import type { EarlyTrims } from "./early-trims.ts";
 
 /** An archive backlog of this size counts as a full disk. */
 const archiveQueueMax = 256 * 1024 * 1024;
@@ -34,6 +35,20 @@ export interface Usage {
   readonly share: number;
   /** On PostgreSQL, the share without `--database-max`. A full database is no reason to spare this master's disk. */
   readonly ownShare?: number;
+  /** Accepted work has exceeded `--database-max` so far that it must stop (O19). */
+  readonly isDatabaseExhausted?: boolean;
+}
+
+/** Whether accepted work must wait too. `share` alone only rejects new work, because finishing work frees space. */
+export function stopsWork({ share, ownShare = share, isDatabaseExhausted }: Usage): boolean {
+  return ownShare >= limits.stopDispatchAt || isDatabaseExhausted === true;
+}
+
+/** The parts of a master that exist only once its state is loaded. */
+export interface LoadedParts {
+  readonly database: DatabaseQuota | undefined;
+  readonly earlyTrims: EarlyTrims;
+  readonly stateBytes: () => number;
 }
 
 export interface UsageListeners {
@@ -51,7 +66,7 @@ export class UsageWatch {
   /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
   #onRoom = () => {};
-  #database: DatabaseQuota | undefined;
+  #loaded: LoadedParts | undefined;
 
   constructor(journal: Journal, archive: Archive, { onError, onLook }: UsageListeners) {
     this.#journal = journal;
@@ -64,20 +79,21 @@ export class UsageWatch {
 
   get usage(): Usage {
     const share = Math.max(this.#usage.share, archiveShare(this.#archive));
-    if (!this.#database) return { ...this.#usage, share };
-    return { ...this.#usage, share: Math.max(share, this.#database.share), ownShare: share };
+    const database = this.#loaded?.database;
+    if (!database) return { ...this.#usage, share };
+    const shares = { share: Math.max(share, database.share), ownShare: share };
+    return { ...this.#usage, ...shares, isDatabaseExhausted: database.isExhausted };
   }
 
-  /** Lets the room in the database hold work back too. */
-  include(database: DatabaseQuota | undefined): void {
-    this.#database = database;
+  include(loaded: LoadedParts): void {
+    this.#loaded = loaded;
   }
 
   /** Tasks that may be assigned in the next turn. */
   dispatchMax(): number {
-    const { share } = this.usage;
-    const max =
-      share >= limits.stopDispatchAt ? 0 : share >= limits.slowDispatchAt ? 64 : dispatchPerTurn;
+    const { usage } = this;
+    const isSlow = (usage.ownShare ?? usage.share) >= limits.slowDispatchAt;
+    const max = stopsWork(usage) ? 0 : isSlow ? 64 : dispatchPerTurn;
     this.#given = Math.min(this.#given, max);
     return max;
   }
@@ -102,10 +118,15 @@ export class UsageWatch {
   }
 
   async #measure(): Promise<Usage> {
+    const { database, earlyTrims, stateBytes } = this.#loaded ?? {};
     // The database's own measurement includes the journal, which saves a statement each second.
-    if (this.#database) return { journalBytes: this.#database.facts?.journalBytes ?? 0, share: 0 };
+    if (database) return { journalBytes: database.facts?.journalBytes ?? 0, share: 0 };
     const usage = await this.#journal.usage();
-    return { journalBytes: usage.bytes, share: shareOf(usage) };
+    void earlyTrims?.measured(usage);
+    // A trim needs two snapshots of the backlog. Submits must not take their space, but accepted work may continue.
+    const diskFree = usage.diskFree - 2 * (stateBytes?.() ?? 0);
+    const withSnapshots = Math.min(shareOf({ ...usage, diskFree }), limits.refuseSubmitsAt);
+    return { journalBytes: usage.bytes, share: Math.max(shareOf(usage), withSnapshots) };
   }
 
   stop(): void {

@@ -160,7 +160,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   async usage() {
     const { lists, store } = await withAllJobs();
     const jobs = sumOf(await lists.counts([]));
-    return { jobs, bytes: store.jobs.bytes, fileBytes: store.fileBytes() };
+    return { jobs, bytes: store.jobs.bytes, fileBytes: store.extent.fileBytes };
   },
 };
 
@@ -383,7 +383,7 @@ async function prune(query: PruneQuery): Promise<Pruned> {
       return timeline.pruneSlice(rowsMax, sliceRows);
     });
   }
-  await shrink();
+  await shrink(query.compacts ? 0 : undefined);
   eraseSoon();
   return pruned;
 }
@@ -399,8 +399,8 @@ function clearSlice(store: ArchiveStore): boolean {
 }
 
 /** Returns free pages to the file system, outside the transaction that adds batches. */
-async function shrink(): Promise<void> {
-  while (readable().store.isSparse(slicePages)) {
+async function shrink(unusedShare: number | undefined): Promise<void> {
+  while (readable().store.isSparse(slicePages, unusedShare)) {
     flush();
     opened().store.shrinkSlice(slicePages);
     await pause();

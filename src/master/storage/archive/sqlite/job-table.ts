@@ -64,7 +64,7 @@ export class JobTable implements JobsKnown {
   /** The size of all jobs and their kinds. */
   bytes = 0;
   /** The part of `bytes` that cannot be pruned, without kinds. */
-  #unretiredBytes = 0;
+  unretiredBytes = 0;
   /** The latest end of a pruned job. */
   prunedUntil = 0;
   /** The old jobs below this number have their narrow rows. */
@@ -154,7 +154,7 @@ export class JobTable implements JobsKnown {
     if (row) this.#setRetired(row, 1);
     else {
       const found = this.#statements.unretired.get(job) as ExpiredJobRow | undefined;
-      this.#unretiredBytes -= found?.[5] ?? 0;
+      this.unretiredBytes -= found?.[5] ?? 0;
       this.#forget(job);
       this.#statements.retire.run(job);
     }
@@ -198,7 +198,7 @@ export class JobTable implements JobsKnown {
     const row = this.#add(number, ownTraits(facts.own).child ? groups.child : groups.other, facts);
     this.#setKind(row, facts.spec);
     this.bytes += row.bytes;
-    this.#unretiredBytes += row.bytes;
+    this.unretiredBytes += row.bytes;
     this.#changed.set(number, row);
     this.#ports.onState(this.#groups.get(row.job_group).value[0], 0, wall);
     return row;
@@ -234,12 +234,12 @@ export class JobTable implements JobsKnown {
   }
 
   #setRetired(row: Row, retired: 0 | 1): void {
-    this.#unretiredBytes += (row.retired - retired) * row.bytes;
+    this.unretiredBytes += (row.retired - retired) * row.bytes;
     row.retired = retired;
   }
 
   #grow(row: Row, bytes: number): void {
-    if (!row.retired) this.#unretiredBytes += bytes;
+    if (!row.retired) this.unretiredBytes += bytes;
     row.bytes += bytes;
     this.bytes += bytes;
   }
@@ -273,7 +273,7 @@ export class JobTable implements JobsKnown {
   commit(): void {
     this.flush();
     this.#statements.setMeta.run(this.bytes, "bytes");
-    this.#statements.setMeta.run(this.#unretiredBytes, "unretired_bytes");
+    this.#statements.setMeta.run(this.unretiredBytes, "unretired_bytes");
     this.#statements.setMeta.run(this.prunedUntil, "pruned_until");
     this.#statements.setMeta.run(this.#oldFrom, "old_from");
     this.#writtenBefore = this.#written;
@@ -286,7 +286,7 @@ export class JobTable implements JobsKnown {
     for (const rows of [this.#changed, this.#written, this.#writtenBefore]) rows.clear();
     for (const part of [this.hashes, this.#kinds, this.#groups, this.#old]) part.drop();
     this.bytes = number("SELECT value FROM meta WHERE key = 'bytes'");
-    this.#unretiredBytes = number("SELECT value FROM meta WHERE key = 'unretired_bytes'");
+    this.unretiredBytes = number("SELECT value FROM meta WHERE key = 'unretired_bytes'");
     this.prunedUntil = number("SELECT value FROM meta WHERE key = 'pruned_until'");
     this.#oldFrom = number("SELECT value FROM meta WHERE key = 'old_from'");
     this.#highest = this.#highestWritten = number("SELECT max(number) FROM job_rows");
@@ -325,7 +325,7 @@ export class JobTable implements JobsKnown {
       progress: "",
     });
     Object.assign(row, { retired, ended, ended_index, bytes, failures, spilled: 1 });
-    if (!retired) this.#unretiredBytes += bytes;
+    if (!retired) this.unretiredBytes += bytes;
     this.#setState(row, old.state);
     return row;
   }
@@ -389,7 +389,7 @@ export class JobTable implements JobsKnown {
   /** Deletes up to `count` of the flushed retired jobs that ended first, and returns their numbers. `last` is absent at the end. */
   prune(query: PruneQuery, { after, count, isNeeded }: Pruning) {
     const { endedBefore = 0, retiredBytesMin = 0 } = query;
-    const bytesMax = Math.max(query.bytesMax ?? Infinity, this.#unretiredBytes + retiredBytesMin);
+    const bytesMax = Math.max(query.bytesMax ?? Infinity, this.unretiredBytes + retiredBytesMin);
     const before = this.bytes > bytesMax ? Number.MAX_SAFE_INTEGER : endedBefore;
     const gone: number[] = [];
     let last: Pruning["after"] | undefined;
@@ -432,7 +432,7 @@ export class JobTable implements JobsKnown {
     this.#groups.count(this.#groups.get(group), state, -1);
     this.#dropKind(kindId);
     this.bytes -= bytes;
-    if (!retired) this.#unretiredBytes -= bytes;
+    if (!retired) this.unretiredBytes -= bytes;
     this.#old.remove(number);
     this.hashes.remove(number);
     this.#forget(number);

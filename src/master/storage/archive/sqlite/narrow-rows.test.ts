@@ -103,7 +103,7 @@ test("pruning leaves nothing of its jobs, and a job that outlives its span is st
   expect(["job_rows", "kinds", "job_groups", "spans", "hashes"].map(rowsIn)).toEqual([
     0, 0, 0, 0, 0,
   ]);
-  expect(store.extent).toEqual({ bytes: 0, prunedUntil: 30 });
+  expect(store.extent).toMatchObject({ bytes: 0, unretiredBytes: 0, prunedUntil: 30 });
 });
 
 test("a running job that fills the archive leaves the newest retired jobs their room, until it retires", async () => {
@@ -134,11 +134,11 @@ test("a page stays full when its first jobs are pruned during a pause", async ()
 });
 
 test("jobs that are also written for old versions count for about the room that they take", () => {
-  const empty = store.fileBytes();
+  const empty = store.extent.fileBytes;
   for (let job = 1; job <= 1_000; job++) add(...wholeLife(job, { allNew: false }));
   store.commit();
   const timeline = "SELECT total(pgsize) FROM dbstat WHERE name LIKE 'timeline%'";
-  const taken = store.fileBytes() - empty - Number(single(connection.db, timeline));
+  const taken = store.extent.fileBytes - empty - Number(single(connection.db, timeline));
   expect(taken / store.extent.bytes).toBeCloseTo(1, 0);
 });
 

@@ -61,7 +61,7 @@ class SqliteArchive implements ArchiveFile {
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
-  extent = { bytes: 0, prunedUntil: 0 };
+  extent = { bytes: 0, unretiredBytes: 0, fileBytes: 0, usedBytes: 0, prunedUntil: 0 };
   trouble: StoreError | undefined;
 
   readonly blocks = this.#remote("blocks");

@@ -57,7 +57,10 @@ export class ArchiveStore {
   }
 
   get extent(): ArchiveExtent {
-    return { bytes: this.jobs.bytes, prunedUntil: this.jobs.prunedUntil };
+    const { bytes, unretiredBytes, prunedUntil } = this.jobs;
+    const pages = this.#statements.pages.get() as { total: number; free: number; size: number };
+    const [fileBytes, usedBytes] = [pages.total * pages.size, (pages.total - pages.free) * pages.size];
+    return { bytes, unretiredBytes, fileBytes, usedBytes, prunedUntil };
   }
 
   watermark(): number {
@@ -187,11 +190,6 @@ export class ArchiveStore {
     }
   }
 
-  fileBytes(): number {
-    const { db } = this.connection;
-    return Number(single(db, "PRAGMA page_count")) * Number(single(db, "PRAGMA page_size"));
-  }
-
   /** Deletes up to `rows` rows from each table that a deleted job has left behind. Returns false if there is none. */
   clearSlice(rows: number): boolean {
     const { nextDeleted, forgetDeleted, removeBlocks, removeInputs, removeAttempts } =
@@ -210,11 +208,11 @@ export class ArchiveStore {
     return true;
   }
 
-  /** Whether a quarter of the file is unused, and at least `pages` pages. */
-  isSparse(pages: number): boolean {
+  /** Whether this share of the file is unused, and at least `pages` pages. */
+  isSparse(pages: number, share = 1 / 4): boolean {
     const { db } = this.connection;
     const free = Number(single(db, "PRAGMA freelist_count"));
-    return free >= pages && free * 4 >= Number(single(db, "PRAGMA page_count"));
+    return free >= pages && free >= share * Number(single(db, "PRAGMA page_count"));
   }
 
   /** Gives up to `pages` pages back to the file system. */
@@ -229,6 +227,10 @@ const attemptBytes = 64;
 function prepareAll({ db }: ArchiveConnection) {
   const prepare = (sql: string): StatementSyncInstance => db.prepare(sql);
   return {
+    pages: prepare(
+      "SELECT page_count AS total, freelist_count AS free, page_size AS size " +
+        "FROM pragma_page_count, pragma_freelist_count, pragma_page_size",
+    ),
     setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),
     lack: prepare("INSERT INTO lacks (first, last) VALUES (?, ?)"),
     lacks: prepare("SELECT first, last FROM lacks ORDER BY first"),

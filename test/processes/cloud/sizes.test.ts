@@ -1,0 +1,209 @@
+/** A cluster on PostgreSQL whose default sizes are scaled down: under a steady load, with a backlog, and over its quota. */
+import { randomBytes, randomUUID } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect } from "skein";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { run } from "../../../src/cli/fakes.fixture.ts";
+import { silentLog as log } from "../../../src/lib/log.ts";
+import { version } from "../../../src/lib/version.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { startWorker } from "../../../src/worker/worker.ts";
+import { applyLimits } from "../../simulator/knobs.ts";
+import { linkSkein } from "../../tools/frameworks.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { CheckpointCluster, dayMs, type Started } from "./checkpoint-cluster.ts";
+import { noise as largeResult } from "./room-tasks.ts";
+
+const mib = 2 ** 20;
+/** The smallest scale at which `--database-max` is still valid. */
+const scale = 625;
+const jobsPerDay = Math.ceil((50 * 86_400) / scale);
+let postgres: Postgres;
+
+const source = `
+import { randomUUID } from "node:crypto";
+import { defineApp, defineTask } from "skein";
+
+export default defineApp({ name: "sizes", perSlot: 100 });
+export const mail = defineTask({ name: "mail", run: () => randomUUID() });
+export const order = defineTask({
+  name: "order",
+  async run(_, ctx) {
+    await ctx.step("charge", () => 1);
+    await ctx.invoke("receipt", mail, "receipt");
+    return ctx.waitFor("packed", { timeout: "1d" });
+  },
+});
+`;
+
+const noise = (length: number) => randomBytes(length).toString("base64").slice(0, length);
+const mails = (count: number, input: () => unknown) =>
+  Array.from({ length: count }, () => ({ task: "mail", id: randomUUID(), input: input() }));
+/** About 190 bytes, as in the manual's sizing table. */
+const typical = () => ({
+  customer: randomUUID(),
+  to: `${noise(10)}@example.com`,
+  template: "order-confirmation",
+  subject: "Thank you for your order, which is on its way",
+  cents: Math.floor(Math.random() * 100_000),
+});
+
+/** Scales the sizes but no period of time, so nothing expires by age to make the tests easier. */
+function scaledCluster(): CheckpointCluster {
+  const sizes = ["databaseBytesMax", "databaseLogsBytesMax", "archiveBytesMax", "historyBytesMax"] as const;
+  const scaled = sizes.map((name) => [name, Math.floor(limits[name] / scale)]);
+  onTestFinished(applyLimits(Object.fromEntries(scaled)));
+  return new CheckpointCluster(postgres, { trashMs: {} });
+}
+
+async function workerFor(cluster: CheckpointCluster, { url, token, client }: Started) {
+  const dataDir = cluster.newFolder();
+  const module = join(dataDir, "jobs.mjs");
+  await Promise.all([linkSkein(dataDir), writeFile(module, source)]);
+  const offer = { id: "w1", amounts: { cpu: 2_000 }, labels: {}, app: { module } };
+  const worker = await startWorker({ ...offer, dataDir, masters: [url], token, version, log });
+  await expect.poll(() => client.status()).toMatchObject({ workers: { active: 1 } });
+  return worker;
+}
+
+/** Unlike a client, this does not retry. */
+async function post({ url, token }: Started, path: string, body: object): Promise<unknown> {
+  const headers = { authorization: `Bearer ${token}`, "content-type": "application/json" };
+  const request = { method: "POST", headers, body: JSON.stringify(body) };
+  return (await fetch(`${url}/v1/${path}`, request)).json();
+}
+
+async function isAccepted(master: Started, jobs: readonly object[]): Promise<boolean> {
+  const answer = JSON.stringify(await post(master, "enqueue", { jobs }));
+  if (answer.includes("journal_full")) return false;
+  expect(answer.match(/"created":true/g)).toHaveLength(jobs.length);
+  return true;
+}
+
+/** The size of all rows, including those that Skein does not count against its quota. */
+async function shareOf({ client }: Started): Promise<number> {
+  const { database } = await client.status();
+  if (!database) return 0;
+  return (database.journalBytes + database.objectBytes + database.logBytes) / database.bytesMax;
+}
+
+async function untilIdle({ client }: Started, unfinishedMax = 0): Promise<void> {
+  const unfinished = async () => (await client.status()).jobs.unfinished;
+  await expect.poll(unfinished, { interval: 20, timeout: 120_000 }).toBeLessThanOrEqual(unfinishedMax);
+}
+
+/** Enqueues the groups without a refusal, and returns the peak usage. */
+async function runSteadily(master: Started, groups: number, group: () => object[]) {
+  let peak = 0;
+  for (let sent = 0; sent < groups; sent++) {
+    const jobs = group();
+    expect(await isAccepted(master, jobs), `group ${sent} is accepted`).toBe(true);
+    await untilIdle(master, jobs.length);
+    peak = Math.max(peak, await shareOf(master));
+    // At this scale, the master's measurement once a second would otherwise miss an entire day.
+    await sleep(50);
+  }
+  return peak;
+}
+
+describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
+  beforeAll(async () => void (postgres = await Postgres.start()));
+  afterAll(() => postgres[Symbol.asyncDispose]());
+
+  test(
+    "60 days at 50 jobs per second bring no refusal (release only)",
+    { timeout: 1_800_000 },
+    async ({ annotate }) => {
+      const cluster = scaledCluster();
+      const master = await cluster.start();
+      await using _ = await workerFor(cluster, master);
+      const groups = Math.ceil((60 * jobsPerDay) / 128);
+      const peak = await runSteadily(master, groups, () => mails(128, typical));
+      const { verdict, archive, database, store } = await master.client.status();
+      const { total } = await master.client.jobCounts();
+      await annotate(JSON.stringify({ peak, total, archive, database, store }));
+      expect(verdict).not.toMatch(/rejected|--archive/);
+      expect(database?.logBytesMax).toBeGreaterThan(0);
+      expect(total / jobsPerDay).toBeGreaterThan(2);
+      expect(peak).toBeLessThan(1.2);
+    },
+  );
+
+  test("incompressible jobs make way for new ones, and the status says that --archive does not fit", async () => {
+    const cluster = scaledCluster();
+    const master = await cluster.start({ archiveBytes: 64 * mib });
+    const standby = await cluster.start({ id: "m2" });
+    await using _ = await workerFor(cluster, master);
+    const peak = await runSteadily(master, 150, () => mails(10, () => noise(10_000)));
+    expect(peak).toBeLessThan(1.2);
+    await expect.poll(() => master.client.status()).toMatchObject({
+      verdict: expect.stringMatching(/`--archive` is 64 MiB, but only .* fit into the database/),
+      archive: { bytesMax: 64 * mib, cutBySize: true, fits: { in: "database" } },
+    });
+    expect((await master.client.status()).ids?.keptMs).toBeLessThan(dayMs);
+    const env = { SKEIN_URL: master.url, SKEIN_TOKEN: master.token };
+    expect((await run("status", { env })).stdout).toMatch(/ids +remembered for .*, because the archive is full/);
+    const ofStandby = async () => {
+      const headers = { authorization: `Bearer ${standby.token}` };
+      return (await fetch(`${standby.url}/v1/status`, { headers })).json();
+    };
+    await expect.poll(ofStandby).toMatchObject({ master: { id: "m2" }, archive: { cutBySize: true } });
+  });
+
+  test("a backlog is rejected before its checkpoints outgrow the database, and is then worked off", async () => {
+    const cluster = scaledCluster();
+    const master = await cluster.start();
+    await (await workerFor(cluster, master))[Symbol.asyncDispose]();
+    let groups = 0;
+    while (await isAccepted(master, mails(10, () => noise(8_000)))) groups++;
+    expect(groups).toBeGreaterThan(20);
+    await expect.poll(() => cluster.rows()).toHaveLength(2);
+    await cluster.untilNoLeftovers();
+    const [stored] = await cluster.query("select sum(length(bytes)) from parts");
+    expect(Number(stored)).toBeLessThan(limits.databaseBytesMax);
+    await using _ = await workerFor(cluster, master);
+    await untilIdle(master);
+    await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
+  });
+
+  test("a database far over its quota finishes its jobs with their steps, children and events", async () => {
+    const cluster = scaledCluster();
+    const roomy = await cluster.start({ databaseBytes: 1_000 * mib });
+    await (await workerFor(cluster, roomy))[Symbol.asyncDispose]();
+    await isAccepted(roomy, [{ task: "order", id: "1" }]);
+    for (let n = 0; n < 10; n++) await isAccepted(roomy, mails(20, () => noise(50_000)));
+    await roomy.stop();
+
+    const master = await cluster.start({ databaseBytes: 16 * mib });
+    await expect.poll(() => cluster.rows()).toHaveLength(2);
+    await expect.poll(() => shareOf(master)).toBeGreaterThan(1.5);
+    expect(await isAccepted(master, mails(1, typical))).toBe(false);
+    expect((await master.client.status()).verdict).toContain("Accepted jobs continue to run");
+    const sent = await post(master, "tasks/order/jobs/1/events/packed", { value: "box" });
+    expect(sent).toEqual({ outcome: "accepted" });
+    await using _ = await workerFor(cluster, master);
+    await untilIdle(master);
+    expect((await master.client.status()).tasks).toMatchObject({ succeeded: 202, failed: 0 });
+    await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
+  });
+
+  test("stored values leave with the oldest jobs, but not before their time", async () => {
+    const cluster = scaledCluster();
+    onTestFinished(applyLimits({ finishedJobsMax: 0 }));
+    const master = await cluster.start();
+    await using _ = await workerFor(cluster, master);
+    await using skein = await connect({ url: master.url, token: master.token });
+    const old = await skein.map(largeResult, [{ length: 7 * mib }]);
+    await old.wait();
+    const recent = await skein.map(largeResult, [{ length: 6.5 * mib }]);
+    await recent.wait();
+    await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(false);
+    expect((await old.results())[0]).toHaveLength(7 * mib);
+    onTestFinished(applyLimits({ resultsKeptMs: 0 }));
+    await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
+    await expect(old.view()).rejects.toMatchObject({ code: "not_found" });
+    expect((await recent.results())[0]).toHaveLength(6.5 * mib);
+  });
+});
