@@ -23,7 +23,11 @@ import { lose, type LoseWorkerRequest } from "./workers/lose-worker.ts";
 import { moveJournal, type MoveJournalRequest } from "./masters/move-journal.ts";
 import { keep, removeName, type KeepRequest, type RemoveNameRequest } from "./data/names.ts";
 import { forgetPruned, freePayloads, keepLonger } from "./data/payloads.ts";
-import type { ForgetPrunedRequest, FreePayloadsRequest, KeepLongerRequest } from "./data/payloads.ts";
+import type {
+  ForgetPrunedRequest,
+  FreePayloadsRequest,
+  KeepLongerRequest,
+} from "./data/payloads.ts";
 import { setQueue, type SetQueueRequest } from "./jobs/queue.ts";
 import { settleHeld, type SettleHeldRequest } from "./workers/reconcile.ts";
 import { register, type RegisterRequest } from "./workers/register.ts";

@@ -41,7 +41,11 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
       return tables;
     },
     content: () => loop.peek((state) => contentOf(stores, state)),
-    unretiredBytes: () => stores.archive.extent.unretiredBytes + stores.archive.queuedBytes,
+    backlogBytes() {
+      // Both overestimate: the state by its overhead per job, and the archive by its finished jobs.
+      const { extent, queuedBytes } = stores.archive;
+      return loop.peek(({ bytes }) => Math.min(bytes, extent.unretiredBytes + queuedBytes));
+    },
     cutoffToFree: (bytes) =>
       loop.peek((state) => cutoffToFree(state, bytes, stores.retentionClock.wall())),
     boundHistory(bytes) {

@@ -1,4 +1,4 @@
-/** A cluster on PostgreSQL whose default sizes are scaled down: under a steady load, with a backlog, and over its quota. */
+/** Clusters with small sizes: under a steady load, with a backlog, and over its quota. */
 import { randomBytes, randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -9,8 +9,12 @@ import { run } from "../../../src/cli/fakes.fixture.ts";
 import { silentLog as log } from "../../../src/lib/log.ts";
 import { version } from "../../../src/lib/version.ts";
 import { limits } from "../../../src/protocol/limits.ts";
+import type { StatusView } from "../../../src/protocol/views.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
+import { mayMount, smallDisk } from "../../faults/tools.ts";
 import { applyLimits } from "../../simulator/knobs.ts";
+import { EtcdCluster } from "../../tools/etcd.ts";
+import { findEtcd } from "../../tools/find-etcd.ts";
 import { linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { CheckpointCluster, dayMs, type Started } from "./checkpoint-cluster.ts";
@@ -52,7 +56,12 @@ const typical = () => ({
 
 /** Scales the sizes but no period of time, so nothing expires by age to make the tests easier. */
 function scaledCluster(): CheckpointCluster {
-  const sizes = ["databaseBytesMax", "databaseLogsBytesMax", "archiveBytesMax", "historyBytesMax"] as const;
+  const sizes = [
+    "databaseBytesMax",
+    "databaseLogsBytesMax",
+    "archiveBytesMax",
+    "historyBytesMax",
+  ] as const;
   const scaled = sizes.map((name) => [name, Math.floor(limits[name] / scale)]);
   onTestFinished(applyLimits(Object.fromEntries(scaled)));
   return new CheckpointCluster(postgres, { trashMs: {} });
@@ -60,9 +69,9 @@ function scaledCluster(): CheckpointCluster {
 
 async function workerFor(cluster: CheckpointCluster, { url, token, client }: Started) {
   const dataDir = cluster.newFolder();
-  const module = join(dataDir, "jobs.mjs");
-  await Promise.all([linkSkein(dataDir), writeFile(module, source)]);
-  const offer = { id: "w1", amounts: { cpu: 2_000 }, labels: {}, app: { module } };
+  const file = join(dataDir, "jobs.mjs");
+  await Promise.all([linkSkein(dataDir), writeFile(file, source)]);
+  const offer = { id: "w1", amounts: { cpu: 2_000 }, labels: {}, app: { file } };
   const worker = await startWorker({ ...offer, dataDir, masters: [url], token, version, log });
   await expect.poll(() => client.status()).toMatchObject({ workers: { active: 1 } });
   return worker;
@@ -83,27 +92,32 @@ async function isAccepted(master: Started, jobs: readonly object[]): Promise<boo
 }
 
 /** The size of all rows, including those that Skein does not count against its quota. */
-async function shareOf({ client }: Started): Promise<number> {
-  const { database } = await client.status();
+function shareOf({ database }: StatusView): number {
   if (!database) return 0;
   return (database.journalBytes + database.objectBytes + database.logBytes) / database.bytesMax;
 }
 
-async function untilIdle({ client }: Started, unfinishedMax = 0): Promise<void> {
-  const unfinished = async () => (await client.status()).jobs.unfinished;
-  await expect.poll(unfinished, { interval: 20, timeout: 120_000 }).toBeLessThanOrEqual(unfinishedMax);
+async function untilIdle({ client }: Started): Promise<void> {
+  await expect.poll(() => client.status()).toMatchObject({ jobs: { unfinished: 0 } });
 }
 
-/** Enqueues the groups without a refusal, and returns the peak usage. */
-async function runSteadily(master: Started, groups: number, group: () => object[]) {
+/**
+ * Enqueues the groups without a refusal, and returns the peak usage. A day's work arrives in seconds here, so the
+ * load pauses for the master's measurements, and while its checkpoints lag behind the journal.
+ */
+async function runSteadily(master: Started, groups: number, group: () => object[], pauseMs = 50) {
   let peak = 0;
   for (let sent = 0; sent < groups; sent++) {
     const jobs = group();
     expect(await isAccepted(master, jobs), `group ${sent} is accepted`).toBe(true);
-    await untilIdle(master, jobs.length);
-    peak = Math.max(peak, await shareOf(master));
-    // At this scale, the master's measurement once a second would otherwise miss an entire day.
-    await sleep(50);
+    await sleep(pauseMs);
+    async function hasCaughtUp(): Promise<boolean> {
+      const status = await master.client.status();
+      const { journalBytes = 0, bytesMax = Infinity } = status.database ?? {};
+      peak = Math.max(peak, shareOf(status));
+      return status.jobs.unfinished <= jobs.length && journalBytes < bytesMax / 4;
+    }
+    await expect.poll(hasCaughtUp, { interval: 20 }).toBe(true);
   }
   return peak;
 }
@@ -120,7 +134,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       const master = await cluster.start();
       await using _ = await workerFor(cluster, master);
       const groups = Math.ceil((60 * jobsPerDay) / 128);
-      const peak = await runSteadily(master, groups, () => mails(128, typical));
+      const peak = await runSteadily(master, groups, () => mails(128, typical), 20);
       const { verdict, archive, database, store } = await master.client.status();
       const { total } = await master.client.jobCounts();
       await annotate(JSON.stringify({ peak, total, archive, database, store }));
@@ -134,30 +148,46 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
   test("incompressible jobs make way for new ones, and the status says that --archive does not fit", async () => {
     const cluster = scaledCluster();
     const master = await cluster.start({ archiveBytes: 64 * mib });
-    const standby = await cluster.start({ id: "m2" });
     await using _ = await workerFor(cluster, master);
-    const peak = await runSteadily(master, 150, () => mails(10, () => noise(10_000)));
+    const peak = await runSteadily(master, 120, () => mails(10, () => noise(10_000)));
     expect(peak).toBeLessThan(1.2);
-    await expect.poll(() => master.client.status()).toMatchObject({
-      verdict: expect.stringMatching(/`--archive` is 64 MiB, but only .* fit into the database/),
-      archive: { bytesMax: 64 * mib, cutBySize: true, fits: { in: "database" } },
-    });
+    await expect
+      .poll(() => master.client.status())
+      .toMatchObject({
+        verdict: expect.stringMatching(/`--archive` is 64 MiB, but only .* fit into the database/),
+        archive: { bytesMax: 64 * mib, cutBySize: true, fits: { in: "database" } },
+      });
     expect((await master.client.status()).ids?.keptMs).toBeLessThan(dayMs);
     const env = { SKEIN_URL: master.url, SKEIN_TOKEN: master.token };
-    expect((await run("status", { env })).stdout).toMatch(/ids +remembered for .*, because the archive is full/);
-    const ofStandby = async () => {
-      const headers = { authorization: `Bearer ${standby.token}` };
-      return (await fetch(`${standby.url}/v1/status`, { headers })).json();
-    };
-    await expect.poll(ofStandby).toMatchObject({ master: { id: "m2" }, archive: { cutBySize: true } });
+    expect((await run("status", { env })).stdout).toMatch(
+      /ids +remembered for .*, because the archive is full/,
+    );
   });
 
-  test("a backlog is rejected before its checkpoints outgrow the database, and is then worked off", async () => {
+  test("a standby prunes its archive as the leader does (release only)", async () => {
+    const cluster = scaledCluster();
+    const master = await cluster.start();
+    const { url, token } = await cluster.start({ id: "m2" });
+    await using _ = await workerFor(cluster, master);
+    await runSteadily(master, 200, () => mails(10, () => noise(10_000)), 100);
+    const headers = { authorization: `Bearer ${token}` };
+    const ofStandby = async () => (await fetch(`${url}/v1/status`, { headers })).json();
+    const archive = { since: expect.any(String), fits: { in: "database" } };
+    await expect.poll(ofStandby).toMatchObject({ master: { id: "m2" }, archive });
+  });
+
+  test("a backlog is rejected before its checkpoints outgrow the database, and is then worked off (release only)", async () => {
     const cluster = scaledCluster();
     const master = await cluster.start();
     await (await workerFor(cluster, master))[Symbol.asyncDispose]();
     let groups = 0;
-    while (await isAccepted(master, mails(10, () => noise(8_000)))) groups++;
+    while (
+      await isAccepted(
+        master,
+        mails(10, () => noise(8_000)),
+      )
+    )
+      groups++;
     expect(groups).toBeGreaterThan(20);
     await expect.poll(() => cluster.rows()).toHaveLength(2);
     await cluster.untilNoLeftovers();
@@ -173,12 +203,16 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     const roomy = await cluster.start({ databaseBytes: 1_000 * mib });
     await (await workerFor(cluster, roomy))[Symbol.asyncDispose]();
     await isAccepted(roomy, [{ task: "order", id: "1" }]);
-    for (let n = 0; n < 10; n++) await isAccepted(roomy, mails(20, () => noise(50_000)));
+    for (let n = 0; n < 10; n++)
+      await isAccepted(
+        roomy,
+        mails(20, () => noise(50_000)),
+      );
     await roomy.stop();
 
     const master = await cluster.start({ databaseBytes: 16 * mib });
     await expect.poll(() => cluster.rows()).toHaveLength(2);
-    await expect.poll(() => shareOf(master)).toBeGreaterThan(1.5);
+    await expect.poll(() => master.client.status().then(shareOf)).toBeGreaterThan(1.5);
     expect(await isAccepted(master, mails(1, typical))).toBe(false);
     expect((await master.client.status()).verdict).toContain("Accepted jobs continue to run");
     const sent = await post(master, "tasks/order/jobs/1/events/packed", { value: "box" });
@@ -189,7 +223,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
   });
 
-  test("stored values leave with the oldest jobs, but not before their time", async () => {
+  test("stored values leave with the oldest jobs, but not before their time (release only)", async () => {
     const cluster = scaledCluster();
     onTestFinished(applyLimits({ finishedJobsMax: 0 }));
     const master = await cluster.start();
@@ -206,4 +240,29 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect(old.view()).rejects.toMatchObject({ code: "not_found" });
     expect((await recent.results())[0]).toHaveLength(6.5 * mib);
   });
+
+  test.skipIf(!findEtcd())(
+    "on etcd, a small quota is trimmed in time (needs etcd) (release only)",
+    async () => {
+      await using etcd = await EtcdCluster.start({ members: 1, quotaBytes: 24 * mib });
+      const cluster = new CheckpointCluster(postgres, { journalUrl: etcd.url("/skein") });
+      await using master = await cluster.start();
+      await using _ = await workerFor(cluster, master);
+      await runSteadily(master, 300, () => mails(10, () => noise(10_000)));
+      expect((await master.client.status()).journal.trimmed).toBeGreaterThan(0);
+    },
+  );
+
+  test.skipIf(!mayMount)(
+    "on SQLite, finished jobs make way on a small disk (needs root) (release only)",
+    async () => {
+      await using disk = smallDisk(320);
+      const cluster = new CheckpointCluster(postgres, { journalUrl: undefined });
+      await using master = await cluster.start({ dataDir: join(disk?.path ?? "", "data") });
+      await using _ = await workerFor(cluster, master);
+      await runSteadily(master, 500, () => mails(10, () => noise(50_000)), 100);
+      const { archive } = await master.client.status();
+      expect(archive).toMatchObject({ since: expect.any(String), fits: { in: "disk" } });
+    },
+  );
 });

@@ -39,7 +39,8 @@ function ofReach({ queues }: State, { extent, limit, wall }: RetentionFacts): Pr
   if (cut.length === 0) return [];
   const which = `${cut.length === 1 ? "queue" : "queues"} ${listed(cut)}`;
   const size = sizeText(limit.bytes);
-  const reached = limit.by === "archive" ? `its ${size} limit` : `the ${size} that fit ${placeOf[limit.by]}`;
+  const reached =
+    limit.by === "archive" ? `its ${size} limit` : `the ${size} that fit ${placeOf[limit.by]}`;
   const text =
     `The archive has reached ${reached}, so jobs in ${which} are retained for only ${age(reachMs)}. ` +
     "After that, their ids no longer prevent duplicates.";

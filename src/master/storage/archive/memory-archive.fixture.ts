@@ -470,7 +470,10 @@ export class MemoryArchive implements Archive {
   }
 
   #unretiredBytes(): number {
-    return [...this.#jobs.values()].reduce((sum, job) => sum + (job.row.retired ? 0 : job.bytes), 0);
+    return [...this.#jobs.values()].reduce(
+      (sum, job) => sum + (job.row.retired ? 0 : job.bytes),
+      0,
+    );
   }
 
   get extent(): ArchiveExtent {

@@ -25,7 +25,13 @@ import { snapshotName } from "../snapshots/snapshots.ts";
 import { diskError, StoreError } from "../store-error.ts";
 import { checkBucket } from "../store/store.ts";
 import { checked, isDamage } from "../store/monitored-store.ts";
-import { checkRoom, filesOf, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
+import {
+  checkRoom,
+  filesOf,
+  readCheckpoints,
+  type Checkpoint,
+  type StoredFile,
+} from "./manifest.ts";
 
 export interface DownloadOptions {
   /** The master's own folder. */

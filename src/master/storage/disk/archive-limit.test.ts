@@ -21,7 +21,12 @@ function limitWith(given: { disk: number; free: number; archive: number; state?:
 
 test.each([
   ["a large disk", { disk: 100, free: 50, archive: 5 }, 10, "archive"],
-  ["a large disk that another program has filled", { disk: 100, free: 0, archive: 5 }, 10, "archive"],
+  [
+    "a large disk that another program has filled",
+    { disk: 100, free: 0, archive: 5 },
+    10,
+    "archive",
+  ],
   ["a small disk", { disk: 8, free: 2, archive: 5 }, 6, "disk"],
   ["a small disk with a backlog", { disk: 8, free: 2, archive: 5, state: 1 }, 3, "disk"],
   ["a small disk that another program has filled", { disk: 8, free: 0, archive: 2 }, 2, "disk"],

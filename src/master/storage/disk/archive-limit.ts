@@ -23,6 +23,8 @@ interface Disk {
  * otherwise push out every other job before its result is read.
  */
 const retiredShare = 1 / 4;
+/** Beyond this share of a tight limit, finished jobs leave the state early, so that they can be pruned. */
+const unretiredShare = 1 / 4;
 /** The archive may always use this share of its disk, so that another program's files cannot empty it. */
 const diskShareMin = 1 / 4;
 /** The space that stays free for the journal and the history to grow. */
@@ -52,7 +54,8 @@ export function archiveLimit(master: Master): ArchiveLimit {
 
 function spaceOnDisk(disk: Disk, { fileBytes }: ArchiveExtent, stateBytes: number): number {
   const total = disk.usedBytes + disk.freeBytes;
-  const kept = Math.min(total * headroom.share, headroom.bytesMax) + snapshotsOnDisk * stateBytes;
+  const toGrow = Math.min(total * headroom.share + limits.diskReserveBytes, headroom.bytesMax);
+  const kept = toGrow + snapshotsOnDisk * stateBytes;
   return Math.max(total * diskShareMin, fileBytes + disk.freeBytes - kept);
 }
 
@@ -85,5 +88,5 @@ export function isAtLimit({ bytes }: Pick<ArchiveExtent, "bytes">, limit: Archiv
 /** Whether the jobs in the state, which cannot be pruned, take too much of a database or disk that is short of space. */
 export function isArchiveCrowded(master: Master): boolean {
   const { bytes, by } = archiveLimit(master);
-  return by !== "archive" && master.archive.extent.unretiredBytes > bytes / 2;
+  return by !== "archive" && master.archive.extent.unretiredBytes > bytes * unretiredShare;
 }

@@ -11,7 +11,15 @@ const idle = { fresh: 0, waiting: 0, results: 0, ratio: 0.5 };
 
 /** A database with a limit of 100 MiB. The sizes are in MiB. */
 async function roomWith(given: Partial<typeof empty & typeof idle>) {
-  const now = { ...empty, ...idle, hasBucket: false, ...given, leads: true, isAway: false, measureMs: 0 };
+  const now = {
+    ...empty,
+    ...idle,
+    hasBucket: false,
+    ...given,
+    leads: true,
+    isAway: false,
+    measureMs: 0,
+  };
   const seen = { checkpoints: 0, measures: 0, historyMax: Infinity };
   const clock = new HandClock();
   const unretiredBytes = () => (now.waiting + now.results) * mib;
@@ -50,7 +58,7 @@ async function roomWith(given: Partial<typeof empty & typeof idle>) {
         hasBucket: now.hasBucket,
       };
     },
-    unretiredBytes,
+    backlogBytes: () => now.waiting * mib,
     cutoffToFree: (bytes) => bytes / mib,
     boundHistory: (bytes) => (seen.historyMax = bytes / mib),
     checkpoint: async () => void seen.checkpoints++,

@@ -17,8 +17,8 @@ export interface DatabaseRoomPorts {
   readonly leads: () => boolean;
   readonly measure: () => Promise<TableUsage>;
   readonly content: () => MasterContent;
-  /** The archive's bytes of the jobs in the state. This is read on every submit. */
-  readonly unretiredBytes: () => number;
+  /** An estimate of the waiting inputs, of which only the growth matters. This is read on every submit. */
+  readonly backlogBytes: () => number;
   readonly boundHistory: (bytes: number) => void;
   /** The time before which jobs must have ended to free this many bytes of stored values, or 0. */
   readonly cutoffToFree: (bytes: number) => number;
@@ -46,7 +46,7 @@ export interface RoomFacts extends TableBytes {
 interface Measurement {
   readonly facts: RoomFacts;
   readonly budget: DatabaseBudget;
-  readonly unretiredBytes: number;
+  readonly backlogBytes: number;
 }
 
 const lookMs = { leader: 1_000, standby: 5_000, most: 10_000 };
@@ -82,8 +82,8 @@ export class DatabaseQuota {
   /** Undefined before the first measurement. Work that has arrived since is committed too, so a burst cannot overshoot. */
   get facts(): RoomFacts | undefined {
     if (!this.#last) return undefined;
-    const { facts, budget, unretiredBytes } = this.#last;
-    const arrived = Math.max(0, this.#ports.unretiredBytes() - unretiredBytes);
+    const { facts, budget, backlogBytes } = this.#last;
+    const arrived = Math.max(0, this.#ports.backlogBytes() - backlogBytes);
     return { ...facts, committedBytes: facts.committedBytes + arrived * budget.copiesPerInput };
   }
 
@@ -143,8 +143,8 @@ export class DatabaseQuota {
     const logBytesMax = Math.min(limits.databaseLogsBytesMax, Math.floor(forLogs));
     const fullInMs = this.#forecast(committedBytes - journalBytes, committedBytes);
     const sizes = { bytes, bytesMax, committedBytes, leavingBytes, logBytesMax, fullInMs };
-    const unretiredBytes = this.#ports.unretiredBytes();
-    this.#last = { facts: { ...tables, ...sizes }, budget, unretiredBytes };
+    const backlogBytes = this.#ports.backlogBytes();
+    this.#last = { facts: { ...tables, ...sizes }, budget, backlogBytes };
     this.#ports.boundHistory(spare);
     const excess = budget.committedBytes - bytesMax * limits.databaseEvictsAt;
     this.endedBefore = excess > 0 ? this.#ports.cutoffToFree(excess) : 0;

@@ -5,7 +5,11 @@ import { EarlyTrims } from "./early-trims.ts";
 
 const mib = 2 ** 20;
 const etcd = (used: number) => ({ bytes: used * mib, bytesMax: 100 * mib, diskFree: Infinity });
-const sqlite = (used: number) => ({ bytes: used * mib, bytesMax: Infinity, diskFree: (100 - used) * mib });
+const sqlite = (used: number) => ({
+  bytes: used * mib,
+  bytesMax: Infinity,
+  diskFree: (100 - used) * mib,
+});
 
 function setUp(leads = true) {
   const seen = { snapshots: 0, isFull: false };
@@ -14,18 +18,25 @@ function setUp(leads = true) {
     if (seen.isFull) throw new Error("no space");
     seen.snapshots++;
   }
-  return { seen, clock, trims: new EarlyTrims({ clock, log: silentLog, leads: () => leads, snapshot }) };
+  return {
+    seen,
+    clock,
+    trims: new EarlyTrims({ clock, log: silentLog, leads: () => leads, snapshot }),
+  };
 }
 
-test.each([etcd, sqlite])("each quarter of a small capacity brings the snapshots for a trim", async (usage) => {
-  const { seen, trims } = setUp();
-  const counts = [];
-  for (const used of [24, 26, 26, 2, 26, 28]) {
-    await trims.measured(usage(used));
-    counts.push(seen.snapshots);
-  }
-  expect(counts).toEqual([0, 2, 2, 2, 2, 4]);
-});
+test.each([etcd, sqlite])(
+  "each quarter of a small capacity brings the snapshots for a trim",
+  async (usage) => {
+    const { seen, trims } = setUp();
+    const counts = [];
+    for (const used of [24, 26, 26, 2, 26, 28]) {
+      await trims.measured(usage(used));
+      counts.push(seen.snapshots);
+    }
+    expect(counts).toEqual([0, 2, 2, 2, 2, 4]);
+  },
+);
 
 test("a standby that starts on a full journal takes one snapshot, and retries a failure later", async () => {
   const { seen, clock, trims } = setUp(false);

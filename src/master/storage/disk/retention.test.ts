@@ -23,7 +23,10 @@ test("a payload that nobody names nor asks for is freed after an hour; one that 
       then({ ok: true });
     },
   } as unknown as RetentionOptions["loop"];
-  const archive = { prune: async () => ({ jobs: 0 }), extent } as unknown as RetentionOptions["archive"];
+  const archive = {
+    prune: async () => ({ jobs: 0 }),
+    extent,
+  } as unknown as RetentionOptions["archive"];
   let wantedAt = 0;
   const retention = new MasterRetention({
     loop,

@@ -13,7 +13,11 @@ const jobsAtOnce = 1_000;
  * Returns the time before which jobs must have ended to free `bytes` of values in the database, or 0 if no job can
  * free any. Jobs that ended less than `resultsKeptMs` before `wall` are never chosen.
  */
-export function cutoffToFree({ kept, payloads, store }: State, bytes: number, wall: number): number {
+export function cutoffToFree(
+  { kept, payloads, store }: State,
+  bytes: number,
+  wall: number,
+): number {
   const usesLeft = new Map<string, number>();
   let [freed, cutoff] = [0, 0];
   for (const { endedWall, uses } of kept.values()) {

@@ -59,7 +59,10 @@ export class ArchiveStore {
   get extent(): ArchiveExtent {
     const { bytes, unretiredBytes, prunedUntil } = this.jobs;
     const pages = this.#statements.pages.get() as { total: number; free: number; size: number };
-    const [fileBytes, usedBytes] = [pages.total * pages.size, (pages.total - pages.free) * pages.size];
+    const [fileBytes, usedBytes] = [
+      pages.total * pages.size,
+      (pages.total - pages.free) * pages.size,
+    ];
     return { bytes, unretiredBytes, fileBytes, usedBytes, prunedUntil };
   }
 
