@@ -109,7 +109,8 @@ async function runSteadily(master: Started, groups: number, group: () => object[
   let peak = 0;
   for (let sent = 0; sent < groups; sent++) {
     const jobs = group();
-    expect(await isAccepted(master, jobs), `group ${sent} is accepted`).toBe(true);
+    if (!(await isAccepted(master, jobs)))
+      expect.fail(`Group ${sent} was refused: ${JSON.stringify(await master.client.status())}`);
     await sleep(pauseMs);
     async function hasCaughtUp(): Promise<boolean> {
       const status = await master.client.status();
@@ -134,7 +135,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       const master = await cluster.start();
       await using _ = await workerFor(cluster, master);
       const groups = Math.ceil((60 * jobsPerDay) / 128);
-      const peak = await runSteadily(master, groups, () => mails(128, typical), 20);
+      const peak = await runSteadily(master, groups, () => mails(128, typical), 0);
       const { verdict, archive, database, store } = await master.client.status();
       const { total } = await master.client.jobCounts();
       await annotate(JSON.stringify({ peak, total, archive, database, store }));

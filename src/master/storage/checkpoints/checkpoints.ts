@@ -257,10 +257,9 @@ export class Checkpoints {
       while (keys.length > 0)
         await unlessAborted(store.discard(place, keys.splice(0, 1_000)), signal);
     }
-    // Waiting for the trash would fill the database of a busy cluster, and no master can start from these any longer.
-    for (const { key } of before.filter(
-      (file) => file.place === "database" && !named.has(file.key),
-    ))
+    // The trash's grace would fill the database of a busy cluster, and no master needs a replaced checkpoint.
+    const replaced = before.filter(({ place, key }) => place === "database" && !named.has(key));
+    for (const { key } of replaced)
       await unlessAborted(deleteReplaced(this.#options.database, key), signal);
     const upTo = loop.peek(({ snapshotIndex }) => Math.min(snapshotIndex, older?.index ?? 0));
     if (upTo === 0) return;

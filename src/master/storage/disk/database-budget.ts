@@ -54,7 +54,9 @@ export function databaseBudget(content: DatabaseContent, bytesMax: number): Data
   const { snapshotBytes = 0, archiveRatio = 1 } = newest ?? {};
   const jobRatio = Math.min(1, (archiveRatio * archive.usedBytes) / Math.max(1, archive.bytes));
   const inArchive = (bytes: number) => Math.min(bytes, bytes * jobRatio + freshBytes);
-  const snapshot = Math.min(stateBytes, snapshotBytes + freshBytes);
+  // Most of a busy cluster's journal is about jobs that have already left the state.
+  const added = Math.min(freshBytes, archive.unretiredBytes);
+  const snapshot = Math.min(stateBytes, snapshotBytes + added);
   const withCheckpoints = (bytes: number) => Math.round(base + checkpointsKept * bytes);
   const spanBytes = bytesMax * spanShare.database;
   const shared = bytesMax * (limits.databaseTargetShare - logsShareMin) - valueBytes;

@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { ofDatabase } from "../../health/troubles/of-database.ts";
+import { databaseBudget } from "./database-budget.ts";
 import { DatabaseQuota } from "./database-quota.ts";
 
 const mib = 2 ** 20;
@@ -198,4 +199,12 @@ test("old jobs make way for the stored values above three quarters of the quota"
   expect(room.endedBefore).toBe(0);
   await pass(1, () => (now.values = 78));
   expect(room.endedBefore).toBe(3);
+});
+
+test("the journal of jobs that have left the state is not expected in the next snapshot", () => {
+  const sizes = { bytes: 40, unretiredBytes: 1, fileBytes: 40, usedBytes: 40, prunedUntil: 0 };
+  const newest = { snapshotBytes: 0, archiveRatio: 0.5 };
+  const content = { journalBytes: 16, freshBytes: 8, valueBytes: 0, stateBytes: 10 };
+  const budget = databaseBudget({ ...content, archive: sizes, newest, hasBucket: false }, 100);
+  expect(budget.committedBytes).toBe(16 + 4);
 });

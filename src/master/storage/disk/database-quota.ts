@@ -79,7 +79,7 @@ export class DatabaseQuota {
     this.#ports = ports;
   }
 
-  /** Undefined before the first measurement. Work that has arrived since is committed too, so a burst cannot overshoot. */
+  /** Undefined before the first measurement. Work that has arrived since then counts too, because it may be a burst. */
   get facts(): RoomFacts | undefined {
     if (!this.#last) return undefined;
     const { facts, budget, backlogBytes } = this.#last;
