@@ -1,6 +1,7 @@
 // Connects the parts that keep logs in PostgreSQL and watch its room.
 
 import { join } from "node:path";
+import { bytesPerLeanJob, bytesPerRun } from "../../core/columns.ts";
 import type { State } from "../../core/state.ts";
 import { databaseOf } from "../../journal/postgres/database.ts";
 import { logTable } from "../../journal/postgres/logs.ts";
@@ -41,11 +42,7 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
       return tables;
     },
     content: () => loop.peek((state) => contentOf(stores, state)),
-    backlogBytes() {
-      // Both overestimate: the state by its overhead per job, and the archive by its finished jobs.
-      const { extent, queuedBytes } = stores.archive;
-      return loop.peek(({ bytes }) => Math.min(bytes, extent.unretiredBytes + queuedBytes));
-    },
+    backlogBytes: () => loop.peek(backlogBytes),
     cutoffToFree: (bytes) =>
       loop.peek((state) => cutoffToFree(state, bytes, stores.retentionClock.wall())),
     boundHistory(bytes) {
@@ -71,18 +68,26 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
 
 function contentOf({ archive, checkpoints, objects }: Stores, state: State): MasterContent {
   const { newest, databaseBytes = 0, databaseHistoryBytes = 0 } = checkpoints?.facts ?? {};
+  // The extent is that of the archive's last commit, which may lack the newest inputs.
+  const { extent, queuedBytes } = archive;
+  const waiting = Math.min(backlogBytes(state), extent.unretiredBytes + queuedBytes);
   return {
     valueBytes: neededPayloadBytes(state),
     checkpointBytes: databaseBytes,
     historyBytes: databaseHistoryBytes,
     stateBytes: state.bytes,
-    archive: archive.extent,
+    archive: { ...extent, unretiredBytes: Math.max(extent.unretiredBytes, waiting) },
     newest: newest && {
       snapshotBytes: newest.snapshotBytes,
       archiveRatio: (newest.bytes - newest.snapshotBytes) / newest.archiveBytes,
     },
     hasBucket: objects.bucket !== undefined,
   };
+}
+
+/** The state without its finished jobs, which take far more memory than space in a snapshot. */
+function backlogBytes({ bytes, finished }: State): number {
+  return Math.max(0, bytes - finished.size * (bytesPerLeanJob + bytesPerRun));
 }
 
 /** The values of a deleted job stay in the list during their grace. An unused bundle stays for weeks, so it counts. */
