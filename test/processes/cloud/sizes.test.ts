@@ -101,23 +101,35 @@ async function untilIdle({ client }: Started): Promise<void> {
   await expect.poll(() => client.status()).toMatchObject({ jobs: { unfinished: 0 } });
 }
 
+/** Whether the journal has grown well past the point at which a cluster checkpoint is due. */
+async function isCheckpointLate(cluster: CheckpointCluster): Promise<boolean> {
+  const [bytes] = await cluster.query(`select sum(length(bytes)) from batches
+    where index > (select coalesce(max(index), 0) from checkpoints)`);
+  return Number(bytes) > limits.databaseBytesMax / 10;
+}
+
 /**
  * Enqueues the groups without a refusal, and returns the peak usage. A day's work arrives in seconds here, so the
- * load pauses for the master's measurements, and while its checkpoints lag behind the journal.
+ * load waits for a checkpoint that is late. At full scale, the next one would not be due for hours.
  */
-async function runSteadily(master: Started, groups: number, group: () => object[], pauseMs = 50) {
+async function runSteadily(
+  { cluster, master }: { readonly cluster: CheckpointCluster; readonly master: Started },
+  groups: number,
+  group: () => object[],
+  pauseMs = 50,
+) {
   let peak = 0;
   for (let sent = 0; sent < groups; sent++) {
     const jobs = group();
     if (!(await isAccepted(master, jobs)))
       expect.fail(`Group ${sent} was refused: ${JSON.stringify(await master.client.status())}`);
     await sleep(pauseMs);
-    async function hasCaughtUp(): Promise<boolean> {
+    const hasCaughtUp = async () => {
       const status = await master.client.status();
-      const { journalBytes = 0, bytesMax = Infinity } = status.database ?? {};
       peak = Math.max(peak, shareOf(status));
-      return status.jobs.unfinished <= jobs.length && journalBytes < bytesMax / 4;
-    }
+      if (status.jobs.unfinished > jobs.length) return false;
+      return !status.database || !(await isCheckpointLate(cluster));
+    };
     await expect.poll(hasCaughtUp, { interval: 20 }).toBe(true);
   }
   return peak;
@@ -135,7 +147,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       const master = await cluster.start();
       await using _ = await workerFor(cluster, master);
       const groups = Math.ceil((60 * jobsPerDay) / 128);
-      const peak = await runSteadily(master, groups, () => mails(128, typical), 0);
+      const peak = await runSteadily({ cluster, master }, groups, () => mails(128, typical), 0);
       const { verdict, archive, database, store } = await master.client.status();
       const { total } = await master.client.jobCounts();
       await annotate(JSON.stringify({ peak, total, archive, database, store }));
@@ -150,7 +162,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     const cluster = scaledCluster();
     const master = await cluster.start({ archiveBytes: 64 * mib });
     await using _ = await workerFor(cluster, master);
-    const peak = await runSteadily(master, 120, () => mails(10, () => noise(10_000)));
+    const peak = await runSteadily({ cluster, master }, 120, () => mails(10, () => noise(10_000)));
     expect(peak).toBeLessThan(1.2);
     await expect
       .poll(() => master.client.status())
@@ -170,7 +182,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     const master = await cluster.start();
     const { url, token } = await cluster.start({ id: "m2" });
     await using _ = await workerFor(cluster, master);
-    await runSteadily(master, 200, () => mails(10, () => noise(10_000)), 100);
+    await runSteadily({ cluster, master }, 200, () => mails(10, () => noise(10_000)), 100);
     const headers = { authorization: `Bearer ${token}` };
     const ofStandby = async () => (await fetch(`${url}/v1/status`, { headers })).json();
     const archive = { since: expect.any(String), fits: { in: "database" } };
@@ -249,7 +261,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       const cluster = new CheckpointCluster(postgres, { journalUrl: etcd.url("/skein") });
       await using master = await cluster.start();
       await using _ = await workerFor(cluster, master);
-      await runSteadily(master, 300, () => mails(10, () => noise(10_000)));
+      await runSteadily({ cluster, master }, 300, () => mails(10, () => noise(10_000)));
       expect((await master.client.status()).journal.trimmed).toBeGreaterThan(0);
     },
   );
@@ -261,7 +273,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       const cluster = new CheckpointCluster(postgres, { journalUrl: undefined });
       await using master = await cluster.start({ dataDir: join(disk?.path ?? "", "data") });
       await using _ = await workerFor(cluster, master);
-      await runSteadily(master, 500, () => mails(10, () => noise(50_000)), 100);
+      await runSteadily({ cluster, master }, 500, () => mails(10, () => noise(50_000)), 100);
       const { archive } = await master.client.status();
       expect(archive).toMatchObject({ since: expect.any(String), fits: { in: "disk" } });
     },

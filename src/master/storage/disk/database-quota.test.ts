@@ -208,3 +208,11 @@ test("the journal of jobs that have left the state is not expected in the next s
   const budget = databaseBudget({ ...content, archive: sizes, newest, hasBucket: false }, 100);
   expect(budget.committedBytes).toBe(16 + 4);
 });
+
+test("slow measurements stay frequent while the journal grows quickly", async () => {
+  const { now, pass, seen } = await roomWith({ journal: 9, fresh: 9 });
+  Object.assign(now, { fresh: 0, measureMs: 400 });
+  seen.measures = 0;
+  await pass(20, undefined, 1_000);
+  expect(seen.measures).toBe(20);
+});

@@ -52,6 +52,8 @@ interface Measurement {
 const lookMs = { leader: 1_000, standby: 5_000, most: 10_000 };
 /** The pause after a measurement is this many times as long as it took, so that many objects cost little. */
 const pauseFactor = 50;
+/** For this long after a checkpoint was due, there is no such pause, because the tables may be filling quickly. */
+const busyMs = 60_000;
 const sampleMs = 60_000;
 const samples = { least: 30, most: 180 };
 /** New checkpoints must promise to free this share of the limit. */
@@ -115,7 +117,8 @@ export class DatabaseQuota {
       this.#hasFailed = true;
     }
     if (this.#isStopped) return;
-    const restMs = this.#hasFailed ? 0 : (clock.now() - began) * pauseFactor;
+    const isBusy = clock.now() - this.#checkpointAt < busyMs;
+    const restMs = this.#hasFailed || isBusy ? 0 : (clock.now() - began) * pauseFactor;
     const ms = Math.max(restMs, leads() ? lookMs.leader : lookMs.standby);
     this.#cancel = clock.after(Math.min(ms, lookMs.most), () => void this.watch());
   }
