@@ -10,7 +10,7 @@ import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
 import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
-import { databaseSchema, storeSchema } from "./data/store-views.ts";
+import { databaseSchema, historySchema, storeSchema } from "./data/store-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 
@@ -425,16 +425,7 @@ export const statusSchema = z.object({
     .object({ keptMs: z.int(), queues: z.array(z.object({ name: z.string(), keptMs: z.int() })) })
     .optional(),
   /** The earliest time that this master can rebuild, and the disk space used by its history. */
-  history: z
-    .object({
-      since: z.string(),
-      batch: z.int(),
-      bytes: z.number(),
-      bytesMax: z.number(),
-      /** True if `bytesMax` makes the history cover less time than `historyMs`. */
-      cutBySize: z.boolean().optional(),
-    })
-    .optional(),
+  history: historySchema.optional(),
   /** Only the leader of a cluster on PostgreSQL reports this. */
   database: databaseSchema.optional(),
   /** Only the leader of a cluster on PostgreSQL, or with a bucket, reports this. */

@@ -34,10 +34,10 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
     ...shared,
     bytesMax: stores.databaseBytesMax ?? limits.databaseBytesMax,
     async measure() {
-      const tables = await measureTables(database);
+      const { checkpointIndex, ...tables } = await measureTables(database);
       // A standby must prune as the leader does, so it needs the sizes of the newest checkpoint too.
       const { checkpoints } = stores;
-      const isKnown = tables.checkpointIndex === (checkpoints?.facts.newest?.index ?? 0);
+      const isKnown = checkpointIndex === (checkpoints?.facts.newest?.index ?? 0);
       if (!loop.leads && !isKnown) await checkpoints?.read();
       return tables;
     },

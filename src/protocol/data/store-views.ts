@@ -1,6 +1,15 @@
-// What the status says about a cluster's database and its store.
+// What the status says about a cluster's history, its database and its store.
 
 import { z } from "zod";
+
+export const historySchema = z.object({
+      since: z.string(),
+      batch: z.int(),
+      bytes: z.number(),
+      bytesMax: z.number(),
+      /** True if `bytesMax` makes the history cover less time than `historyMs`. */
+      cutBySize: z.boolean().optional(),
+    });
 
 export const databaseSchema = z.object({
   /** It has no user or password. */

@@ -54,6 +54,6 @@ function ofUnmetSize({ limit, bytesMax }: RetentionFacts): Problem[] {
   if (limit.by === "archive" || limit.bytes >= bytesMax) return [];
   const text =
     `\`--archive\` is ${sizeText(bytesMax)}, but only ${sizeText(limit.bytes)} fit ${placeOf[limit.by]}, ` +
-    `so the oldest finished jobs are removed early. ${moreSpace[limit.by]}, or lower \`--archive\`.`;
+    `so the oldest finished jobs will be removed early. ${moreSpace[limit.by]}, or lower \`--archive\`.`;
   return [warn(text, null, "/masters")];
 }

@@ -82,7 +82,9 @@ export function pruneQuery({ bytes, by, endedBefore }: ArchiveLimit, wall: numbe
 
 /** Whether the limit, rather than their age, decides when the oldest jobs are removed. */
 export function isAtLimit({ bytes }: Pick<ArchiveExtent, "bytes">, limit: ArchiveLimit): boolean {
-  return bytes > 0.9 * limit.bytes || limit.endedBefore > 0;
+  // The space in a database or on a disk varies with the backlog, and the archive refills it only gradually.
+  const share = limit.by === "archive" ? 0.9 : 0.5;
+  return bytes > share * limit.bytes || limit.endedBefore > 0;
 }
 
 /** Whether the jobs in the state, which cannot be pruned, take too much of a database or disk that is short of space. */

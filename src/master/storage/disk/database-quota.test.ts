@@ -42,7 +42,6 @@ async function roomWith(given: Partial<typeof empty & typeof idle>) {
         logBytes,
         hasSynchronousStandby: false,
         hasSecrets: false,
-        checkpointIndex: 1,
         freshBytes: now.fresh * mib,
       };
     },

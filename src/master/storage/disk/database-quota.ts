@@ -10,12 +10,14 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { databaseBudget, logsShareMin } from "./database-budget.ts";
 import type { DatabaseBudget, DatabaseContent } from "./database-budget.ts";
 
+type MeasuredTables = Omit<TableUsage, "checkpointIndex">;
+
 export interface DatabaseRoomPorts {
   readonly bytesMax: number;
   readonly clock: Clock;
   readonly log: Log;
   readonly leads: () => boolean;
-  readonly measure: () => Promise<TableUsage>;
+  readonly measure: () => Promise<MeasuredTables>;
   readonly content: () => MasterContent;
   /** An estimate of the waiting inputs, of which only the growth matters. This is read on every submit. */
   readonly backlogBytes: () => number;
@@ -128,7 +130,7 @@ export class DatabaseQuota {
     this.#cancel?.();
   }
 
-  #judge({ freshBytes, checkpointIndex: _, ...tables }: TableUsage): void {
+  #judge({ freshBytes, ...tables }: MeasuredTables): void {
     const { bytesMax, leads, clock } = this.#ports;
     const { journalBytes, objectBytes, logBytes } = tables;
     const content = this.#ports.content();
