@@ -3,13 +3,13 @@
 import { z } from "zod";
 
 export const historySchema = z.object({
-      since: z.string(),
-      batch: z.int(),
-      bytes: z.number(),
-      bytesMax: z.number(),
-      /** True if `bytesMax` makes the history cover less time than `historyMs`. */
-      cutBySize: z.boolean().optional(),
-    });
+  since: z.string(),
+  batch: z.int(),
+  bytes: z.number(),
+  bytesMax: z.number(),
+  /** True if `bytesMax` makes the history cover less time than `historyMs`. */
+  cutBySize: z.boolean().optional(),
+});
 
 export const databaseSchema = z.object({
   /** It has no user or password. */
