@@ -11,7 +11,7 @@ import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
 import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
-import { databaseSchema, storeSchema } from "./data/store-views.ts";
+import { databaseSchema, historySchema, storeSchema } from "./data/store-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 
@@ -381,22 +381,19 @@ export const statusSchema = z.object({
     bytesMax: z.int().optional(),
     /** Every job that ended after this time is kept. Absent while no job has been deleted. */
     since: z.string().optional(),
-    /** True if `bytesMax` makes the archive cover less time than `archiveMs`. */
+    /** True if the lack of space makes the archive cover less time than `archiveMs`. */
     cutBySize: z.boolean().optional(),
     /** Null if the archive is complete. Masters up to 0.7.0 omit it. */
     gaps: archiveGapsSchema.nullable().optional(),
+    /** The size that the archive can really reach, if the database or the disk has less space than `bytesMax`. */
+    fits: z.object({ bytes: z.int(), in: z.enum(["database", "disk"]) }).optional(),
   }),
-  /** The earliest time that this master can rebuild, and the disk space used by its history. */
-  history: z
-    .object({
-      since: z.string(),
-      batch: z.int(),
-      bytes: z.number(),
-      bytesMax: z.number(),
-      /** True if `bytesMax` makes the history cover less time than `historyMs`. */
-      cutBySize: z.boolean().optional(),
-    })
+  /** How long the id of a finished job prevents duplicates at present, and the queues that keep ids for less. */
+  ids: z
+    .object({ keptMs: z.int(), queues: z.array(z.object({ name: z.string(), keptMs: z.int() })) })
     .optional(),
+  /** The earliest time that this master can rebuild, and the disk space used by its history. */
+  history: historySchema.optional(),
   /** Only the leader of a cluster on PostgreSQL reports this. */
   database: databaseSchema.optional(),
   /** Only the leader of a cluster on PostgreSQL, or with a bucket, reports this. */

@@ -1,6 +1,7 @@
 // Connects the parts that keep logs in PostgreSQL and watch its room.
 
 import { join } from "node:path";
+import { bytesPerLeanJob, bytesPerRun } from "../../core/columns.ts";
 import type { State } from "../../core/state.ts";
 import { databaseOf } from "../../journal/postgres/database.ts";
 import { logTable } from "../../journal/postgres/logs.ts";
@@ -8,7 +9,9 @@ import { measureTables } from "../../journal/postgres/usage.ts";
 import { systemClock as clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import { freshLeader } from "../masters/leading/known-leader.ts";
-import { DatabaseQuota } from "../storage/disk/database-quota.ts";
+import { archiveLimit, pruneQuery } from "../storage/disk/archive-limit.ts";
+import { DatabaseQuota, type MasterContent } from "../storage/disk/database-quota.ts";
+import { cutoffToFree } from "../storage/disk/value-retention.ts";
 import { DatabaseLogs } from "../storage/logs/database-logs.ts";
 import type { Master, Stores } from "./parts.ts";
 
@@ -30,16 +33,26 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
   const room = new DatabaseQuota({
     ...shared,
     bytesMax: stores.databaseBytesMax ?? limits.databaseBytesMax,
-    measure: () => measureTables(database),
-    neededBytes: () =>
-      loop.peek(neededPayloadBytes) + (parts().checkpoints?.facts.databaseBytes ?? 0),
-    historyBytes: () => parts().checkpoints?.facts.databaseHistoryBytes ?? 0,
+    async measure() {
+      const { checkpointIndex, ...tables } = await measureTables(database);
+      // A standby must prune as the leader does, so it needs the sizes of the newest checkpoint too.
+      const { checkpoints } = stores;
+      const isKnown = checkpointIndex === (checkpoints?.facts.newest?.index ?? 0);
+      if (!loop.leads && !isKnown) await checkpoints?.read();
+      return tables;
+    },
+    content: () => loop.peek((state) => contentOf(stores, state)),
+    backlogBytes: () => loop.peek(backlogBytes),
+    cutoffToFree: (bytes) =>
+      loop.peek((state) => cutoffToFree(state, bytes, stores.retentionClock.wall())),
     boundHistory(bytes) {
       const { checkpoints } = parts();
       if (checkpoints && !stores.objects.bucket) checkpoints.historyBytesMax = bytes;
     },
-    contentBytes: () => stores.archive.extent.bytes + loop.peek(({ bytes }) => bytes),
-    checkpoint: async () => parts().checkpoints?.make(),
+    async checkpoint() {
+      await stores.archive.prune(pruneQuery(archiveLimit(parts()), stores.retentionClock.wall()));
+      await stores.checkpoints?.make();
+    },
   });
   const logs = new DatabaseLogs({
     ...shared,
@@ -51,6 +64,30 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
     bytesMax: () => room.facts?.logBytesMax ?? limits.databaseLogsBytesMax,
   });
   return { room, logs };
+}
+
+function contentOf({ archive, checkpoints, objects }: Stores, state: State): MasterContent {
+  const { newest, databaseBytes = 0, databaseHistoryBytes = 0 } = checkpoints?.facts ?? {};
+  // The extent is that of the archive's last commit, which may lack the newest inputs.
+  const { extent, queuedBytes } = archive;
+  const waiting = Math.min(backlogBytes(state), extent.unretiredBytes + queuedBytes);
+  return {
+    valueBytes: neededPayloadBytes(state),
+    checkpointBytes: databaseBytes,
+    historyBytes: databaseHistoryBytes,
+    stateBytes: state.bytes,
+    archive: { ...extent, unretiredBytes: Math.max(extent.unretiredBytes, waiting) },
+    newest: newest && {
+      snapshotBytes: newest.snapshotBytes,
+      archiveRatio: (newest.bytes - newest.snapshotBytes) / newest.archiveBytes,
+    },
+    hasBucket: objects.bucket !== undefined,
+  };
+}
+
+/** The state without its finished jobs, which take far more memory than space in a snapshot. */
+function backlogBytes({ bytes, finished }: State): number {
+  return Math.max(0, bytes - finished.size * (bytesPerLeanJob + bytesPerRun));
 }
 
 /** The values of a deleted job stay in the list during their grace. An unused bundle stays for weeks, so it counts. */
