@@ -1,6 +1,7 @@
 // Drives the pure state machine in tests. The test controls time, and each turn is decided, applied, and
 // placed as in the master's loop.
 
+import { limits } from "../protocol/limits.ts";
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
 import type { JobSpec } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
@@ -10,6 +11,7 @@ import { noBlobs } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry, RequestKey } from "./entry.ts";
 import { explain } from "./explain/explain.ts";
+import type { MasterMemory } from "./footprint.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "./machine.ts";
 import { place } from "./placement/place.ts";
 import type { Recall } from "./placement/recall.ts";
@@ -44,7 +46,7 @@ export class Cluster {
   /** Workers that placement passes over. */
   resting: ReadonlySet<number> = new Set();
   blobs = noBlobs;
-  jobsMax = Infinity;
+  memory: readonly MasterMemory[] = [];
   /** The number in the id of the last job. */
   ids = 0;
 
@@ -61,7 +63,7 @@ export class Cluster {
       1_700_000_000_000 + this.time,
       this.blobs,
     );
-    const turn = { ...opened, jobsMax: this.jobsMax };
+    const turn = { ...opened, memory: this.memory };
     const answer = decide(turn, request);
     let more = expire(turn);
     for (let i = 0; more && i < 1_000; i++) {
@@ -187,6 +189,12 @@ export class Cluster {
       .map((byte) => (byte & 0x80 ? "X" : ("wrbaSFC"[byte] ?? "?")))
       .join("");
   }
+}
+
+/** A master that accepts new work until the state has this size. */
+export function masterWithRoom(bytes: number, master = "m1"): MasterMemory {
+  const busy = bytes * limits.stateCopies + limits.masterReserveBytes;
+  return { master, bytes: Math.min(busy, 16 * bytes), heapBytes: Infinity };
 }
 
 export function lines(count: number) {

@@ -148,7 +148,7 @@ export function openTurn(
   believedWall = wall,
 ): Turn {
   const index = state.index + 1;
-  const given = { time, wall, believedWall, latestWall: wall, wallGainMax: 0, jobsMax: Infinity };
+  const given = { time, wall, believedWall, latestWall: wall, wallGainMax: 0, memory: [] };
   return { state, index, term, ...given, blobs, entries: [], effects: [], swept: 0, fold: apply };
 }
 

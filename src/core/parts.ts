@@ -3,6 +3,7 @@
 import { splitLines } from "../protocol/lines.ts";
 import { allocate, copyAs } from "./arrays.ts";
 import { bytesOfPart, isLean } from "./columns.ts";
+import { countInputs } from "./footprint.ts";
 import { broken } from "./invariants.ts";
 import type { Job, Part, State } from "./state.ts";
 import { sumPart } from "./sums.ts";
@@ -55,6 +56,7 @@ export function dropInput(state: State, job: Job, task: number): void {
   sumPart(job, part, 1);
   if (part.left > 0 || part.bytes === null) return;
   state.bytes -= bytesOfPart(part);
+  countInputs(state, part, -1);
   part.bytes = null;
   part.offsets = null;
   state.bytes += bytesOfPart(part);

@@ -39,6 +39,7 @@ import { hasRetention } from "./jobs/queue.ts";
 import { deriveSteps, levelOfSteps } from "./steps/snapshot.ts";
 import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 import { owesUndo } from "./undos/status.ts";
+import { footprintOf } from "./footprint.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -87,17 +88,22 @@ type AlwaysStored =
 
 export type { Plain };
 
+/** The result shares the memory of columns and inputs. Serialize or clone it before the state changes. */
+export function encodeState(state: State): Plain {
+  return { ...encodeWithoutJobs(state), jobs: Array.from(state.jobs.values(), encodeJob) };
+}
+
 /**
- * The result shares the memory of columns and inputs. Serialize or clone it before the state changes.
- *
  * A new field of `State` fails to compile here. Take it out of `rest`. Unless it is derived, write it while it is
  * set, and add it to `versionFor`, `decodeState` and the digest.
  */
-export function encodeState(state: State): Plain {
+export function encodeWithoutJobs(state: State): Record<string, Plain> {
   const {
     kinds,
     sums: _sums,
+    footprint: _footprint,
     timers: _timers,
+    overdue: _overdue,
     wallTimers: _wallTimers,
     wallDoubtedUntil,
     nameTimers: _nameTimers,
@@ -138,7 +144,7 @@ export function encodeState(state: State): Plain {
     ...rest
   } = state;
   const version = versionFor(state);
-  const stored = plain({
+  return plain({
     ...(rest satisfies Record<Exclude<keyof typeof rest, AlwaysStored>, never>),
     version,
     ...(version >= 2 && { tokens, pin, moved }),
@@ -159,9 +165,7 @@ export function encodeState(state: State): Plain {
     workers: encodeWorkers(state),
     queues: encodeQueues(state),
     classes: [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]),
-  });
-  // The jobs are plain already, and a second copy of millions would take seconds.
-  return Object.assign(stored as object, { jobs: Array.from(state.jobs.values(), encodeJob) });
+  }) as Record<string, Plain>; // an object stays an object
 }
 
 function encodePaces(state: State) {
@@ -250,8 +254,11 @@ function encodeKinds({ byNumber, next, unused }: State["kinds"]) {
 
 // ── and back ─────────────────────────────────────────────────────────────────────────────
 
-/** Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown. */
-export function decodeState(data: Plain): State {
+/**
+ * Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown.
+ * `jobs` replaces the jobs in `data`, so that the caller need not hold them all in memory.
+ */
+export function decodeState(data: Plain, jobs?: Iterable<Plain>): State {
   const loose = data as Loose; // the snapshot's digest was verified before
   const known = Array.from({ length: snapshotVersion }, (_, before) => before + 1);
   if (!known.some((version) => version === loose["version"])) {
@@ -301,13 +308,14 @@ export function decodeState(data: Plain): State {
   for (const worker of state.workers.values())
     state.workerNumbers.set(worker.info.id, worker.number);
   if (loose["kinds"]) decodeKinds(state, loose["kinds"] as Loose);
-  for (const item of loose["jobs"] as Plain[]) restoreJob(state, decodeJob(state, item));
+  for (const item of jobs ?? (loose["jobs"] as Plain[])) restoreJob(state, decodeJob(state, item));
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
   for (const job of state.jobs.values()) if (job.ended === "") pairUp(state, job);
   for (const worker of state.workers.values()) deriveSlots(state, worker);
   restoreClasses(state, loose["classes"] as StoredClass[]);
   const away = [...state.workers.values()].filter(isAway);
   for (const { number } of away.toSorted((a, b) => a.lostTime - b.lostTime)) state.away.add(number);
+  Object.assign(state.footprint, footprintOf(state));
   armTimers(state);
   armNames(state);
   touchAll(state);

@@ -7,7 +7,7 @@ import type { QueueSettings } from "../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import type { Service } from "./services/service.ts";
-import { createTimers, type Timers } from "./timers.ts";
+import { createTimers, type StepTimer, type Timers } from "./timers.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import type { Family, JobFlow } from "./flows/flow.ts";
 import { createGangs, type Gang, type Gangs } from "./gangs/gang.ts";
@@ -85,10 +85,14 @@ export interface State {
 
   /** Derived: the sums of the hashes of all jobs, and of all concurrency keys (see digest.ts). */
   readonly sums: { jobsA: number; jobsB: number; keysA: number; keysB: number };
+  /** Derived: what `bytes` leaves out (see footprint.ts). */
+  readonly footprint: Footprint;
   /** Derived: the pending deadlines. Derived fields are never stored in a snapshot. */
   readonly timers: Timers;
   /** Derived: when delays and long backoffs end, in wall-clock time. */
   readonly wallTimers: Timers;
+  /** Derived: the deadlines of waits that have passed while memory was short, oldest first (see steps/deadlines.ts). */
+  readonly overdue: StepTimer[];
   /** Derived: when names expire, in wall-clock time. */
   readonly nameTimers: Timers;
   /** Derived: the sum of `copies` over all payloads. */
@@ -133,6 +137,14 @@ export interface State {
   readonly gangs: Gangs;
   /** Derived: the jobs, workers, tokens, names and schedules that must be rehashed for the digest. */
   readonly touched: Touched;
+}
+
+export interface Footprint {
+  /** The bytes of jobs that `State.bytes` does not count, and those of idempotency keys. */
+  extra: number;
+  keys: number;
+  /** The bytes of the state that are in buffers, and so do not count against V8's heap limit. */
+  offHeap: number;
 }
 
 export interface Leader {
@@ -670,7 +682,9 @@ export function createState(journalId: string): State {
 function createDerived() {
   return {
     sums: { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 },
+    footprint: { extra: 0, keys: 0, offHeap: 0 },
     timers: createTimers(),
+    overdue: [] as StepTimer[],
     wallTimers: createTimers(),
     nameTimers: createTimers(),
     copiesWanted: 0,

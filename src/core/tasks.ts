@@ -35,9 +35,11 @@ import { beginBackoff, endBackoff } from "./wall-waits.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { dropSteps, endSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
 import { markUndoDue, noteUndoReady } from "./undos/due.ts";
+import { countTasks } from "./footprint.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
+  countTasks(state, job, added);
   const first = job.tasks.count;
   const to = areReady ? taskState.ready : taskState.waiting;
   if (job.tasks.shared && first + added === 1 && added === 1) job.tasks = oneTask(areReady);
@@ -338,7 +340,9 @@ export function touch(state: State, job: Job, worker: Worker): void {
 function runOf(state: State, job: Job): RunColumns {
   if (job.tasks.run !== null) return job.tasks.run;
   state.bytes -= bytesOfColumns(job);
+  countTasks(state, job, -job.tasks.count);
   const run = runColumns(ownColumns(job));
+  countTasks(state, job, job.tasks.count);
   state.bytes += bytesOfColumns(job);
   noteUnderway(state, job);
   return run;

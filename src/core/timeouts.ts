@@ -29,11 +29,12 @@ import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
 import { finishDeletions } from "./deletion/delete.ts";
 import { fireHooks } from "./hooks/fire.ts";
-import { endWaitsAt, endWaitsAtWall } from "./steps/deadlines.ts";
+import { endOverdueWaits, endWaitsAt, endWaitsAtWall } from "./steps/deadlines.ts";
 import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
+import { hasTooManyFinished } from "./memory-limits.ts";
 
 const timersPerTurn = 5_000;
 
@@ -46,7 +47,8 @@ export function expire(turn: Turn): boolean {
     if (!timer) break;
     fire(turn, timer, slice);
   }
-  const hasMoreWaits = endWaitsByWall(turn);
+  const hasMoreOverdue = endOverdueWaits(turn);
+  const hasMoreWaits = endWaitsByWall(turn) || hasMoreOverdue;
   for (const number of turn.state.sweeping) {
     if (turn.swept >= limits.sliceTasksMax) break;
     const job = turn.state.jobs.get(number);
@@ -233,7 +235,7 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
   for (const number of state.retirable) {
     const job = state.jobs.get(number);
     const crowded =
-      state.finished.size > limits.finishedJobsMax || state.finishedTasks > limits.finishedTasksMax;
+      state.finished.size > limits.finishedJobsMax || state.finishedTasks > limits.finishedTasksMax || hasTooManyFinished(turn);
     const old = job !== undefined && turn.time - job.endedTime > limits.finishedMs;
     if (!job || (!crowded && !old) || retired >= 256 + fresh.size) return;
     if (mayAwaitSweep(state, job)) return;

@@ -4,6 +4,7 @@
 import type { BlobFacts } from "./data/blob-facts.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
+import type { MasterMemory } from "./footprint.ts";
 import { broken } from "./invariants.ts";
 import { entryLevel } from "./masters/level-table.ts";
 import type { State } from "./state.ts";
@@ -23,8 +24,8 @@ export interface Turn {
   /** A wait may end by the wall clock if that clock has gained at most this much on cluster time meanwhile (T1). */
   readonly wallGainMax: number;
   readonly blobs: BlobFacts;
-  /** The most jobs that fit into the leader's heap. */
-  readonly jobsMax: number;
+  /** The memory of the leader and its standbys. */
+  readonly memory: readonly MasterMemory[];
   readonly entries: Entry[];
   readonly effects: Effect[];
   /** The work spent on sweeping stopped jobs in this turn, measured in tasks. */

@@ -4,6 +4,7 @@
 import { readFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
+import { getHeapStatistics } from "node:v8";
 
 export interface Capacity {
   /** The machine's total, like `memoryBytes`. */
@@ -46,6 +47,13 @@ export function usable(of: Capacity = capacity()): { cpus: number; memoryBytes: 
     cpus: Math.max(1, Math.min(of.cpus, of.cgroupCpus ?? of.cpus)),
     memoryBytes: of.cgroupMemoryBytes ?? of.memoryBytes,
   };
+}
+
+/** The limits of this process and of its heap. `given` replaces the former. */
+export function processMemory(given?: number): { bytes: number; heapBytes: number } {
+  // Node knows limits that `capacity` does not, such as `memory.high`. Without any, it reports 0 or a huge number.
+  const bytes = given ?? Math.min(usable().memoryBytes, process.constrainedMemory() || Infinity);
+  return { bytes: Math.floor(bytes), heapBytes: getHeapStatistics().heap_size_limit };
 }
 
 function placesIn(root: string): CgroupMount[] {

@@ -1,6 +1,6 @@
 import { setImmediate as pause } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { collectInSteps, collectWhenIdle } from "./garbage.ts";
+import { collectInSteps, collectNear, collectWhenIdle } from "./garbage.ts";
 import { HandClock } from "./hand-clock.fixture.ts";
 
 test.each([
@@ -23,6 +23,23 @@ test.each([
     await pause();
   }
   expect(periods).toEqual(expected);
+});
+
+test("near its limit, a process collects whenever it has grown, and not while it only stays large", async () => {
+  const clock = new HandClock();
+  const sizes = { rss: 500, own: 300 };
+  const collect = vi.fn<() => Promise<void>>(async () => void (sizes.own = 200));
+  using _collection = collectNear(1_000, { sizes: () => ({ ...sizes }), collect }, clock);
+  const collections = async (change: Partial<typeof sizes>) => {
+    Object.assign(sizes, change);
+    clock.pass(1_000);
+    await pause();
+    return collect.mock.calls.length;
+  };
+  expect(await collections({})).toBe(0);
+  expect(await collections({ rss: 900 })).toBe(1);
+  expect(await collections({ own: 210 })).toBe(1);
+  expect(await collections({ own: 300 })).toBe(2);
 });
 
 test("a collection frees what is unreachable, and prints no warning", async () => {

@@ -1,5 +1,5 @@
-// Asks V8 to collect garbage when the load has dropped. V8 itself collects when a program allocates, so an
-// idle master would keep the columns and inputs of its last job for minutes.
+// Asks V8 to collect garbage when the load has dropped, or memory is short. V8 itself collects when a program
+// allocates, so an idle master would keep the columns and inputs of its last job for minutes.
 
 import { performance } from "node:perf_hooks";
 import * as vm from "node:vm";
@@ -41,7 +41,45 @@ export function collectWhenIdle(
   return { [Symbol.dispose]: () => cancel() };
 }
 
-const ownThread: Collectable = {
+export interface Measurable {
+  /** The memory of the whole process, and that of this thread's objects and buffers. */
+  sizes(): { readonly rss: number; readonly own: number };
+  collect(): Promise<unknown>;
+}
+
+const nearLookMs = 200;
+
+/** Collects more often as the process nears `bytesMax`. V8 does not know that limit, or what other threads use. */
+export function collectNear(
+  bytesMax: number,
+  thread: Measurable = ownThread,
+  clock: Clock = systemClock,
+): Disposable {
+  let least = 0;
+  let isCollecting = false;
+  const collected = () => {
+    isCollecting = false;
+    least = thread.sizes().own;
+  };
+  const look = () => {
+    const { rss, own } = thread.sizes();
+    least = Math.min(least, own);
+    // A thread that has not grown has little garbage, however near the limit is.
+    if (!isCollecting && rss > 0.6 * bytesMax && own - least > bytesMax / 16) {
+      isCollecting = true;
+      thread.collect().then(collected, collected);
+    }
+    cancel = clock.after(nearLookMs, look);
+  };
+  let cancel = clock.after(nearLookMs, look);
+  return { [Symbol.dispose]: () => cancel() };
+}
+
+const ownThread: Collectable & Measurable = {
+  sizes() {
+    const { rss, heapUsed, external } = process.memoryUsage();
+    return { rss, own: heapUsed + external };
+  },
   busyMs: () => performance.eventLoopUtilization().active,
   collect: collectInSteps,
 };

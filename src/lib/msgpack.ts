@@ -32,9 +32,16 @@ interface EncoderInside extends Cursor, Pick<Encoder, "encode" | "encodeSharedRe
   encodeNumber(value: number): void;
   encodeNumberAsFloat(value: number): void;
   encodeMap(map: object, depth: number): void;
+  doEncode(value: unknown, depth: number): void;
+  writeU8(value: number): void;
+  writeU32(value: number): void;
+  writeU8a(bytes: Uint8Array): void;
 }
 interface DecoderInside extends Cursor, Pick<Decoder, "decode"> {
   decodeUtf8String(byteLength: number, headerOffset: number): string;
+  decodeBinary(byteLength: number, headerOffset: number): Uint8Array;
+  doDecodeSync(): unknown;
+  setBuffer(bytes: Uint8Array): void;
 }
 
 // The casts name the private members. The tests fail if the library renames one.

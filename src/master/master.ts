@@ -65,6 +65,8 @@ export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets
   readonly strictQueues?: boolean | undefined;
   /** How long a worker may be silent before it is lost. */
   readonly lostAfterMs?: number | undefined;
+  /** The memory that this master may use. The default is the limit of its container, or the memory of its machine. */
+  readonly memoryBytes?: number | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
 }
 
@@ -206,6 +208,7 @@ async function createMaster(
       allowedHosts: [...loopbackNames, ...(options.allowHosts ?? [])],
     },
     log,
+    memoryBytes: options.memoryBytes,
     lostAfterMs: options.lostAfterMs,
     scalingTimes: options.scalingTimes,
     loadState() {

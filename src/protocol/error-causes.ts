@@ -53,7 +53,7 @@ export const errorCauses: Readonly<Record<ErrorCode, string>> = {
   request_poisonous:
     "A master failed while processing this exact request. To prevent repeated failures, it rejects identical requests for a minute. This is a bug in Skein.",
   overloaded:
-    "Too many writes are queued for the journal or the disk, or a limit on viewers or jobs has been reached. Work that was already accepted is not affected.",
+    "The masters' memory is full, too many writes are queued for the journal or the disk, or a limit on viewers or jobs has been reached. Work that was already accepted is not affected.",
   queue_full:
     "The queue has reached its limit of waiting tasks (`skein queue set NAME --queued-max N`).",
   internal:

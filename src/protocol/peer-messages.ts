@@ -46,6 +46,9 @@ export interface PeerStanding {
   readonly wall?: number;
   /** The standby's own troubles, until the journal has them and they are over. Also since 0.6.0. */
   readonly troubles?: readonly PeerTrouble[];
+  /** The limits of the standby's process and of its heap. Masters before 0.8.0 neither send nor read them. */
+  readonly memoryBytes?: number;
+  readonly heapBytes?: number;
 }
 
 /** A trouble about its sender. It has ages instead of times, because the clocks may differ. */

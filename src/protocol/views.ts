@@ -407,6 +407,13 @@ export const statusSchema = z.object({
   /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
+  /**
+   * The state's memory and its limit, at which new jobs are rejected. `bound` is what sets the limit: the `memory` or
+   * the `heap` of `master`, or the fixed `ceiling`. Older masters do not report it.
+   */
+  memory: z
+    .object({ bytes: z.int(), bytesMax: z.int(), bound: z.string(), master: z.string() })
+    .optional(),
   snapshot: z.object({ index: z.int() }).nullable(),
   /** Older masters report only the watermark. */
   archive: z.object({

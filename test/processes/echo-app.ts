@@ -7,23 +7,25 @@ import { until, type ProcessCluster } from "./process-cluster.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Resolves once the leader knows the tasks. */
+/** Resolves with the app's module once the leader knows the tasks. `run` replaces their code. */
 export async function startEchoApp(
   cluster: ProcessCluster,
   id: string,
   names: readonly string[],
-): Promise<void> {
+  run = "(input) => input",
+): Promise<string> {
   const project = join(cluster.dir, "app");
   await mkdir(join(project, "node_modules"), { recursive: true });
   await symlink(root, join(project, "node_modules/skein"));
   await writeFile(join(project, "package.json"), '{"name": "echo", "type": "module"}');
   const tasks = names.map(
     (name, i) =>
-      `export const t${i} = defineTask({ name: "${name}", perSlot: 50, run: (input) => input });`,
+      `export const t${i} = defineTask({ name: "${name}", perSlot: 50, run: ${run} });`,
   );
   const file = join(project, "jobs.js");
   await writeFile(file, `import { defineTask } from "skein";\n${tasks.join("\n")}\n`);
   cluster.startWorker(id, ["--app", file]);
   await using skein = await cluster.connect();
   await until(async () => (await skein.client.workers()).items.some((one) => one.id === id));
+  return file;
 }

@@ -121,7 +121,8 @@ function memoryPerTask(): string {
 - A part of its inputs costs ${columns.bytesPerPart} bytes, plus ${columns.bytesPerInput} while its lines are in memory, unless it is one short line.
 - A stored payload costs ${columns.bytesPerPayload} bytes, plus ${columns.bytesPerUse} for each job that references it, until that job is removed from the archive.
 - A result costs nothing, because it goes to the archive as soon as it is recorded.`,
-    `The master compares the total with \`stateBytesMax\` before each submit and part. The columns of a job that arrives in parts grow by
+    `The leader adds idempotency keys, timers and queues, and counts every task as if its job had run. It compares the total with
+[the state limit](../operations.md#size-the-masters-memory) before each submit and part. The columns of a job that arrives in parts grow by
 doubling, so they may have capacity for twice its tasks. A cancelled task that still holds its worker's resources counts as finished.`,
   );
 }

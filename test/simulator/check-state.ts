@@ -28,6 +28,7 @@ import {
 } from "../../src/core/columns.ts";
 import { isAsking } from "../../src/core/flows/asks.ts";
 import { bytesOfEnd } from "../../src/core/gangs/ends.ts";
+import { footprintOf } from "../../src/core/footprint.ts";
 import { recomputeSums } from "../../src/core/sums.ts";
 import type { Job, State } from "../../src/core/state.ts";
 import { taskState } from "../../src/protocol/model.ts";
@@ -57,6 +58,7 @@ export function assertState(state: State): void {
   checkKeys(state, counted);
   checkPayloads(state, counted);
   checkData(state, counted);
+  same(JSON.stringify(state.footprint), JSON.stringify(footprintOf(state)), "the footprint");
   same(state.bytes, counted.bytes + recountApps(state), "bytes");
   checkFinished(state);
   for (const job of state.jobs.values()) checkProgress(state, job);

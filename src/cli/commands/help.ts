@@ -60,6 +60,7 @@ function environmentPage(style: Style): string {
     ["SKEIN_WORKER_TOKEN", "shared token for workers"],
     ["SKEIN_GATEWAY_TOKEN", "shared token for gateways"],
     ["SKEIN_DATABASE_MAX", "the size for --database-max"],
+    ["SKEIN_MASTER_MEMORY", "the size for --master-memory"],
     ["SKEIN_LISTEN", 'the address for --listen, or "all"'],
     ["SKEIN_ADVERTISE", "the address for --advertise"],
     ["SKEIN_MOVE_TO", "the URL for `skein journal move`, if it has a password"],

@@ -120,7 +120,8 @@ export async function runMaster(
   // Imported lazily to keep --help fast.
   const { startStoreThreads } = await import("../../master/early-threads.ts");
   await using spareThreads = startStoreThreads();
-  const { collectWhenIdle } = await import("../../lib/garbage.ts");
+  const { collectNear, collectWhenIdle } = await import("../../lib/garbage.ts");
+  const { processMemory } = await import("../../lib/capacity.ts");
   const { startMaster } = await import("../../master/master.ts");
   const settings = {
     ...settingsOf(options),
@@ -129,6 +130,7 @@ export async function runMaster(
     ...spaceBytes(options, cli.io.env),
     ...testSettings(cli.io.env),
   };
+  using _limit = collectNear(processMemory(settings.memoryBytes).bytes);
   await using _tracing = startExport("skein-master", log);
   // Listen for signals before reporting "ready", because one may follow immediately.
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);

@@ -63,7 +63,7 @@ function statusPage(view: Status, cli: Cli): string {
       ["journal", [journal.engine, batches, size, snapshot].filter(Boolean).join(", ")],
       ...storeFields(view, cli),
       ["history", historyText(view, cli)],
-      ["memory", `${sizeText(view.stateBytes)} of state`],
+      ["memory", memoryText(view)],
       ["survives", view.survives],
     ],
     style,
@@ -106,6 +106,12 @@ function historyText({ history }: Status, cli: Cli): string {
   if (!history) return "";
   const space = `${sizeText(history.bytes)} of ${sizeText(history.bytesMax)}`;
   return `begins ${ago(history.since, cli.now())}, ${space}`;
+}
+
+function memoryText({ stateBytes, memory }: Status): string {
+  if (!memory) return `${sizeText(stateBytes)} of state`;
+  const by = memory.master === "" ? "" : `, limited by the ${memory.bound} of ${memory.master}`;
+  return `${sizeText(memory.bytes)} of ${sizeText(memory.bytesMax)} for state${by}`;
 }
 
 function leaderText({ leader }: Status, cli: Cli): string {

@@ -31,6 +31,8 @@ test("the archive's size reaches a master too, unless it is no size or too littl
 
 test("the database's room comes from its option or its variable, and must be a size", () => {
   expect(() => parse("--database-max", "1MiB")).toThrow("--database-max: 1MiB is too small");
+  expect(() => parse("--master-memory", "100MiB")).toThrow("--master-memory: 100MiB is too small");
+  expect(spaceBytes({}, { SKEIN_MASTER_MEMORY: "1GB" }).memoryBytes).toBe(1e9);
   const env = { SKEIN_DATABASE_MAX: "2GB" };
   expect(spaceBytes({}, env).databaseBytes).toBe(2e9);
   expect(spaceBytes(parse("--database-max", "3GB"), env).databaseBytes).toBe(3e9);

@@ -1,4 +1,4 @@
-// The options that say how much disk space a master's history and its archive get, and how much room the database has.
+// The options that size a master: the disk space of its history and archive, the room in the database, and its memory.
 
 import type { Command } from "commander";
 import { limits } from "../../protocol/limits.ts";
@@ -11,6 +11,7 @@ export interface SpaceFlags {
   readonly history?: string | undefined;
   readonly archive?: string | undefined;
   readonly databaseMax?: string | undefined;
+  readonly masterMemory?: string | undefined;
 }
 
 const spaces = {
@@ -32,8 +33,14 @@ const spaces = {
     least: limits.databaseBytesMin,
     why: "a single stored blob can be larger",
   },
+  masterMemory: {
+    flag: "--master-memory",
+    help: "memory for a master, which limits the backlog (SKEIN_MASTER_MEMORY; default: that of its container or machine)",
+    least: limits.masterReserveBytes,
+    why: "a busy master needs more even without a backlog",
+  },
 };
-const names = ["history", "archive", "databaseMax"] as const;
+const names = ["history", "archive", "databaseMax", "masterMemory"] as const;
 
 /** A wrong size is refused while the line is parsed, before an invitation is used or a unit is printed. */
 export function spaceOptions(command: Command): Command {
@@ -56,7 +63,9 @@ export function spaceWords(flags: SpaceFlags): string[] {
 
 export function spaceBytes(flags: SpaceFlags, env: Io["env"] = {}) {
   const { history, archive, databaseMax = env["SKEIN_DATABASE_MAX"] || undefined } = flags;
+  const { masterMemory = env["SKEIN_MASTER_MEMORY"] || undefined } = flags;
   return {
+    memoryBytes: bytesOf("masterMemory", masterMemory),
     historyBytes: bytesOf("history", history),
     archiveBytes: bytesOf("archive", archive),
     databaseBytes: bytesOf("databaseMax", databaseMax),

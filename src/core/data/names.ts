@@ -16,6 +16,7 @@ import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { findKey, rememberKey } from "../jobs/keys.ts";
 import { unuse, usePayload } from "./payload-uses.ts";
+import { checkMemory } from "../memory-limits.ts";
 
 interface NameRequest {
   readonly name: string;
@@ -56,7 +57,7 @@ export function keep(turn: Turn, request: KeepRequest): Answer {
     checkRepeated(state, key) ??
     // A name that only seems to have expired is not free for others to replace.
     checkOwner({ state, wall: turn.believedWall }, request) ??
-    checkLimits(state, { name, value, payloads });
+    checkLimits(turn, { name, value, payloads });
   if (early) return early;
   const blobs = blobsAmong(state, payloads, new Set(request.blobs));
   const untilWall = forMs === 0 ? 0 : turn.latestWall + forMs;
@@ -95,13 +96,13 @@ export function noSuchName(name: string): Refusal {
 
 /** The refusals that are known before the value is. */
 export function checkKeep(
-  turn: Pick<Turn, "state" | "wall">,
+  turn: Pick<Turn, "state" | "wall" | "memory">,
   request: Omit<NameRequest, "key">,
 ): Refusal | undefined {
   return (
     checkLevel(turn.state, levelOf("nameSet"), "names") ??
     checkOwner(turn, request) ??
-    checkLimits(turn.state, { name: request.name, value: "", payloads: [] })
+    checkLimits(turn, { name: request.name, value: "", payloads: [] })
   );
 }
 
@@ -127,9 +128,10 @@ function checkOwner(
 }
 
 function checkLimits(
-  state: State,
+  turn: Pick<Turn, "state" | "memory">,
   kept: Pick<KeptValue, "name" | "value" | "payloads">,
 ): Refusal | undefined {
+  const { state } = turn;
   const problem = dataNameProblem(kept.name);
   if (problem !== undefined) return refuse("bad_request", problem, { hint: "Use another name." });
   if (kept.value.length > limits.partBytesMax) {
@@ -146,9 +148,9 @@ function checkLimits(
   }
   const unknown = kept.payloads.filter((hash) => !state.payloads.has(hash)).length;
   const more = bytesOfName(kept) + unknown * bytesPerPayload - (before ? bytesOfName(before) : 0);
-  if (more <= 0 || state.bytes + more <= limits.stateBytesMax) return undefined;
-  const message = "The cluster's memory for queued work and names is full.";
-  return refuse("overloaded", message, { hint, retryAfter: 5 });
+  if (more <= 0) return undefined;
+  const growth = { bytes: more, offHeap: 0 };
+  return checkMemory(turn, "queued work and names", growth, limits.followUpShare);
 }
 
 function remove(

@@ -4,16 +4,12 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { drillQueue } from "../../protocol/model/drills.ts";
-import {
-  bytesOfPart,
-  bytesPerInput,
-  bytesPerPart,
-  runBytesPerTask,
-  stateBytesPerTask,
-} from "../columns.ts";
+import { bytesOfPart, runBytesPerTask, stateBytesPerTask } from "../columns.ts";
 import { dataOf } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
 import type { JobClosed, PartAdded, RequestKey } from "../entry.ts";
+import { countInputs, growthBy, type Growth } from "../footprint.ts";
+import { checkJobFits, checkMemory, checkMemoryOfTask } from "../memory-limits.ts";
 import { jobNumbered } from "../invariants.ts";
 import { keepLines } from "../parts.ts";
 import { checkKeyRate } from "../rates/rates.ts";
@@ -158,47 +154,43 @@ function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
     return refuse("unknown_queue", `There is no queue "${name}". Existing queues: ${known}.`);
   }
   const { spec, parts, due } = request;
-  return checkKeyRate(state, spec) ?? roomForJob(turn, spec) ?? roomFor(state, spec, parts, due);
+  return (
+    checkKeyRate(state, spec) ??
+    memoryForJob(turn, request) ??
+    (spec.childOf || due ? undefined : roomInQueue(state, spec, parts))
+  );
 }
 
-/** Small jobs live in the heap, whose limit is fixed when the process starts, and may come before `stateBytesMax`. */
-function roomForJob({ state, jobsMax }: Turn, { delayMs, childOf }: JobSpec): Refusal | undefined {
-  const inHeap = state.jobs.size / jobsMax;
-  if (childOf) return inHeap < 1.1 ? undefined : noRoomForChild();
+function memoryForJob(turn: Turn, request: SubmitRequest): Refusal | undefined {
+  const { spec, parts, parent, enqueued } = request;
+  const growth = growthBy(parts);
+  if (spec.childOf) return memoryForChild(turn, growth);
+  const isFollowUp = parent !== undefined || enqueued?.isByTask || spec.hook !== undefined;
+  if (isFollowUp) return checkMemory(turn, "queued work", growth, limits.followUpShare);
+  const full = checkMemory(turn, "queued work", growth);
+  if (full || spec.delayMs === 0) return full;
   // Reminders may wait for months, so they must not take the room of work that could run now.
-  const share = delayMs > 0 ? limits.delayedShare : 1;
-  const what = delayMs > 0 ? "delayed jobs" : "queued work";
-  if (inHeap >= share) {
-    const hint = `The leader's heap can hold ${jobsMax} jobs. Start the masters with a larger heap, such as NODE_OPTIONS=--max-old-space-size=4096.`;
-    return refuse("overloaded", `The cluster's memory for ${what} is full.`, {
-      retryAfter: 5,
-      hint,
-    });
-  }
-  if (delayMs === 0 || state.bytes <= share * limits.stateBytesMax) return undefined;
-  return refuse("overloaded", "The cluster's memory for delayed jobs is full.", {
+  const crowded = checkMemory(turn, "delayed jobs", growth, limits.delayedShare);
+  if (!crowded) return undefined;
+  return refuse("overloaded", crowded.message, {
     retryAfter: 60,
     hint: "Jobs without a delay are still accepted. Cancel delayed jobs, or submit them closer to their start time.",
   });
 }
 
-/**
- * Refuses a submit that exceeds the memory limit or finds its queue full (P7). A queue that is not full
- * accepts any part, because a part with more tasks than the queue's limit could otherwise never be accepted.
- */
-function roomFor(
+/** A child is never told to try again, because the room may be taken by the parents that wait for it (F4). */
+function memoryForChild(turn: Turn, growth: Growth): Refusal | undefined {
+  const hint = "Run fewer parents concurrently, or use map to create one job with many tasks.";
+  return checkMemoryOfTask(turn, "child", hint, growth);
+}
+
+/** A queue that is not full accepts any part, because a part with more tasks than its limit could otherwise never be accepted. */
+function roomInQueue(
   state: State,
-  { queue: name, childOf }: JobSettings,
+  { queue: name }: JobSettings,
   parts: readonly PartInput[],
-  isDue = false,
 ): Refusal | undefined {
-  const each = bytesPerPart + bytesPerInput;
-  const more = parts.reduce((sum, part) => sum + part.bytes.length + part.count * 32 + each, 0);
-  if (childOf) return roomForChild(state, more);
-  if (state.bytes + more > limits.stateBytesMax) {
-    return refuse("overloaded", "The cluster's memory for queued work is full.", { retryAfter: 5 });
-  }
-  const queue = isDue ? undefined : state.queues.get(name);
+  const queue = state.queues.get(name);
   const most = queue?.settings.queuedMax ?? 0;
   const waiting = queue ? queue.waiting - queue.suspended : 0;
   if (most > 0 && waiting >= most && parts.some(({ count }) => count > 0)) {
@@ -209,17 +201,6 @@ function roomFor(
     );
   }
   return undefined;
-}
-
-/** A child is never told to try again, because the room may be taken by the parents that wait for it (F4). */
-function roomForChild(state: State, bytes: number): Refusal | undefined {
-  return 10 * (state.bytes + bytes) <= 11 * limits.stateBytesMax ? undefined : noRoomForChild();
-}
-
-function noRoomForChild(): Refusal {
-  return refuse("too_large", "The cluster's memory for queued work is too full for this child.", {
-    hint: "Run fewer parents concurrently, or use map to create one job with many tasks.",
-  });
 }
 
 function checkDependencies(state: State, request: SubmitRequest): Refusal | undefined {
@@ -289,10 +270,18 @@ export function part(turn: Turn, request: PartRequest): Answer<{ tasks: number }
     return refuse("too_large", `A job can have at most ${limits.tasksPerJobMax} tasks.`);
   }
   const unfit = job.gang && refuseGang(turn, job, job.tasks.count + request.input.count, true);
-  const full = unfit ?? roomFor(state, job.spec, [request.input]);
+  const full = unfit ?? roomForPart(turn, job, request.input);
   if (full) return full;
   addPart(turn, job.number, request.part, request.input, request);
   return { ok: true, tasks: job.tasks.count };
+}
+
+function roomForPart(turn: Turn, { spec, tasks }: Job, input: PartInput): Refusal | undefined {
+  const growth = growthBy([input]);
+  if (spec.childOf) return memoryForChild(turn, growth);
+  const full = checkMemory(turn, "queued work", growth, limits.followUpShare);
+  if (full) return checkJobFits(turn, tasks.count + input.count) ?? full;
+  return roomInQueue(turn.state, spec, [input]);
 }
 
 function addPart(
@@ -340,6 +329,7 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   for (const hash of entry.payloads) useStored(state, job, hash);
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes += bytesOfPart(made) + entry.count * perTask;
+  countInputs(state, made, 1);
   const areReady = isFree(state, job);
   addTasks(state, job, entry.count, areReady);
   if (!areReady)

@@ -14,6 +14,7 @@ import {
 import { forgetHash } from "../digest.ts";
 import type { Effect } from "../effect.ts";
 import type { Retired } from "../entry.ts";
+import { countJob } from "../footprint.ts";
 import { present, broken, jobNumbered } from "../invariants.ts";
 import { familyAbove } from "../flows/families.ts";
 import { childEnded } from "../flows/sleep.ts";
@@ -151,6 +152,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   state.bytes -= (job.suspects?.size ?? 0) * bytesPerSuspect;
   state.bytes -= (job.laterRetries?.size ?? 0) * bytesPerLaterRetries;
   for (const part of job.parts) state.bytes -= bytesOfPart(part);
+  countJob(state, job, -1);
   forgetHash(state, job);
   if (!state.deleting.delete(job.number)) return;
   removeRetired(state, job.number, effects);

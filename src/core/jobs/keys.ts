@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { count } from "../../protocol/text.ts";
 import type { KeysForgotten, RequestKey } from "../entry.ts";
+import { countClient, countUserKey } from "../footprint.ts";
 import { forgetKeyRate } from "../rates/rates.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { ClientKeys, KeyAnswer, State } from "../state.ts";
@@ -64,12 +65,14 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
   if (key.kind === "user") {
     const expires = state.time + limits.userKeyMs;
     const answer = skipped ? { job, fingerprint, skipped, expires } : { job, fingerprint, expires };
+    if (!state.userKeys.has(key.key)) countUserKey(state, key.key, 1);
     state.userKeys.set(key.key, answer);
     addTimer(state.timers, { at: expires, kind: "key", key: key.key });
     return;
   }
   let client = state.clients.get(key.client);
-  if (!client) {
+  if (client) countClient(state, client, -1);
+  else {
     client = { highest: 0, seenTime: state.time, recent: new Map() };
     state.clients.set(key.client, client);
     const at = state.time + limits.clientForgottenMs;
@@ -77,10 +80,11 @@ export function rememberKey(state: State, key: RequestKey, job: number, skipped 
   }
   client.seenTime = state.time;
   client.recent.set(key.n, skipped ? { job, fingerprint, skipped } : { job, fingerprint });
-  if (key.n <= client.highest) return;
-  const before = client.highest;
-  client.highest = key.n;
-  forgetOld(client, before - limits.clientWindow, key.n - limits.clientWindow);
+  if (key.n > client.highest) {
+    forgetOld(client, client.highest - limits.clientWindow, key.n - limits.clientWindow);
+    client.highest = key.n;
+  }
+  countClient(state, client, 1);
 }
 
 /** Drops the numbers in (from, to]. After a long jump, it scans the stored numbers instead of the range. */
@@ -93,7 +97,11 @@ function forgetOld(client: ClientKeys, from: number, to: number): void {
 }
 
 export function applyKeysForgotten(state: State, entry: KeysForgotten): void {
-  for (const client of entry.clients) state.clients.delete(client);
-  for (const key of entry.userKeys) state.userKeys.delete(key);
+  for (const name of entry.clients) {
+    const client = state.clients.get(name);
+    if (client) countClient(state, client, -1);
+    state.clients.delete(name);
+  }
+  for (const key of entry.userKeys) if (state.userKeys.delete(key)) countUserKey(state, key, -1);
   for (const key of entry.rateKeys ?? []) forgetKeyRate(state, key);
 }

@@ -153,16 +153,6 @@ describe("the room for jobs", () => {
     expect(cluster.trySubmit().ok).toBe(true);
   });
 
-  test("a leader with a small heap refuses jobs before it runs out of memory, and says what helps", () => {
-    const cluster = newest();
-    cluster.jobsMax = 5;
-    for (let i = 0; i < 4; i++) cluster.submit();
-    expect(cluster.trySubmit({ spec: { delayMs: 1 } }).ok).toBe(false);
-    cluster.submit();
-    const hint = expect.stringContaining("--max-old-space-size");
-    expect(cluster.trySubmit()).toMatchObject({ code: "overloaded", hint });
-  });
-
   test("the stored inputs of retired jobs cannot fill the state", () => {
     limit({ keptJobsMax: 2, finishedJobsMax: 0 });
     const cluster = newest();

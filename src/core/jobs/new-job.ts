@@ -25,6 +25,7 @@ import { addReader } from "../deletion/readers.ts";
 import { dropInput } from "../parts.ts";
 import { setUndo } from "../steps/hold.ts";
 import { stepsOf } from "../steps/steps.ts";
+import { countJob } from "../footprint.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
@@ -65,6 +66,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   noteUnderway(state, job);
   state.nextJob = job.number + 1;
   state.bytes += bytesOfJob(job);
+  countJob(state, job, 1);
   if (!spec.serves) state.totals.submitted++;
   (state.queues.get(spec.queue) ?? broken(`queue ${spec.queue} is missing`)).jobs++;
   if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);

@@ -17,6 +17,7 @@ import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { firstOf, frontOf, jobsIn } from "../job-line.ts";
+import { holdsStarts, isFirstStart } from "../memory-limits.ts";
 import { rateRoom } from "../rates/rates.ts";
 import type { Job, Queue, State, TaskClass } from "../state.ts";
 import { assign } from "../tasks.ts";
@@ -93,6 +94,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   let siftAt = stuckClassesMax;
   let left = options.tasksMax;
   let runs = 0;
+  const isHolding = holdsStarts(turn);
   while (left > 0 && room.looks > 0) {
     if (stuck.length >= siftAt) {
       // Most remaining classes probably need what is now full. Dropping them in one pass is far cheaper.
@@ -108,13 +110,13 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
     const fair = fairCount(totals, line, first, lines.first);
     const placed = first.gang
       ? placeGang(turn, room, own, options.hostOf)
-      : placeSome(turn, line.queue, own, { room, stuck, most: left, fair });
+      : placeSome(turn, line.queue, own, { room, stuck, most: left, fair, isHolding });
     room.looks -= placed === 0 ? looksPerClass : looksPerRun;
     if (placed > 0) runs++;
     left -= placed;
     if (placed === 0 && own.ready > 0) {
       stuck.push(own);
-      if (!first.gang) reserveIfStarved(turn, room, own);
+      if (!first.gang && !(isHolding && isFirstStart(first))) reserveIfStarved(turn, room, own);
     }
     standAgain(lines, totals, line, placed === 0 || own.ready === 0);
   }
@@ -157,6 +159,8 @@ interface PlacementRound {
   readonly most: number;
   /** The number of free slots that the class may take. Attempts sent ahead hold nothing and do not count. */
   readonly fair: number;
+  /** Memory is short, so only jobs that have already started get attempts. */
+  readonly isHolding: boolean;
 }
 
 /** Assigns one run of the class's tasks to one worker. Returns their number, or 0 if the class is stuck. */
@@ -168,6 +172,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     if (room.looks <= 0) break;
     room.looks--;
     if (job.stopping !== null) continue;
+    if (step.isHolding && isFirstStart(job)) return 0;
     const byRate = rateRoom(state, queue, job, turn.time);
     const spare = roomBesideGang(state, job);
     if (spare === 0) continue;

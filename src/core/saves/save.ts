@@ -19,6 +19,7 @@ import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { AttemptName } from "../flows/flow.ts";
 import { bytesOfSave, isSameStep, type Save, type StepSaved } from "./entry.ts";
+import { checkMemoryOfTask } from "../memory-limits.ts";
 
 export interface SaveRequest extends AttemptName, NamesBlobs, Save {
   readonly kind: "save";
@@ -32,7 +33,7 @@ export function save(turn: Turn, request: SaveRequest): Answer {
   if (refusal) return refusal;
   const last = state.jobs.get(job)?.saves?.byTask.get(task)?.at(-1);
   if (last?.value === value && isSameStep(last, request)) return { ok: true };
-  const full = checkRoom(state, { value, payloads });
+  const full = checkRoom(turn, { value, payloads });
   if (full) return full;
   const blobs = blobsAmong(state, payloads, new Set(request.blobs));
   emit(turn, { kind: "stepSaved", v: 1, job, task, attempt, step, value, payloads, blobs });
@@ -64,16 +65,13 @@ export function checkSave(
   );
 }
 
-/** A running task is never told to try again, because the queued work that takes the room may wait for it. */
-function checkRoom(state: State, saved: Pick<Save, "value" | "payloads">): Refusal | undefined {
+function checkRoom(turn: Turn, saved: Pick<Save, "value" | "payloads">): Refusal | undefined {
   const hint = "Save less data. If the value has many files, put them in one directory.";
   if (saved.value.length > limits.partBytesMax) {
     return refuse("too_large", "The value is too large for the journal.", { hint });
   }
   const more = bytesOfSave(saved) + saved.payloads.length * bytesPerPayload;
-  if (10 * (state.bytes + more) <= 11 * limits.stateBytesMax) return undefined;
-  const message = "The cluster's memory for queued work is too full for this checkpoint.";
-  return refuse("too_large", message, { hint });
+  return checkMemoryOfTask(turn, "checkpoint", hint, { bytes: more, offHeap: 0 });
 }
 
 /** The save from which a task continues. */

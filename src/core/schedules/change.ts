@@ -14,6 +14,7 @@ import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleChange, ScheduleSettings } from "./schedule.ts";
 import { hasEnded, isSamePlan, plannedAfter } from "./bounds.ts";
 import type { Calendar } from "./calendar.ts";
+import { checkMemory } from "../memory-limits.ts";
 
 export interface ScheduleRequest {
   readonly name: string;
@@ -58,7 +59,7 @@ export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
   if (before?.settings.fingerprint === settings.fingerprint) return { ok: true, changed: false };
   const bytes =
     bytesPerJob + 2 * JSON.stringify(settings.spec).length + settings.input.bytes.length;
-  const full = checkRoom(state, before, bytes);
+  const full = checkRoom(turn, before, bytes);
   if (full) return full;
   // New code keeps the plan, so a deploy neither loses a run that is due nor delays an interval.
   // A schedule that had ended does not make up for the times since then.
@@ -70,16 +71,16 @@ export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
   return change(turn, request, { kind: "set", settings, blobs, bytes, nextWall });
 }
 
-function checkRoom(state: State, before: Schedule | undefined, bytes: number): Refusal | undefined {
+function checkRoom(turn: Turn, before: Schedule | undefined, bytes: number): Refusal | undefined {
+  const { state } = turn;
   const hint = "Remove schedules that are no longer needed: skein schedule remove NAME";
   if (!before && state.schedules.size >= limits.schedulesMax) {
     const message = `The cluster has reached its limit of ${limits.schedulesMax} schedules.`;
     return refuse("too_large", message, { hint });
   }
   const more = bytes - (before?.bytes ?? 0);
-  if (more <= 0 || state.bytes + more <= limits.stateBytesMax) return undefined;
-  const message = "The cluster's memory for queued work and schedules is full.";
-  return refuse("overloaded", message, { hint, retryAfter: 5 });
+  if (more <= 0) return undefined;
+  return checkMemory(turn, "queued work and schedules", { bytes: more, offHeap: 0 });
 }
 
 export function wholeSecond(wall: number): number {

@@ -2,6 +2,8 @@
 // recorded at once, whether or not the task runs, so that it stands in the right order with events.
 
 import { limits } from "../../protocol/limits.ts";
+import { memoryUse, shareOf } from "../footprint.ts";
+import { holdsWakes } from "../memory-limits.ts";
 import type { StepTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
 import { endOf } from "./append.ts";
@@ -9,13 +11,34 @@ import { addRecords } from "./record.ts";
 import { stepsOf, type OpenWait } from "./steps.ts";
 import { wakeIfUnconfirmed } from "./suspensions.ts";
 
+/** Few enough that the tasks which they wake cannot use up the memory before the next check. */
+const overduePerTurn = 500;
+
+/** While memory is short, deadlines line up in `state.overdue`, which keeps their order. */
 export function endWaitsAt(turn: Turn, timer: StepTimer): void {
+  if (mustLineUp(turn)) turn.state.overdue.push(timer);
+  else endNow(turn, timer);
+}
+
+/** Returns true if the next turn can end more. */
+export function endOverdueWaits(turn: Turn): boolean {
+  const { overdue } = turn.state;
+  if (overdue.length === 0 || holdsWakes(turn)) return false;
+  for (const timer of overdue.splice(0, overduePerTurn)) endNow(turn, timer);
+  return overdue.length > 0;
+}
+
+function mustLineUp({ state, memory }: Turn): boolean {
+  return state.overdue.length > 0 || shareOf(memoryUse(state, memory)) > limits.throttleShare;
+}
+
+function endNow(turn: Turn, timer: StepTimer): void {
   const due = waitsOf(turn, timer).filter(({ time }) => time === timer.at);
   end(turn, timer, due);
   wakeIfUnconfirmed(turn, timer);
 }
 
-/** Returns false if the leader does not believe its wall clock yet, so that the timer must stay. */
+/** Returns false if the timer must stay, because the leader does not believe its wall clock yet or memory is short. */
 export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
   // Usually both clocks agree, and the timer in cluster time does the work.
   const due = waitsOf(turn, timer).filter(
@@ -24,6 +47,7 @@ export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
   );
   if (due.some(({ time }) => turn.wall - timer.at + time - turn.time > turn.wallGainMax))
     return false;
+  if (due.length > 0 && (turn.state.overdue.length > 0 || holdsWakes(turn))) return false;
   end(turn, timer, due);
   return true;
 }

@@ -5,12 +5,14 @@ import type { EventOutcome } from "../../protocol/model/steps.ts";
 import { isEnded } from "../columns.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
+import { noGrowth } from "../footprint.ts";
+import { checkMemory, holdsWakes } from "../memory-limits.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { noSteps } from "./hold.ts";
 import { addRecords, checkRoom } from "./record.ts";
-import { stepsOf } from "./steps.ts";
+import { stepsOf, type TaskSteps } from "./steps.ts";
 
 export interface SendEventRequest {
   readonly kind: "sendEvent";
@@ -47,10 +49,17 @@ export function sendEvent(
     );
   }
   const records = [{ type: "event", name, value }] as const;
-  const full = checkRoom(state, steps, records);
+  const full = checkRoom(steps, records) ?? memoryForEvent(turn, steps, name);
   if (full) return full;
   addRecords(turn, { job: job.number, task, records });
   return { ok: true, outcome: "accepted" };
+}
+
+/** An event that a task waits for lets accepted work finish, so a full memory does not refuse it. */
+function memoryForEvent(turn: Turn, steps: TaskSteps, name: string): Refusal | undefined {
+  const isAwaited = steps.waits.some((wait) => wait.type === "wait" && wait.name === name);
+  if (isAwaited && !(steps.isSuspended && holdsWakes(turn))) return undefined;
+  return checkMemory(turn, "events", noGrowth, limits.followUpShare);
 }
 
 function checkTarget({ id, spec, tasks }: Job, task: number | undefined): Refusal | undefined {

@@ -28,6 +28,7 @@ import { stepsOf, type TaskSteps } from "./steps.ts";
 import { workerOf } from "../columns.ts";
 import { isCurrent, isHolding } from "../tasks.ts";
 import { isAwaited } from "../undos/status.ts";
+import { checkMemoryOfTask } from "../memory-limits.ts";
 
 export interface RecordStepsRequest extends AttemptName, NamesBlobs {
   readonly kind: "recordSteps";
@@ -64,7 +65,7 @@ export function recordSteps(turn: Turn, request: RecordStepsRequest): Answer<Ste
     ? []
     : inOrder(steps, asks).flatMap((ask) => recordsFor(turn, steps, ask));
   if (records.length > 0) {
-    const full = checkRoom(state, steps, records);
+    const full = checkRoom(steps, records) ?? checkWaits(turn, records);
     if (full) return full;
     addRecords(turn, { ...request, records });
     releaseChildren(turn, job, task, records);
@@ -193,9 +194,8 @@ function childNamed(state: State, id: string): Job | undefined {
 
 const outcomeTypes: readonly StepRecord["type"][] = ["value", "error", "failed", "exhausted"];
 
-/** A running task is never told to try again, because the queued work that takes the room may wait for it. */
+/** Refuses records beyond the limits of one task. */
 export function checkRoom(
-  state: State,
   steps: TaskSteps,
   records: readonly StepRecord[],
 ): Refusal | undefined {
@@ -217,11 +217,13 @@ export function checkRoom(
       hint: `Return less data from its steps. Alternatively: ${hint}`,
     });
   }
-  const takesMemory = records.some(({ type }) => isWaitType(type) || type === "event");
-  if (!takesMemory || 10 * state.bytes <= 11 * limits.stateBytesMax) return undefined;
-  return refuse("too_large", "The cluster's memory for queued work is too full for this wait.", {
-    hint: "Cancel some waiting jobs, then retry this one.",
-  });
+  return undefined;
+}
+
+/** The values of steps go to the archive. Only waits stay in memory. */
+function checkWaits(turn: Turn, records: readonly StepRecord[]): Refusal | undefined {
+  if (!records.some(({ type }) => isWaitType(type))) return undefined;
+  return checkMemoryOfTask(turn, "wait", "Cancel some waiting jobs, then retry this one.");
 }
 
 /** A child whose result is recorded is needed no more, and may be retired (F4). */

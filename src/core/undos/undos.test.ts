@@ -13,6 +13,7 @@ import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { undoable, UndoCluster } from "./undos.fixture.ts";
+import { masterWithRoom } from "../cluster.fixture.ts";
 
 const { error, cancelled, badInput, givenBack } = endReasons;
 const sleep = { type: "sleep", name: "nap", ms: 60_000 } as const;
@@ -143,11 +144,11 @@ describe("which tasks get an undo", () => {
     expect([...cluster.state.jobs.keys()]).toEqual([]);
   });
 
-  test("a full queue and a full heap refuse no undo", () => {
+  test("a full queue and a full memory refuse no undo", () => {
     const { cluster, job } = running();
     cluster.setQueue({ queuedMax: 1 }, true);
     cluster.submit();
-    cluster.jobsMax = 1;
+    cluster.memory = [masterWithRoom(1)];
     cluster.end(job, error.code);
     expect(cluster.undosOf(job)).toHaveLength(1);
   });

@@ -27,6 +27,7 @@ import type { Leadership } from "../masters/leading/leadership.ts";
 import type { StoppedWriters } from "../masters/leading/stopped-writer.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import type { Peers } from "../masters/peers/peers.ts";
+import type { MemoryBudget } from "../deciding/memory-budget.ts";
 import type { PastClient } from "../past/past-client.ts";
 import type { Archive } from "../storage/archive/archive.ts";
 import type { Checkpoints } from "../storage/checkpoints/checkpoints.ts";
@@ -97,6 +98,8 @@ export interface Master {
   readonly tail: JournalTail;
   /** Notifies waiting requests and streams of new outcomes. */
   readonly hub: OutcomeHub;
+  /** The memory of this master and its standbys, which limits the state. */
+  readonly memory: MemoryBudget;
 
   // Other masters
   /** Decides when this master campaigns, and when it hands over. */

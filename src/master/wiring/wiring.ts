@@ -6,7 +6,6 @@
 // Many parts depend on each other, so no construction order could pass every dependency to a constructor. Instead,
 // dependencies are bound late: a port calls `parts()` to look up the other part each time it is invoked.
 
-import { getHeapStatistics } from "node:v8";
 import { createHmac } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { hostname } from "node:os";
@@ -15,6 +14,7 @@ import { scalingTimes, type ScalingTimes } from "../../autoscaler/times.ts";
 import { isUsedBlob } from "../../core/data/users.ts";
 import type { State } from "../../core/state.ts";
 import { asError } from "../../lib/as-error.ts";
+import { processMemory } from "../../lib/capacity.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { networkId } from "../../lib/network-id.ts";
@@ -39,7 +39,9 @@ import { headTerm, journalPorts } from "../deciding/loop/journal-ports.ts";
 import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
 import { Loop } from "../deciding/loop/loop.ts";
 import { JournalTail } from "../deciding/loop/tail.ts";
+import { MemoryBudget } from "../deciding/memory-budget.ts";
 import { adopted, perform } from "../deciding/perform.ts";
+import { readInStep } from "../deciding/recovery/load-state.ts";
 import { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
 import { Metrics } from "../health/metrics/metrics.ts";
@@ -84,6 +86,8 @@ export interface WiringOptions extends Pick<
   readonly workersDir?: string;
   readonly stores: Stores;
   readonly usage: Pick<UsageWatch, "usage" | "dispatchMax">;
+  /** Overrides the memory that the master finds. */
+  readonly memoryBytes?: number | undefined;
   readonly lostAfterMs?: number | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
   readonly loadState: () => Promise<LoadedState>;
@@ -140,6 +144,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     loop,
     tail: wireTail(wiring),
     hub: new OutcomeHub(),
+    memory: wireMemory(wiring),
     // Other masters
     leadership: wireLeadership(wiring),
     stoppedWriters: wireStoppedWriters(wiring),
@@ -165,7 +170,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     refusals: new RefusalLog({ log, metrics }, systemClock),
   };
   stores.journal.follow?.(() => master.tail.look());
-  stores.snapshots.serve(loop, { live, addresses: others });
+  stores.snapshots.serve(loop, { live, addresses: others }, () => master.memory.fitsSnapshot());
   return master;
 }
 
@@ -173,6 +178,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
 export function superviseParts(master: Master, closer: Closer): void {
   closer.defer(() => master.loop.stop());
   closer.defer(() => master.tail.stop());
+  closer.defer(() => master.memory.stop());
   closer.defer(() => master.leadership.stop());
   closer.defer(() => master.absences.stop());
   closer.defer(() => master.troubles.stop());
@@ -266,8 +272,8 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
       return parts().blobs.facts;
     },
     retentionClock: stores.retentionClock,
-    jobsMax: Math.floor(getHeapStatistics().heap_size_limit / limits.heapBytesPerJob),
-    dispatchMax: () => usage.dispatchMax(),
+    memory: () => parts().memory.masters(),
+    dispatchMax: () => (parts().memory.mayDispatch() ? usage.dispatchMax() : 0),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),
     resting() {
@@ -295,13 +301,18 @@ async function rebuild(
   }
 }
 
+function wireMemory({ identity, memoryBytes, loop, stores }: Wiring): MemoryBudget {
+  const own = { master: identity.id, ...processMemory(memoryBytes) };
+  return new MemoryBudget({ own, loop, archive: stores.archive, clock: systemClock });
+}
+
 function wireTail({ stores, loop, log, halt }: Wiring): JournalTail {
-  const { journal } = stores;
+  const { journal, archive } = stores;
   return new JournalTail({
     clock: systemClock,
     log,
     loop,
-    readAfter: (index, done) => void journal.readAfter(index).then(done, done),
+    readAfter: (index, done) => void readInStep(journal, archive, index).then(done, done),
     head: (done) => void journal.head().then(({ index }) => done(index), done),
     overtaken: (why) => loop.overtaken(why),
     halt,
@@ -395,6 +406,8 @@ function wirePeers(wiring: Wiring): Peers {
       doubts: loop.doubts,
       wall: systemClock.wall(),
       troubles: parts().troubles.watch.offered(),
+      memoryBytes: parts().memory.own.bytes,
+      heapBytes: parts().memory.own.heapBytes,
     }),
     heard: (workers) => loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => peerDial(wiring)(nearest(address), events),
@@ -406,7 +419,8 @@ function wirePeers(wiring: Wiring): Peers {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
     },
-    onStanding: () => {
+    onStanding: ({ memory }) => {
+      if (memory) parts().memory.heard(memory);
       disputes.heard();
       stores.snapshots.standbysMoved();
     },

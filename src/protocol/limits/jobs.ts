@@ -123,24 +123,62 @@ export const jobLimits = {
    */
   tasksPerJobMax: 10_000_000,
   /**
-   * Maximum estimated size of the cluster state, which is held in the master's heap.
+   * Upper bound on the state limit, which is the estimated size of the cluster state at which new jobs are rejected.
+   * The memory and the heap of the smallest master may set a lower limit.
    * @reached `overloaded`; retry in 5 s.
    * @user
    */
   stateBytesMax: 2_048 * mib,
   /**
-   * Fraction of `stateBytesMax` at which delayed jobs are rejected, so that they cannot crowd out other work.
+   * Memory that a busy master needs apart from the state, for its code, threads, buffers and garbage.
+   * @reached The state limit is a sixteenth of the master's memory, if that is more than what remains.
+   * @user
+   */
+  masterReserveBytes: 256 * mib,
+  /**
+   * Divides the rest of a master's memory to give the state limit. A snapshot needs a second copy of the state, and
+   * accepted work may grow both copies.
+   * @reached `overloaded`; retry in 5 s. Give the masters more memory.
+   * @user
+   */
+  stateCopies: 3,
+  /**
+   * Fraction of V8's heap limit that the state may use, excluding large inputs. A master that loses leadership
+   * briefly holds two states.
+   * @reached `overloaded`; retry in 5 s. Raise `--max-old-space-size` in the masters' `NODE_OPTIONS`.
+   * @user
+   */
+  stateHeapShare: 0.45,
+  /**
+   * Fraction of the state limit at which delayed jobs are rejected, so that they cannot crowd out other work.
    * @reached `overloaded`; retry in 60 s.
    * @user
    */
   delayedShare: 0.8,
   /**
-   * Bytes of the leader's heap budgeted per job, including its idempotency key and garbage collection overhead.
-   * Node's default heap of 2 to 4 GiB holds one to two million jobs.
-   * @reached `overloaded`; retry in 5 s. Raise `--max-old-space-size` in the masters' `NODE_OPTIONS`.
+   * Fraction of the state limit for what follows from accepted work: jobs from running tasks and hooks, parts of open
+   * jobs, named values, and events that no task waits for yet.
+   * @reached `overloaded`; retry in 5 s.
    * @user
    */
-  heapBytesPerJob: 2 * kib,
+  followUpShare: 1.1,
+  /**
+   * Fraction of the state limit above which started jobs are finished first, because they take more memory.
+   * @reached First attempts wait while many jobs back off. Suspended tasks wake later while many woken ones are queued.
+   * @user
+   */
+  throttleShare: 1.25,
+  /**
+   * Fraction of the state limit for the children, waits and checkpoints of running tasks.
+   * @reached `too_large`.
+   * @user
+   */
+  acceptedShare: 2,
+  /**
+   * Fraction of a master's memory for requests and results that wait to be written to the journal and the archive.
+   * @reached `overloaded`; retry in 1 s. No task starts until the archive has caught up.
+   */
+  writeBufferShare: 0.05,
   /**
    * Maximum number of unused job specs that the state caches for later jobs. Journal replay depends on this value.
    * @reached The oldest is evicted, and is journaled again when a job needs it.

@@ -22,6 +22,7 @@ export const absentFields = {
     "master",
     "masters",
     "survives",
+    "memory",
     "archive",
     "history",
     "database",

@@ -16,6 +16,7 @@ export const troubleSubjects = {
   DiskFull: "master",
   DatabaseFilling: "cluster",
   DatabaseFull: "cluster",
+  MemoryFull: "cluster",
   JournalEngine: "master",
   JournalSlow: "master",
   JournalStalled: "master",

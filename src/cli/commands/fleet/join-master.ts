@@ -47,6 +47,7 @@ const masterFlags = [
   "store",
   "storeGrace",
   "databaseMax",
+  "masterMemory",
 ] as const;
 
 export function masterOptions(join: Command): Command {

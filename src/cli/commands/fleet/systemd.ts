@@ -50,6 +50,7 @@ const ceilingDefault = "90%";
 const copiedNames = [
   ...["SKEIN_PASS_ENV", "SKEIN_HOSTNAME", "XDG_CONFIG_HOME", "NODE_EXTRA_CA_CERTS"],
   ...["SKEIN_LISTEN", "SKEIN_ADVERTISE", "SKEIN_DATABASE_MAX", "SKEIN_PROXY_PORT", "SKEIN_GRACE"],
+  "SKEIN_MASTER_MEMORY",
   ...gpuNames,
 ];
 

@@ -11,6 +11,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { workerStates } from "../../../protocol/model/workers.ts";
 import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../health/metrics/series.ts";
 import { sleepingTasks } from "../../health/metrics/series.ts";
+import { memoryUse, shareOf } from "../../../core/footprint.ts";
 import type { State } from "../../../core/state.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
@@ -33,6 +34,7 @@ export type GaugeSources = Pick<
   | "journal"
   | "keptLogs"
   | "leadership"
+  | "memory"
   | "payloads"
   | "peers"
   | "planner"
@@ -68,6 +70,13 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addFiles(metrics, master);
   addStoreMetrics(metrics, master);
   addProcess(metrics, master);
+  metrics.registry.gauge(
+    {
+      name: "skein_state_memory_ratio",
+      help: "Fraction of the state's memory limit in use. New jobs are rejected at 1; aggregate with max.",
+    },
+    () => [[see((state) => shareOf(memoryUse(state, master.memory.masters())))]],
+  );
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
   addAppMetrics(metrics.registry, master);

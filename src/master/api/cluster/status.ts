@@ -2,6 +2,7 @@
 
 import { awakeOn } from "../../../core/accounting.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
+import { memoryUse } from "../../../core/footprint.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -58,6 +59,7 @@ function statusView(master: Master, state: State, time: number): StatusView {
     masters: othersOf(master, state),
     survives: survives(master),
     ...counts,
+    memory: memoryUse(state, master.memory.masters()),
     archive: archiveView(master),
     ...historyView(master.history),
     ...storeStatus(master),

@@ -42,7 +42,8 @@ async function keep(
   const forMs = timeOf(call.query.for);
   checkCapacity(master);
   // The decision checks this again. Here it saves a wasted upload.
-  const refusal = master.loop.peek((state) => checkKeep({ state, wall: clock.wall() }, asked));
+  const now = { wall: clock.wall(), memory: master.memory.masters() };
+  const refusal = master.loop.peek((state) => checkKeep({ state, ...now }, asked));
   if (refusal) throw toError(refusal);
   const { value, payloads, bytes } = await takeValue(master, call, body, asked.name);
   const key = keyOf(call, `${forMs} ${value}`);

@@ -43,7 +43,7 @@ export function sendRawProblem(
 
 /** Fastify's error handler. */
 export function createErrorHandler(
-  master: Pick<Master, "log" | "refusals" | "loop" | "troubles" | "journal" | "leadership">,
+  master: Pick<Master, "log" | "refusals" | "loop" | "troubles" | "journal" | "leadership" | "memory">,
   nearest: (address: string) => string,
 ) {
   const { log, refusals } = master;
@@ -71,13 +71,13 @@ export function createErrorHandler(
 
 /** A running task is told to wait for room (D12). */
 export function heldIfFull(
-  { loop, troubles }: Pick<Master, "loop" | "troubles">,
+  { loop, troubles, memory }: Pick<Master, "loop" | "troubles" | "memory">,
   request: FastifyRequest,
   error: SkeinError,
 ): SkeinError {
   // Any other overload may last until the caller itself has ended.
-  const isInboxFull = error.code === "overloaded" && loop.inboxBytes >= limits.inboxBytesMax;
-  const pass = isFull(error) || isInboxFull ? bearerOf(request.raw).pass : undefined;
+  const isCongested = loop.inboxBytes >= limits.inboxBytesMax || memory.isCongested();
+  const pass = isFull(error) || (error.code === "overloaded" && isCongested) ? bearerOf(request.raw).pass : undefined;
   return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
 }
 

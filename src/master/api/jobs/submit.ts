@@ -187,6 +187,10 @@ export function checkCapacity(master: Master): void {
     });
   }
   checkInbox(master);
+  if (!master.memory.isCongested()) return;
+  throw new SkeinError("overloaded", "Requests are arriving faster than they can be stored.", {
+    retryAfter: 1,
+  });
 }
 
 export function checkInbox({ loop }: Master): void {

@@ -219,6 +219,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   const whole = member.own ? Object.assign({}, common, member.own, after) : common;
   const trace = member.traceparent ?? sender.traceparent;
   const { spec, span } = traceSubmit(trace, whole, jobId);
+  const isByTask = sender.actor.pass !== undefined;
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
@@ -230,7 +231,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     parts: [member.input],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
-    enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall },
+    enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall, isByTask },
   };
   requestSubmit(context, request, member.input.bytes.length + 512, (submitted) => {
     span?.end();

@@ -17,6 +17,7 @@ import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
+import { memoryReasons } from "../../health/troubles/of-memory.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { PoolNews } from "../../controllers/scaling/pool-words.ts";
@@ -93,6 +94,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
       const fetches = [
         ...(known.state === "ready" ? toolReasons(state, found) : []),
         ...(held === undefined ? [] : [{ rule: "held", text: held, workers: [] }]),
+        ...memoryReasons({ state, memory: master.memory.masters() }, found, task),
         ...fetchReasons(master, { state, job: found, task }),
         ...preparingReasons(conditions, state, found, task),
         ...deviceReasons(conditions.loads, state, found, task),

@@ -188,13 +188,14 @@ export class LeaderTurns {
   }
 
   #openTurn(): Turn {
-    const { clock, blobs, retentionClock, jobsMax = Infinity } = this.#ports;
+    const { clock, blobs, retentionClock } = this.#ports;
+    const memory = this.#ports.memory?.() ?? [];
     // Read this before the wall clock. Otherwise a pause between the two readings would look like a backward jump.
     const latest = Math.floor(retentionClock?.latest() ?? 0);
     const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
     const turn = openTurn(state, state.term, time, wall, blobs, retentionClock?.wall());
     const latestWall = Math.max(latest, wall);
-    return { ...turn, jobsMax, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
+    return { ...turn, memory, latestWall, wallGainMax: this.#wallWatch.gainMax(wall) };
   }
 
   #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {

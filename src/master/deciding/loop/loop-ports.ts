@@ -2,6 +2,7 @@
 
 import type { BlobFacts } from "../../../core/data/blob-facts.ts";
 import type { Effect } from "../../../core/effect.ts";
+import type { MasterMemory } from "../../../core/footprint.ts";
 import type { Request } from "../../../core/machine.ts";
 import type { HostOf } from "../../../core/placement/gangs.ts";
 import type { Recall } from "../../../core/placement/recall.ts";
@@ -50,8 +51,8 @@ export interface LoopPorts {
   readonly blobs?: BlobFacts;
   /** The time by which old data is deleted (T4). Without it, the wall clock is believed at once. */
   readonly retentionClock?: Pick<ConservativeClock, "wall" | "latest">;
-  /** The most jobs that fit into this process's heap. */
-  readonly jobsMax?: number;
+  /** The memory of this master and its standbys. Without it, only `stateBytesMax` limits the state. */
+  memory?(): readonly MasterMemory[];
   /** How many tasks the next turn may assign. */
   dispatchMax(): number;
   recalling(): ReadonlySet<number>;

@@ -21,8 +21,8 @@ import { isKeptName } from "../../storage/history/kept-snapshots.ts";
 import { openFromPeer, peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
 import { PeerDownload } from "./peer-download.ts";
 import type { HistoryFile } from "./peer-files.ts";
-import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
-import { latestUsableFile, readSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
+import { decodeOpen } from "../../storage/snapshots/snapshot-state.ts";
+import { latestUsableFile, openSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
 
 export interface CatchUpOptions extends PeerAccess {
   /** The master's own directory; nothing in it is open but the journal. */
@@ -129,7 +129,7 @@ async function takeSnapshot(
   trimmed: number,
 ): Promise<void> {
   const file = await download.get(address, peerFilePaths.snapshot, { token, dialer, resume: true });
-  const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
+  await using snapshot = await openSnapshot(file).catch(async (error: unknown) => {
     await download.discard(file); // otherwise the next try would resume it
     throw error;
   });
@@ -141,7 +141,7 @@ async function takeSnapshot(
       `its snapshot is at ${snapshot.index}, but the journal begins after ${trimmed}`,
     );
   }
-  decodeSnapshot(snapshot); // throws if it is damaged
+  decodeOpen(snapshot); // throws if it is damaged
   await keep(file, join(dir, "snapshots"), snapshotName(snapshot.index));
 }
 

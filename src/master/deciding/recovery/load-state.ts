@@ -3,7 +3,9 @@
 
 import { createState, type State } from "../../../core/state.ts";
 import { despiteTrims, JournalHalt } from "../../../journal/halt.ts";
-import { zeroHash, type Journal } from "../../../journal/journal.ts";
+import { readBytesDefault, zeroHash } from "../../../journal/journal.ts";
+import type { Journal, StoredBatch } from "../../../journal/journal.ts";
+import { delay } from "../../../lib/abort.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
@@ -69,7 +71,7 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
     checkHead(head.index, "archive is at", archive.added);
     if (hash === zeroHash && head.index === state.index) hash = head.hash;
     if (head.index <= state.index) break;
-    for (const batch of await journal.readAfter(state.index)) {
+    for (const batch of await readInStep(journal, archive, state.index)) {
       hash = batch.hash;
       if (batch.index > history.added) history.add(batch.index, batch.wall, batch.encoded);
       foldBatch(state, batch, witness.check, (effects) => {
@@ -93,6 +95,26 @@ async function loadOnce(options: LoadStateOptions, trimmed: number): Promise<Loa
   if (last && (own || state.masters.size < 2)) throw contradicted(last);
   downloads?.followHistory();
   return { state, hash, doubts: last?.index ?? 0 };
+}
+
+/** The journal is read faster than the archive is written, and the difference would pile up in memory. */
+const archiveLeadBytesMax = 16 * 1024 * 1024;
+/** A slow archive may slow a master down, but a stuck one must not stop it. */
+const archiveWaitMs = 1_000;
+
+/** Reads the batches after `index`, and gives the archive time to catch up with the earlier ones. */
+export async function readInStep(
+  journal: Pick<Journal, "readAfter">,
+  archive: Pick<Archive, "queuedBytes" | "trouble">,
+  index: number,
+): Promise<readonly StoredBatch[]> {
+  const batches = await journal.readAfter(index);
+  const bytes = batches.reduce((sum, { encoded }) => sum + encoded.length, 0);
+  // The wait is in proportion to the read, so a standby at the head of a quiet journal is not delayed.
+  const until = performance.now() + (archiveWaitMs * bytes) / readBytesDefault;
+  while (archive.queuedBytes > archiveLeadBytesMax && !archive.trouble && performance.now() < until)
+    await delay(10);
+  return batches;
 }
 
 function contradicted({ index, own, recorded }: Difference): JournalHalt {

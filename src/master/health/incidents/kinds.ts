@@ -71,6 +71,15 @@ const table: Readonly<Record<KindName, Kind>> = {
     sentence: (_, was) => `The database ${was} filling up`,
     remedy: () => [say(roomChoices, "skein queue list")],
   },
+  MemoryFull: {
+    sentence: (_, was) => `The cluster's state ${was} close to its memory limit`,
+    remedy: () => [
+      say(
+        "Add workers, cancel jobs, or give the masters more memory. To see what uses it:",
+        "skein status",
+      ),
+    ],
+  },
   ArchiveTrouble: {
     sentence: (about, was) => `${masters(about)} ${was} unable to write to the archive`,
     blocksTasks: true,

@@ -12,6 +12,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
+import { ofMemory } from "./of-memory.ts";
 import { ofSchedules, ofTokens } from "./of-owners.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys } from "./of-standbys.ts";
@@ -44,6 +45,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
     self: found.self,
     database: found.database,
+    memory: found.memory,
     lacking: ofLacking(master),
     store: found.store,
     ids: found.ids,
@@ -99,6 +101,7 @@ function findWatched(master: Master, state: State, time: number) {
   return {
     self: ofOwnProcess(master, state),
     database: master.loop.leads ? ofDatabase(master.database?.room.facts) : [],
+    memory: master.loop.leads ? ofMemory({ state, memory: master.memory.masters() }) : [],
     standbys: master.loop.leads ? ofStandbys(state, master.peers.live(), excuseOf) : [],
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),

@@ -32,7 +32,8 @@ const fromStandby: Checks<FromStandby> = {
   },
   standing(message) {
     for (const name of ["applied", "watermark", "snapshot", "doubts"]) checkWhole(message, name);
-    if (message["wall"] !== undefined) checkWhole(message, "wall");
+    for (const name of ["wall", "memoryBytes", "heapBytes"])
+      if (message[name] !== undefined) checkWhole(message, name);
     if (message["troubles"] !== undefined) checkTroubles(list(message, "troubles"));
   },
   have(message) {

@@ -1,5 +1,6 @@
 // The types, ports and helpers that both ends of a connection between masters share.
 
+import type { MasterMemory } from "../../../core/footprint.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -35,6 +36,8 @@ export interface Standby extends StandbyProgress {
   readonly levels: readonly [min: number, max: number];
   /** Its wall clock minus this master's. */
   readonly clockMs: number;
+  /** Absent for an older master, and until the first report. */
+  readonly memory?: MasterMemory;
 }
 
 /** The workers that each standby hears, by standby id. */

@@ -257,7 +257,9 @@ export class Standbys {
     // A late message makes its sender's clock look behind, so the greatest difference is the truest.
     const clockMs = session.clocks.length > 0 ? Math.max(...session.clocks) : standby.clockMs;
     const progress = { applied, watermark, snapshot, doubts, ...(troubles && { troubles }) };
-    session.standby = { ...standby, ...progress, clockMs };
+    const { memoryBytes: bytes, heapBytes } = said;
+    const memory = bytes && heapBytes ? { memory: { master: standby.id, bytes, heapBytes } } : {};
+    session.standby = { ...standby, ...progress, ...memory, clockMs };
     this.#ports.onStanding(session.standby);
   }
 

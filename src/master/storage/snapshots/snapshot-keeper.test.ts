@@ -155,6 +155,18 @@ test("the keeper starts a snapshot over if the journal is trimmed meanwhile", as
   expect(logged).not.toContain("failed to create a snapshot");
 });
 
+test("a master without memory for a second state postpones its snapshots, and says so once", async () => {
+  let hasMemory = false;
+  keeper.serve(world.master.loop, undefined, () => hasMemory);
+  await world.submit([1]);
+  await expect(keeper.take()).rejects.toThrow("would not fit in this master's memory");
+  await expect(keeper.take()).rejects.toThrow("would not fit in this master's memory");
+  expect(logged).toEqual(["snapshots are postponed"]);
+  hasMemory = true;
+  await keeper.take();
+  expect(keeper.newest).toBeGreaterThan(0);
+});
+
 test("a standby makes snapshots, and appends nothing", async () => {
   await world.submit([1]);
   // The keeper only uses these members of the loop.

@@ -13,6 +13,7 @@
 // - A master whose snapshots all precede the journal's start could not restart, so it gets a new one at once.
 //   It copies another master's or, failing that, encodes its own memory, which stalls the loop once.
 // - The history can also request a snapshot, because a quiet cluster's few batches still expire.
+// - A snapshot waits while its copy of the state would not fit in memory, which happens only far above the state limit.
 // - On PostgreSQL the keeper requests no trims, because there they follow the cluster checkpoints (O12).
 
 import { join } from "node:path";
@@ -31,9 +32,9 @@ import type { History } from "../history/history.ts";
 import type { Durable } from "../../deciding/loop/loop-ports.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { StandbyProgress } from "../../masters/peers/peer-ports.ts";
-import { decodeSnapshot, encodeSnapshot } from "./snapshot-state.ts";
+import { decodeOpen, encodeSnapshot } from "./snapshot-state.ts";
 import type { SnapshotCalls } from "./snapshot-thread.ts";
-import { latestUsable, latestUsableFile, type SnapshotFile } from "./snapshots.ts";
+import { latestUsableFile, openLatest, type SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
 import { shareOf } from "../disk/usage-watch.ts";
 
@@ -59,6 +60,8 @@ export interface OtherMasters {
 
 const nobody: OtherMasters = { live: () => [], addresses: () => [] };
 
+const noMemory = new Error("a second copy of the state would not fit in this master's memory");
+
 /** The journal holds two spans between snapshots, and they must fit into the quota of etcd. */
 const stretchMax = 4;
 /** A postponed trim or a missing snapshot is retried after this many batches. */
@@ -71,6 +74,7 @@ export class SnapshotKeeper implements AsyncDisposable {
   readonly #dir: string;
   #loop: Loop | undefined;
   #others = nobody;
+  #hasMemory = () => true;
   #bytes = 0;
   #batches = 0;
   #snapshotBytes = 0;
@@ -105,16 +109,19 @@ export class SnapshotKeeper implements AsyncDisposable {
         log.warn("failed to copy a snapshot", { error }),
       );
     }
-    const { found, problems } = await latestUsable(this.#dir, { journalId, indexMax });
+    const { found, problems } = await openLatest(this.#dir, { journalId, indexMax });
     for (const problem of problems) log.warn("snapshot is unusable", { problem: problem.message });
     if (!found) return undefined;
-    const state = decodeSnapshot(found.snapshot);
-    this.#snapshotBytes = found.snapshot.bytes.length;
+    await using snapshot = found.snapshot;
+    const state = decodeOpen(snapshot);
+    this.#snapshotBytes = snapshot.size;
     this.newest = Math.max(this.newest, state.index);
     return state;
   }
 
-  serve(loop: Loop, others: OtherMasters = nobody): void {
+  /** `hasMemory` says whether a second copy of the state would fit in this process. */
+  serve(loop: Loop, others: OtherMasters = nobody, hasMemory = () => true): void {
+    this.#hasMemory = hasMemory;
     this.#loop = loop;
     this.#others = others;
   }
@@ -158,6 +165,8 @@ export class SnapshotKeeper implements AsyncDisposable {
   #begin(index: number): void {
     if (this.#making !== undefined || this.#closed) return;
     this.#triedAt = index;
+    if (!this.#hasMemory()) return this.#postpone();
+    this.#failure = undefined;
     this.#bytes = 0;
     this.#batches = 0;
     // The leader does not wait for every standby, so it may trim the batches that one is reading.
@@ -169,6 +178,12 @@ export class SnapshotKeeper implements AsyncDisposable {
       .finally(() => {
         this.#making = undefined;
       });
+  }
+
+  #postpone(): void {
+    if (this.#failure === noMemory) return;
+    this.#failure = noMemory;
+    this.#options.log.warn("snapshots are postponed", { why: noMemory.message });
   }
 
   /** Retries a pending trim, which a standby's progress may now allow. */
@@ -269,7 +284,8 @@ export class SnapshotKeeper implements AsyncDisposable {
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       loop.read(encodeSnapshot, resolve);
     });
-    return thread.call("replace", bytes);
+    thread.send("replace", [bytes], [bytes.buffer as ArrayBuffer]); // the encoder allocated it
+    return thread.call("fold", []);
   }
 
   /** Returns the snapshot to build on. Copies another master's if the journal starts after the local one. */

@@ -4,16 +4,17 @@
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
 import { createState, type State } from "../../../core/state.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
+import { collectInSteps } from "../../../lib/garbage.ts";
 import { serveCalls } from "../../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
-import { decodeSnapshot, decodeWhole, encodeSnapshot } from "./snapshot-state.ts";
-import { readSnapshot, writeSnapshot } from "./snapshots.ts";
+import { decodeWhole, loadSnapshot, snapshotChunks } from "./snapshot-state.ts";
+import { writeSnapshot } from "./snapshots.ts";
 
 export interface SnapshotCalls {
   /** Starts from a snapshot file, or from the empty state. Returns the state's index. */
   begin(journalId: string, file: string | undefined): Promise<number>;
-  /** Replaces the state with an encoded one. Returns its index. */
-  replace(bytes: Uint8Array): number;
+  /** Replaces the state with an encoded one. */
+  replace(bytes: Uint8Array): void;
   /** Applies contiguous batches. Returns the new index. */
   fold(batches: readonly StoredBatch[]): number;
   digest(): string;
@@ -21,18 +22,19 @@ export interface SnapshotCalls {
   finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
 }
 
+const collectAboveBytes = 1024 * 1024;
+
 let state: State = createState("");
 
 const witness = new DigestWitness();
 
 const handlers: SnapshotCalls = {
   async begin(journalId, file) {
-    state = file === undefined ? createState(journalId) : decodeSnapshot(await readSnapshot(file));
+    state = file === undefined ? createState(journalId) : await loadSnapshot(file);
     return state.index;
   },
   replace(bytes) {
     state = decodeWhole(bytes);
-    return state.index;
   },
   fold(batches) {
     for (const batch of batches) {
@@ -56,17 +58,12 @@ async function finish(dir: string) {
   }
   const own = digestOfAll();
   const header = { journalId, index, term, time, wall, digest: own };
-  const written = await writeSnapshot(dir, { ...header, bytes: takeBytes() });
-  const read = await readSnapshot(written.file);
-  decodeSnapshot(read);
-  return { index, digest: own, file: written.file, size: read.bytes.length };
-}
-
-/** Encodes the state and lets go of it, so that it can be collected before the file is loaded. */
-function* takeBytes(): Iterable<Uint8Array> {
-  const bytes = encodeSnapshot(state);
+  const written = await writeSnapshot(dir, { ...header, bytes: snapshotChunks(state) });
+  // Let go of this state first, or the process would hold three.
   state = createState("");
-  yield bytes;
+  if (written.size > collectAboveBytes) await collectInSteps();
+  await loadSnapshot(written.file);
+  return { index, digest: own, file: written.file, size: written.size };
 }
 
 /** A digest from scratch: everything counts as touched. */

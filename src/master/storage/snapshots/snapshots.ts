@@ -13,6 +13,7 @@
 // - Damaged files are reported and do not count toward the two snapshots that are kept.
 
 import { createHash } from "node:crypto";
+import { readSync } from "node:fs";
 import { mkdir, open, readdir, rm, stat, type FileHandle } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { renameDurably } from "../../../lib/files/whole-file.ts";
@@ -51,6 +52,14 @@ export interface Snapshot extends SnapshotHeader {
   readonly hash: string;
 }
 
+/** A verified file. It stays readable even if it is pruned meanwhile. */
+export interface OpenSnapshot extends SnapshotHeader, AsyncDisposable {
+  /** The size of the encoded state. */
+  readonly size: number;
+  /** Reads the encoded state. Each chunk is overwritten by the next. */
+  chunks(): Iterator<Uint8Array>;
+}
+
 export interface Usable<Read> {
   readonly found: { readonly file: SnapshotFile; readonly snapshot: Read } | undefined;
   /** The reasons why newer snapshots cannot be used. */
@@ -60,6 +69,8 @@ export interface Usable<Read> {
 const magic = Buffer.from("SKEINSN1");
 const hashBytes = 32;
 const headerBytesMax = 64 * 1024;
+const prefixBytesMax = magic.length + 4 + headerBytesMax;
+const chunkBytes = 64 * 1024;
 const sliceBytes = 1024 * 1024;
 const namePattern = /^snapshot-(\d{16})\.skein$/;
 const keepDefault = 2;
@@ -148,14 +159,47 @@ export function parseSnapshot(file: string, all: Buffer): Snapshot {
 
 /** Verifies a snapshot like `readSnapshot`, without holding the state in memory. */
 function checkSnapshot(file: string): Promise<SnapshotHeader> {
-  return verify(file, magic.length + 4 + headerBytesMax);
+  return verify(file, prefixBytesMax);
+}
+
+/** Verifies a snapshot like `readSnapshot`, and keeps it open so that it can be read in chunks. */
+export async function openSnapshot(file: string): Promise<OpenSnapshot> {
+  const handle = await openFile(file);
+  try {
+    const { bytes, ...header } = await verifyOpen(handle, file, prefixBytesMax);
+    const end = (await handle.stat()).size - hashBytes;
+    const chunks = () => chunksOf(handle, bytes.byteOffset, end);
+    const size = end - bytes.byteOffset;
+    return { ...header, size, chunks, [Symbol.asyncDispose]: () => handle.close() };
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+function* chunksOf({ fd }: FileHandle, start: number, end: number): Generator<Uint8Array> {
+  const chunk = Buffer.allocUnsafeSlow(chunkBytes);
+  for (let at = start; at < end;) {
+    const bytesRead = readSync(fd, chunk, 0, Math.min(chunkBytes, end - at), at);
+    if (bytesRead === 0) return; // The file was truncated, so decoding will fail.
+    at += bytesRead;
+    yield chunk.subarray(0, bytesRead);
+  }
+}
+
+async function verify(file: string, keptMax: number): Promise<Snapshot> {
+  await using handle = await openFile(file);
+  return await verifyOpen(handle, file, keptMax);
+}
+
+function openFile(file: string): Promise<FileHandle> {
+  return open(file, "r").catch((cause: unknown) => {
+    throw openTrouble(cause, file);
+  });
 }
 
 /** Hashes the whole file, and parses its first `keptMax` bytes. */
-async function verify(file: string, keptMax: number): Promise<Snapshot> {
-  const handle = await open(file, "r").catch((cause: unknown) => {
-    throw openTrouble(cause, file);
-  });
+async function verifyOpen(handle: FileHandle, file: string, keptMax: number): Promise<Snapshot> {
   try {
     const { size } = await handle.stat();
     if (size < magic.length + 4 + hashBytes) throw corrupt(file, `it has only ${size} bytes`);
@@ -169,8 +213,6 @@ async function verify(file: string, keptMax: number): Promise<Snapshot> {
     return { ...parse(file, kept), hash: hash.toString("hex") };
   } catch (cause) {
     throw diskError(cause, `Snapshot ${basename(file)} cannot be read`);
-  } finally {
-    await handle.close();
   }
 }
 
@@ -250,6 +292,11 @@ export function latestUsable(dir: string, wanted: SnapshotFilter = {}): Promise<
   return latest(dir, wanted, readSnapshot);
 }
 
+/** Opens the file that `latestUsable` would read. The caller must dispose of it. */
+export function openLatest(dir: string, wanted: SnapshotFilter): Promise<Usable<OpenSnapshot>> {
+  return latest(dir, wanted, openSnapshot);
+}
+
 /** Finds the file that `latestUsable` would read. */
 export async function latestUsableFile(
   dir: string,
@@ -258,7 +305,7 @@ export async function latestUsableFile(
   return (await latest(dir, wanted, checkSnapshot)).found?.file;
 }
 
-async function latest<Read extends SnapshotHeader>(
+async function latest<Read extends SnapshotHeader & Partial<AsyncDisposable>>(
   dir: string,
   { journalId, indexMax = Infinity }: SnapshotFilter,
   read: (file: string) => Promise<Read>,
@@ -266,11 +313,13 @@ async function latest<Read extends SnapshotHeader>(
   const problems: StoreError[] = [];
   for (const file of await listSnapshots(dir)) {
     if (file.index > indexMax) continue;
+    let snapshot: Read | undefined;
     try {
-      const snapshot = await read(file.file);
+      snapshot = await read(file.file);
       checkHeader(file, snapshot, journalId);
       return { found: { file, snapshot }, problems };
     } catch (cause) {
+      await snapshot?.[Symbol.asyncDispose]?.();
       problems.push(diskError(cause, `Snapshot ${file.index} cannot be used`));
     }
   }

@@ -1,0 +1,61 @@
+import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
+import { expect, test } from "vitest";
+import { lines, plainSpec } from "./cluster.fixture.ts";
+import { bytesOfState, roomIn } from "./footprint.ts";
+import type { SubmitRequest } from "./jobs/create.ts";
+import { decide, openTurn } from "./machine.ts";
+import { featureLevels } from "./masters/feature-level.ts";
+import { decodeState, encodeState } from "./snapshot.ts";
+import { createState, type State } from "./state.ts";
+
+setFlagsFromString("--expose-gc");
+const collect = runInNewContext("gc") as () => void;
+setFlagsFromString("--no-expose-gc");
+
+const jobs = 2_000;
+const mib = 2 ** 20;
+const parts = (length: number) => [{ ...lines(1), bytes: new Uint8Array(length).fill(10, -1) }];
+const spec = (more: Partial<SubmitRequest["spec"]>) => ({ spec: { ...plainSpec, ...more } });
+const name = (n: number) => n.toString(16).padStart(16, "0");
+
+test.each<[string, (n: number) => Partial<SubmitRequest>]>([
+  ["short inputs", () => ({ parts: parts(200) })],
+  ["long inputs", () => ({ parts: parts(600) })],
+  ["ids", (n) => ({ enqueued: { callerId: name(n), term: 0 } })],
+  ["delays", () => spec({ delayMs: 60_000 })],
+  ["labels", (n) => spec({ labels: { [name(n)]: "€".repeat(200) } })],
+  ["queues", (n) => spec({ queue: name(n) })],
+  ["unique names", (n) => spec({ unique: name(n) })],
+  ["concurrency keys", (n) => spec({ concurrency: { key: name(n), limit: 1 } })],
+  ["idempotency keys", (n) => ({ key: { kind: "user", key: name(n), fingerprint: name(n) } })],
+  ["clients", (n) => ({ key: { kind: "client", client: name(n), n: 1, fingerprint: name(n) } })],
+])("the model covers the heap of a loaded state, for jobs with %s", (_, more) => {
+  const held: State[] = [loaded(more)];
+  const estimate = held.map((state) => bytesOfState(state) - state.footprint.offHeap)[0] ?? 0;
+  const withState = heapBytes();
+  held.pop();
+  const measured = withState - heapBytes();
+  expect(estimate / measured).toBeGreaterThan(0.9);
+  expect(estimate / measured).toBeLessThan(2);
+});
+
+test("the limit is a third of what a master has beyond its reserve, and never zero", () => {
+  expect([1_024, 256].map((size) => roomIn(size * mib) / mib)).toEqual([256, 16]);
+});
+
+function loaded(more: (n: number) => Partial<SubmitRequest>): State {
+  const state = createState("test");
+  state.featureLevel = featureLevels[1];
+  const turn = openTurn(state, 0, 5_000_000_000, 1_700_000_000_000);
+  const usual = { spec: plainSpec, open: false, key: null, parts: parts(10), strictQueues: false };
+  for (let n = 0; n < jobs; n++)
+    decide(turn, { kind: "submit", id: name(n), archived: new Map(), ...usual, ...more(n) });
+  expect(state.jobs.size).toBe(jobs);
+  return decodeState(structuredClone(encodeState(state)));
+}
+
+function heapBytes(): number {
+  collect();
+  return getHeapStatistics().used_heap_size;
+}

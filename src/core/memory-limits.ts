@@ -1,0 +1,121 @@
+// Keeps the state within the masters' memory (P7). The nearer a request is to finishing accepted work, the later it
+// is refused, so a backlog of new work cannot take the room that accepted work needs.
+
+import { limits } from "../protocol/limits.ts";
+import { taskState } from "../protocol/model.ts";
+import { plural, sizeText } from "../protocol/text.ts";
+import { bytesPerObject, bytesPerPayload, bytesPerRun } from "./columns.ts";
+import { bytesOfState, bytesPerTask, memoryUse, noGrowth, shareOf } from "./footprint.ts";
+import type { Growth, MemoryUse } from "./footprint.ts";
+import { refuse, type Refusal } from "./refusal.ts";
+import type { Job, State } from "./state.ts";
+import type { Turn } from "./turn.ts";
+
+type Sized = Pick<Turn, "state" | "memory">;
+
+/** Refuses what would take the state above `share` of its limit. `what` completes "The cluster's memory for". */
+export function checkMemory(
+  { state, memory }: Sized,
+  what: string,
+  growth: Growth,
+  share = 1,
+): Refusal | undefined {
+  const use = memoryUse(state, memory, growth);
+  if (shareOf(use) <= share) return undefined;
+  // The message has no counts, because hooks and schedules journal it.
+  const message = `The cluster's memory for ${what} is full: ${limitText(use)}.`;
+  return refuse("overloaded", message, { hint: adviceOn(state, use), retryAfter: 5 });
+}
+
+/** A running task is never told to try again, because the queued work that takes the room may wait for it. */
+export function checkMemoryOfTask(
+  { state, memory }: Sized,
+  what: string,
+  hint: string,
+  growth = noGrowth,
+): Refusal | undefined {
+  const use = memoryUse(state, memory, growth);
+  if (shareOf(use) <= limits.acceptedShare) return undefined;
+  const message = `The cluster's memory for queued work is too full for this ${what}: ${limitText(use)}.`;
+  return refuse("too_large", message, { hint: `${hint} ${howToRaise(use)}` });
+}
+
+/** Refuses more tasks for a job whose columns alone fill the memory, because waiting would never make room. */
+export function checkJobFits({ state, memory }: Sized, tasks: number): Refusal | undefined {
+  const use = memoryUse(state, memory);
+  if (use.bound === "heap" || tasks * bytesPerTask <= use.bytesMax) return undefined;
+  const message = `A job with ${plural(tasks, "task")} does not fit in memory: ${limitText(use)}.`;
+  return refuse("too_large", message, { hint: `Split it into smaller jobs. ${howToRaise(use)}` });
+}
+
+// A small job takes three times the memory once it has started, unless it is suspended. So a backlog that fits would
+// outgrow the memory if all of its jobs failed and backed off, or if all of its flows woke up before any could run.
+
+/** Whether jobs must wait with their first attempt. This ends with the backoffs of the others. */
+export function holdsStarts(sized: Sized): boolean {
+  return isCrowdedBy(sized, taskState.backoff);
+}
+
+/** A hook may be the alarm about the failures. */
+export function isFirstStart({ tasks, spec }: Job): boolean {
+  return tasks.run === null && spec.hook === undefined;
+}
+
+/** Whether suspended tasks must stay suspended. This ends when the woken ones have run. */
+export function holdsWakes(sized: Sized): boolean {
+  return isCrowdedBy(sized, taskState.ready);
+}
+
+function isCrowdedBy({ state, memory }: Sized, crowd: number): boolean {
+  const use = memoryUse(state, memory);
+  if (shareOf(use) <= limits.throttleShare) return false;
+  // Fewer jobs than this are not the cause, and work must continue whatever else is.
+  let left = use.bytesMax / 10 / bytesPerRun;
+  if (state.underway.size < left) return false;
+  for (const { tasks } of state.underway) {
+    if (tasks.run !== null && (tasks.counts[crowd] ?? 0) > 0 && --left <= 0) return true;
+  }
+  return false;
+}
+
+/** Finished jobs are in the archive too, so their columns may take only a small part of the memory. */
+export function hasTooManyFinished({ state, memory }: Sized): boolean {
+  if (state.finished.size === 0) return false;
+  const bytes = state.finishedTasks * bytesPerTask + state.finished.size * bytesPerRun;
+  return bytes > memoryUse(state, memory).bytesMax / 8;
+}
+
+// ── words ────────────────────────────────────────────────────────────────────────────────
+
+export function limitText({ bytesMax, bound, master }: MemoryUse): string {
+  if (bound === "ceiling") return `the state is limited to ${sizeText(bytesMax)}`;
+  return `the ${bound} of master ${master} has room for ${sizeText(bytesMax)} of state`;
+}
+
+/** Says what takes the most memory, how to free it, and how to get more. */
+export function adviceOn(state: State, use: MemoryUse): string {
+  return `${howToFree(state)} ${howToRaise(use)}`.trim();
+}
+
+function howToFree(state: State): string {
+  const half = bytesOfState(state) / 2;
+  const { payloads, store, userKeys, footprint } = state;
+  if (footprint.keys > half) {
+    const kind = userKeys.size > state.clients.size ? "with `key`" : "from short-lived clients";
+    return `Idempotency keys use most of it until they expire, so submit fewer jobs ${kind}.`;
+  }
+  if (payloads.size * bytesPerPayload + store.objects.size * bytesPerObject > half / 2) {
+    return `It tracks ${plural(payloads.size, "large value")}. Delete finished jobs, or shorten their retention with \`skein queue set NAME --keep\`.`;
+  }
+  const jobs = plural(state.jobs.size - state.finished.size, "unfinished job");
+  const others = state.names.size + state.schedules.size;
+  const more = others > 0 ? ", or remove names and schedules that are no longer needed" : "";
+  return `It holds ${jobs}. Add workers or cancel jobs${more}.`;
+}
+
+function howToRaise({ bound, master }: MemoryUse): string {
+  if (bound === "ceiling") return "";
+  return bound === "heap"
+    ? `To raise the limit, restart master ${master} with a larger --max-old-space-size in NODE_OPTIONS.`
+    : `To raise the limit, restart master ${master} with more memory, or a higher --master-memory if it has that option.`;
+}

@@ -1,0 +1,68 @@
+// Knows the memory of this master and its standbys, against which the core admits work (P7). It also guards the two
+// other large uses of memory: the write buffers, and the copy of the state that a snapshot needs.
+
+import { fitsTwice, type MasterMemory } from "../../core/footprint.ts";
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { Archive } from "../storage/archive/archive.ts";
+import type { Loop } from "./loop/loop.ts";
+
+export interface MemoryBudgetOptions {
+  readonly own: MasterMemory;
+  readonly loop: Pick<Loop, "peek" | "poke" | "inboxBytes">;
+  readonly archive: Pick<Archive, "queuedBytes">;
+  readonly clock: Clock;
+}
+
+const dispatchRetryMs = 50;
+
+export class MemoryBudget {
+  readonly own: MasterMemory;
+  readonly #options: MemoryBudgetOptions;
+  readonly #bufferBytesMax: number;
+  readonly #standbys = new Map<string, MasterMemory>();
+  #cancelRetry: CancelTimer | undefined;
+
+  constructor(options: MemoryBudgetOptions) {
+    this.own = options.own;
+    this.#options = options;
+    this.#bufferBytesMax = options.own.bytes * limits.writeBufferShare;
+  }
+
+  heard(standby: MasterMemory): void {
+    this.#standbys.set(standby.master, standby);
+  }
+
+  /** A standby counts until the cluster forgets it, because one that is restarting must be able to catch up. */
+  masters(): MasterMemory[] {
+    const known = this.#options.loop.peek(({ masters }) => masters);
+    for (const id of this.#standbys.keys()) if (!known.has(id)) this.#standbys.delete(id);
+    return [this.own, ...this.#standbys.values()];
+  }
+
+  /** Whether new work must wait for the journal and the archive to catch up. */
+  isCongested(): boolean {
+    const { loop, archive } = this.#options;
+    return loop.inboxBytes + archive.queuedBytes >= this.#bufferBytesMax;
+  }
+
+  /** Results cannot be refused, so no task starts while they pile up. The loop is woken to ask again. */
+  mayDispatch(): boolean {
+    const { loop, archive, clock } = this.#options;
+    if (archive.queuedBytes < this.#bufferBytesMax) return true;
+    this.#cancelRetry ??= clock.after(dispatchRetryMs, () => {
+      this.#cancelRetry = undefined;
+      loop.poke();
+    });
+    return false;
+  }
+
+  /** False for a state far above the limit, such as one from before a move to a smaller machine. A snapshot would then kill this master at every start. */
+  fitsSnapshot(): boolean {
+    return this.#options.loop.peek((state) => fitsTwice(state, this.own.bytes));
+  }
+
+  stop(): void {
+    this.#cancelRetry?.();
+  }
+}

@@ -1,0 +1,109 @@
+// Masters with 512 MiB get a backlog while no worker runs. The kernel enforces no limit here, so each process gets the
+// heap of such a container, and the test checks its peak afterward.
+
+import { readFileSync } from "node:fs";
+import type { Client } from "skein/client";
+import { expect, test } from "vitest";
+import { hasPostgres, Postgres } from "../tools/postgres.ts";
+import { startEchoApp } from "./echo-app.ts";
+import type { MasterProcess } from "./master-process.ts";
+import { ProcessCluster, until } from "./process-cluster.ts";
+
+const mib = 2 ** 20;
+const limitBytes = 512 * mib;
+const isLinux = process.platform === "linux";
+const env = () => ({
+  SKEIN_MASTER_MEMORY: `${limitBytes}B`,
+  NODE_OPTIONS: "--max-old-space-size=256 --max-semi-space-size=16",
+  SKEIN_SNAPSHOT_BATCHES: "200",
+});
+
+test.skipIf(!isLinux).each([
+  ["100 KB inputs", 100_000],
+  ["8 KB inputs (release only)", 8_000],
+  ["200 B inputs (release only)", 200],
+])("masters refuse a backlog of %s, restart, and work it off (needs Linux)", async (_, size) => {
+  expect(await peakWithBacklog(size)).toBeLessThan(limitBytes);
+});
+
+test.skipIf(!isLinux || !hasPostgres())(
+  "so do masters on PostgreSQL (needs Linux and PostgreSQL) (release only)",
+  async () => {
+    await using postgres = await Postgres.start();
+    expect(await peakWithBacklog(8_000, postgres.journalUrl())).toBeLessThan(limitBytes);
+  },
+);
+
+/** Returns the most memory that any master has used. */
+async function peakWithBacklog(inputBytes: number, journal?: string): Promise<number> {
+  const options = { masters: 2, workers: 0, env, ...(journal && { journal }) };
+  await using cluster = await ProcessCluster.start(options);
+  const app = await startEchoApp(cluster, "w1", ["count"], "(input) => input.length");
+  await cluster.killWorker("w1");
+  const [first, second] = cluster.masters as [MasterProcess, MasterProcess];
+  await second.stop();
+  await using skein = await cluster.connect();
+  const { client } = skein;
+  const peaks: number[] = [];
+
+  const accepted = await fill(client, inputBytes);
+  expect(accepted * (inputBytes + 1_000)).toBeGreaterThan(limitBytes / 8);
+  expect((await client.status()).verdict).toMatch(/memory for queued work is \d+ % full/);
+  // The second snapshot starts from a full one.
+  await snapshotOfAll(client);
+  await snapshotOfAll(client);
+
+  second.spawn();
+  await second.answers();
+  peaks.push(peakOf(first));
+  await first.kill();
+  first.spawn();
+  await first.answers();
+  await cluster.leader();
+  expect((await client.status()).jobs.unfinished).toBe(accepted);
+  await snapshotOfAll(client);
+
+  cluster.startWorker("w1", ["--app", app]);
+  await until(async () => (await client.status()).tasks.succeeded === accepted, 240_000);
+  expect(await client.enqueue({ jobs: [{ task: "count", input: "" }] })).toMatchObject({
+    items: [{ created: true }],
+  });
+  expect(cluster.errors).toEqual([]);
+  peaks.push(peakOf(first), peakOf(second));
+  console.log(`${inputBytes} B: ${accepted} jobs, peaks of ${peaks.map((one) => one >> 20).join()} MiB`);
+  return Math.max(...peaks);
+}
+
+/** Enqueues from several producers until the memory is full. Returns the number of accepted jobs. */
+async function fill(client: Client, inputBytes: number): Promise<number> {
+  const input = "x".repeat(inputBytes);
+  const length = Math.min(1_000, Math.floor(2_000_000 / inputBytes));
+  let [sent, accepted] = [0, 0];
+  const produce = async () => {
+    for (;;) {
+      const jobs = Array.from({ length }, () => ({ task: "count", id: sent++, input }));
+      const { items } = await client.enqueue({ jobs });
+      const problems = items.flatMap((item) => ("problem" in item ? [item.problem] : []));
+      accepted += items.length - problems.length;
+      expect(accepted * inputBytes).toBeLessThan(limitBytes);
+      if (problems.length > 0) return problems[0];
+    }
+  };
+  for (const problem of await Promise.all([produce(), produce(), produce(), produce()]))
+    expect(problem).toMatchObject({ code: "overloaded", detail: expect.stringMatching(/memory/) });
+  return accepted;
+}
+
+/** Appends small batches until the leader has a snapshot of everything before them. */
+async function snapshotOfAll(client: Client): Promise<void> {
+  const { index } = (await client.status()).journal;
+  await until(async () => {
+    for (let i = 0; i < 50; i++) await client.setQueue("other", { weight: 1 + (i % 2) });
+    return ((await client.status()).snapshot?.index ?? 0) >= index;
+  }, 120_000);
+}
+
+function peakOf({ child }: MasterProcess): number {
+  const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
+  return Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1_024;
+}
