@@ -235,7 +235,9 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
   for (const number of state.retirable) {
     const job = state.jobs.get(number);
     const crowded =
-      state.finished.size > limits.finishedJobsMax || state.finishedTasks > limits.finishedTasksMax || hasTooManyFinished(turn);
+      state.finished.size > limits.finishedJobsMax ||
+      state.finishedTasks > limits.finishedTasksMax ||
+      hasTooManyFinished(turn);
     const old = job !== undefined && turn.time - job.endedTime > limits.finishedMs;
     if (!job || (!crowded && !old) || retired >= 256 + fresh.size) return;
     if (mayAwaitSweep(state, job)) return;

@@ -31,13 +31,16 @@ test("what is written in chunks is one ordinary document", () => {
   expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(300_000);
 });
 
-test.each([1, 7, 4_096, 1_000_000])("a document is read exactly from chunks of %i bytes", (size) => {
-  const many = Array.from({ length: 20 }, (_, i) => i);
-  const reader = new ChunkReader(cut(whole({ values, many }), size));
-  expect([reader.beginMap(), reader.read()]).toEqual([2, "values"]);
-  expect(whole([...reader.items()]).equals(whole(values))).toBe(true);
-  expect([reader.read(), [...reader.items()]]).toEqual(["many", many]);
-});
+test.each([1, 7, 4_096, 1_000_000])(
+  "a document is read exactly from chunks of %i bytes",
+  (size) => {
+    const many = Array.from({ length: 20 }, (_, i) => i);
+    const reader = new ChunkReader(cut(whole({ values, many }), size));
+    expect([reader.beginMap(), reader.read()]).toEqual([2, "values"]);
+    expect(whole([...reader.items()]).equals(whole(values))).toBe(true);
+    expect([reader.read(), [...reader.items()]]).toEqual(["many", many]);
+  },
+);
 
 test("a truncated document is an error", () => {
   const reader = new ChunkReader(cut(whole(values).subarray(0, 9_000), 100));

@@ -11,6 +11,7 @@ import { jobFailureSchema } from "./summary-views.ts";
 import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
 import { databaseSchema, storeSchema } from "./data/store-views.ts";
+import { historySchema, memorySchema } from "./data/usage-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 
@@ -407,13 +408,8 @@ export const statusSchema = z.object({
   /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
-  /**
-   * The state's memory and its limit, at which new jobs are rejected. `bound` is what sets the limit: the `memory` or
-   * the `heap` of `master`, or the fixed `ceiling`. Older masters do not report it.
-   */
-  memory: z
-    .object({ bytes: z.int(), bytesMax: z.int(), bound: z.string(), master: z.string() })
-    .optional(),
+  /** The state's memory, and the limit at which new jobs are rejected. Older masters do not report it. */
+  memory: memorySchema.optional(),
   snapshot: z.object({ index: z.int() }).nullable(),
   /** Older masters report only the watermark. */
   archive: z.object({
@@ -426,16 +422,7 @@ export const statusSchema = z.object({
     cutBySize: z.boolean().optional(),
   }),
   /** The earliest time that this master can rebuild, and the disk space used by its history. */
-  history: z
-    .object({
-      since: z.string(),
-      batch: z.int(),
-      bytes: z.number(),
-      bytesMax: z.number(),
-      /** True if `bytesMax` makes the history cover less time than `historyMs`. */
-      cutBySize: z.boolean().optional(),
-    })
-    .optional(),
+  history: historySchema.optional(),
   /** Only the leader of a cluster on PostgreSQL reports this. */
   database: databaseSchema.optional(),
   /** Only the leader of a cluster on PostgreSQL, or with a bucket, reports this. */

@@ -11,11 +11,12 @@ import { ProcessCluster, until } from "./process-cluster.ts";
 
 const mib = 2 ** 20;
 const limitBytes = 512 * mib;
+const snapshotBatches = 300;
 const isLinux = process.platform === "linux";
 const env = () => ({
   SKEIN_MASTER_MEMORY: `${limitBytes}B`,
   NODE_OPTIONS: "--max-old-space-size=256 --max-semi-space-size=16",
-  SKEIN_SNAPSHOT_BATCHES: "200",
+  SKEIN_SNAPSHOT_BATCHES: String(snapshotBatches),
 });
 
 test.skipIf(!isLinux).each([
@@ -49,8 +50,6 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   const accepted = await fill(client, inputBytes);
   expect(accepted * (inputBytes + 1_000)).toBeGreaterThan(limitBytes / 8);
   expect((await client.status()).verdict).toMatch(/memory for queued work is \d+ % full/);
-  // The second snapshot starts from a full one.
-  await snapshotOfAll(client);
   await snapshotOfAll(client);
 
   second.spawn();
@@ -61,6 +60,7 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   await first.answers();
   await cluster.leader();
   expect((await client.status()).jobs.unfinished).toBe(accepted);
+  // This snapshot starts from a full one.
   await snapshotOfAll(client);
 
   cluster.startWorker("w1", ["--app", app]);
@@ -70,7 +70,9 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   });
   expect(cluster.errors).toEqual([]);
   peaks.push(peakOf(first), peakOf(second));
-  console.log(`${inputBytes} B: ${accepted} jobs, peaks of ${peaks.map((one) => one >> 20).join()} MiB`);
+  console.info(
+    `${inputBytes} B: ${accepted} jobs, peaks of ${peaks.map((one) => one >> 20).join()} MiB`,
+  );
   return Math.max(...peaks);
 }
 
@@ -97,13 +99,18 @@ async function fill(client: Client, inputBytes: number): Promise<number> {
 /** Appends small batches until the leader has a snapshot of everything before them. */
 async function snapshotOfAll(client: Client): Promise<void> {
   const { index } = (await client.status()).journal;
+  const append = () => client.setQueue("other", { weight: 1 });
+  for (let i = 0; i < snapshotBatches; i++) await append();
   await until(async () => {
-    for (let i = 0; i < 50; i++) await client.setQueue("other", { weight: 1 + (i % 2) });
+    await append();
     return ((await client.status()).snapshot?.index ?? 0) >= index;
   }, 120_000);
 }
 
+/** The kernel would evict the pages of files, such as Node itself, before it killed the process. */
 function peakOf({ child }: MasterProcess): number {
   const status = readFileSync(`/proc/${child.pid}/status`, "utf8");
-  return Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) * 1_024;
+  const bytes = (name: string) =>
+    Number(new RegExp(`${name}:\\s+(\\d+)`).exec(status)?.[1]) * 1_024;
+  return bytes("VmHWM") - bytes("RssFile");
 }

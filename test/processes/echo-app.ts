@@ -19,8 +19,7 @@ export async function startEchoApp(
   await symlink(root, join(project, "node_modules/skein"));
   await writeFile(join(project, "package.json"), '{"name": "echo", "type": "module"}');
   const tasks = names.map(
-    (name, i) =>
-      `export const t${i} = defineTask({ name: "${name}", perSlot: 50, run: ${run} });`,
+    (name, i) => `export const t${i} = defineTask({ name: "${name}", perSlot: 50, run: ${run} });`,
   );
   const file = join(project, "jobs.js");
   await writeFile(file, `import { defineTask } from "skein";\n${tasks.join("\n")}\n`);

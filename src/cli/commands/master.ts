@@ -1,6 +1,7 @@
 // skein master: runs a master in this process. The subcommands are in masters.ts.
 
 import { Option, type Command } from "commander";
+import { processMemory } from "../../lib/capacity.ts";
 import { scalingTimes } from "../../autoscaler/times.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { startExport } from "../../lib/tracing.ts";
@@ -121,7 +122,6 @@ export async function runMaster(
   const { startStoreThreads } = await import("../../master/early-threads.ts");
   await using spareThreads = startStoreThreads();
   const { collectNear, collectWhenIdle } = await import("../../lib/garbage.ts");
-  const { processMemory } = await import("../../lib/capacity.ts");
   const { startMaster } = await import("../../master/master.ts");
   const settings = {
     ...settingsOf(options),

@@ -195,10 +195,7 @@ function childNamed(state: State, id: string): Job | undefined {
 const outcomeTypes: readonly StepRecord["type"][] = ["value", "error", "failed", "exhausted"];
 
 /** Refuses records beyond the limits of one task. */
-export function checkRoom(
-  steps: TaskSteps,
-  records: readonly StepRecord[],
-): Refusal | undefined {
+export function checkRoom(steps: TaskSteps, records: readonly StepRecord[]): Refusal | undefined {
   const hint = "Have the task enqueue a successor that continues the work.";
   if (steps.used + records.filter(isCounted).length > limits.stepsMax) {
     return refuse("too_large", `A task can have at most ${count(limits.stepsMax)} steps.`, {

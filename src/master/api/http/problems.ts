@@ -43,7 +43,10 @@ export function sendRawProblem(
 
 /** Fastify's error handler. */
 export function createErrorHandler(
-  master: Pick<Master, "log" | "refusals" | "loop" | "troubles" | "journal" | "leadership" | "memory">,
+  master: Pick<
+    Master,
+    "log" | "refusals" | "loop" | "troubles" | "journal" | "leadership" | "memory"
+  >,
   nearest: (address: string) => string,
 ) {
   const { log, refusals } = master;
@@ -77,7 +80,10 @@ export function heldIfFull(
 ): SkeinError {
   // Any other overload may last until the caller itself has ended.
   const isCongested = loop.inboxBytes >= limits.inboxBytesMax || memory.isCongested();
-  const pass = isFull(error) || (error.code === "overloaded" && isCongested) ? bearerOf(request.raw).pass : undefined;
+  const pass =
+    isFull(error) || (error.code === "overloaded" && isCongested)
+      ? bearerOf(request.raw).pass
+      : undefined;
   return pass ? loop.peek((state) => troubles.held.hold(state, pass, error)) : error;
 }
 
