@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import type { Client } from "skein/client";
 import { expect, test } from "vitest";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
+import { isRelease, repeats } from "../tools/run-mode.ts";
 import { startEchoApp } from "./echo-app.ts";
 import type { MasterProcess } from "./master-process.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
@@ -37,12 +38,14 @@ test.skipIf(!isLinux || !hasPostgres())(
 
 /** Returns the most memory that any master has used. */
 async function peakWithBacklog(inputBytes: number, journal?: string): Promise<number> {
-  const options = { masters: 2, workers: 0, env, ...(journal && { journal }) };
+  // A release adds a standby, which catches up at the limit and takes over.
+  const masters = repeats({ always: 1, release: 2 });
+  const options = { masters, workers: 0, env, ...(journal && { journal }) };
   await using cluster = await ProcessCluster.start(options);
   const app = await startEchoApp(cluster, "w1", ["count"], "(input) => input.length");
   await cluster.killWorker("w1");
-  const [first, second] = cluster.masters as [MasterProcess, MasterProcess];
-  await second.stop();
+  const [first, second] = cluster.masters as [MasterProcess, MasterProcess?];
+  await second?.stop();
   await using skein = await cluster.connect();
   const { client } = skein;
   const peaks: number[] = [];
@@ -52,8 +55,8 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   expect((await client.status()).verdict).toMatch(/memory for queued work is \d+ % full/);
   await snapshotOfAll(client);
 
-  second.spawn();
-  await second.answers();
+  second?.spawn();
+  await second?.answers();
   peaks.push(peakOf(first));
   await first.kill();
   first.spawn();
@@ -61,7 +64,7 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   await cluster.leader();
   expect((await client.status()).jobs.unfinished).toBe(accepted);
   // This snapshot starts from a full one.
-  await snapshotOfAll(client);
+  if (isRelease) await snapshotOfAll(client);
 
   cluster.startWorker("w1", ["--app", app]);
   await until(async () => (await client.status()).tasks.succeeded === accepted, 240_000);
@@ -69,7 +72,7 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
     items: [{ created: true }],
   });
   expect(cluster.errors).toEqual([]);
-  peaks.push(peakOf(first), peakOf(second));
+  peaks.push(...cluster.masters.map(peakOf));
   console.info(
     `${inputBytes} B: ${accepted} jobs, peaks of ${peaks.map((one) => one >> 20).join()} MiB`,
   );

@@ -38,6 +38,7 @@ export function serve(apps: SimApps, taker: Taker): Serving {
     settings: { strictQueues: false },
     journal: { failure: undefined },
     usage: () => ({ share: 0 }),
+    memory: { isCongested: () => false, masters: () => [] },
     metrics: { enqueued: ignore, lookedUpIds: ignore },
   };
   const poisoned = { check: ignore, note: ignore };
