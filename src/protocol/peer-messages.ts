@@ -49,6 +49,9 @@ export interface PeerStanding {
   readonly troubles?: readonly PeerTrouble[];
   /** Absent if the archive is complete. Masters up to 0.7.0 neither send nor read it. */
   readonly gaps?: ArchiveGaps | undefined;
+  /** The limits of the standby's process and of its heap. Masters before 0.8.0 neither send nor read them. */
+  readonly memoryBytes?: number;
+  readonly heapBytes?: number;
 }
 
 /** A trouble about its sender. It has ages instead of times, because the clocks may differ. */

@@ -11,7 +11,8 @@ import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
 import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
-import { databaseSchema, historySchema, storeSchema } from "./data/store-views.ts";
+import { databaseSchema, storeSchema } from "./data/store-views.ts";
+import { historySchema, memorySchema } from "./data/usage-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
 
@@ -373,6 +374,8 @@ export const statusSchema = z.object({
   /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */
   asks: z.object({ tasks: z.int(), jobs: z.array(z.string()) }).optional(),
   stateBytes: z.number(),
+  /** The state's memory, and the limit at which new jobs are rejected. Older masters do not report it. */
+  memory: memorySchema.optional(),
   snapshot: z.object({ index: z.int() }).nullable(),
   /** Older masters report only the watermark. */
   archive: z.object({

@@ -1,6 +1,7 @@
 // skein master: runs a master in this process. The subcommands are in masters.ts.
 
 import { Option, type Command } from "commander";
+import { processMemory } from "../../lib/capacity.ts";
 import { scalingTimes } from "../../autoscaler/times.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { startExport } from "../../lib/tracing.ts";
@@ -120,7 +121,7 @@ export async function runMaster(
   // Imported lazily to keep --help fast.
   const { startStoreThreads } = await import("../../master/early-threads.ts");
   await using spareThreads = startStoreThreads();
-  const { collectWhenIdle } = await import("../../lib/garbage.ts");
+  const { collectNear, collectWhenIdle } = await import("../../lib/garbage.ts");
   const { startMaster } = await import("../../master/master.ts");
   const settings = {
     ...settingsOf(options),
@@ -129,6 +130,7 @@ export async function runMaster(
     ...spaceBytes(options, cli.io.env),
     ...testSettings(cli.io.env),
   };
+  using _limit = collectNear(processMemory(settings.memoryBytes).bytes);
   await using _tracing = startExport("skein-master", log);
   // Listen for signals before reporting "ready", because one may follow immediately.
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);

@@ -195,6 +195,10 @@ function isOfTask({ loop }: Master, bearer: Bearer | undefined): boolean {
 export function checkReserve(master: Master): void {
   if (stopsWork(master.usage())) throw noRoom(master);
   checkInbox(master);
+  if (!master.memory.isCongested()) return;
+  throw new SkeinError("overloaded", "Requests are arriving faster than they can be stored.", {
+    retryAfter: 1,
+  });
 }
 
 function noRoom({ usage, database }: Master): SkeinError {

@@ -188,7 +188,8 @@ export class LeaderTurns {
   }
 
   #openTurn(): Turn {
-    const { clock, blobs, retentionClock, jobsMax = Infinity } = this.#ports;
+    const { clock, blobs, retentionClock } = this.#ports;
+    const memory = this.#ports.memory?.() ?? [];
     // Read this before the wall clock. Otherwise a pause between the two readings would look like a backward jump.
     const latest = Math.floor(retentionClock?.latest() ?? 0);
     const [state, time, wall] = [this.#state, this.#machine.time(), Math.floor(clock.wall())];
@@ -196,7 +197,7 @@ export class LeaderTurns {
     const latestWall = Math.max(latest, wall);
     const isArchiveCrowded = this.#ports.isArchiveCrowded?.();
     const wallGainMax = this.#wallWatch.gainMax(wall);
-    return { ...turn, jobsMax, latestWall, wallGainMax, isArchiveCrowded };
+    return { ...turn, memory, latestWall, wallGainMax, isArchiveCrowded };
   }
 
   #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {

@@ -20,8 +20,8 @@ import { listSegments } from "../../storage/history/history-folder.ts";
 import { install } from "../../storage/install.ts";
 import { peerFilePaths, type PeerAccess, type PeerGet } from "../../masters/peers/peer-http.ts";
 import { historyOf, PeerDownload } from "./peer-download.ts";
-import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
-import { latestUsableFile, readSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
+import { decodeOpen } from "../../storage/snapshots/snapshot-state.ts";
+import { latestUsableFile, openSnapshot, snapshotName } from "../../storage/snapshots/snapshots.ts";
 
 export interface CatchUpOptions extends PeerAccess {
   /** The master's own directory; nothing in it is open but the journal. */
@@ -152,7 +152,7 @@ export async function fetchSnapshot(
 ): Promise<{ file: string; index: number }> {
   const get = { token, dialer, signal, resume: true };
   const file = await download.get(address, peerFilePaths.snapshot, get);
-  const snapshot = await readSnapshot(file).catch(async (error: unknown) => {
+  await using snapshot = await openSnapshot(file).catch(async (error: unknown) => {
     await download.discard(file); // otherwise the next try would resume it
     throw error;
   });
@@ -164,7 +164,7 @@ export async function fetchSnapshot(
       `its snapshot is at ${snapshot.index}, but the journal begins after ${trimmed}`,
     );
   }
-  decodeSnapshot(snapshot); // throws if it is damaged
+  decodeOpen(snapshot); // throws if it is damaged
   return { file, index: snapshot.index };
 }
 

@@ -1,5 +1,6 @@
 // The types, ports and helpers that both ends of a connection between masters share.
 
+import type { MasterMemory } from "../../../core/footprint.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
@@ -37,6 +38,8 @@ export interface Standby extends StandbyProgress {
   readonly levels: readonly [min: number, max: number];
   /** Its wall clock minus this master's. */
   readonly clockMs: number;
+  /** Absent for an older master, and until the first report. */
+  readonly memory?: MasterMemory;
 }
 
 /** The workers that each standby hears, by standby id. */
