@@ -15,6 +15,7 @@ import { bareUrl, shownUrl } from "../lib/journal-file.ts";
 import { openEtcdJournal } from "./etcd.ts";
 import { JournalHalt } from "./halt.ts";
 import type { Journal } from "./journal.ts";
+import type { UrlSource } from "./logins.ts";
 import { MemoryStore, openMemoryJournal } from "./memory.ts";
 import { openSqliteJournal, type SqliteJournalOptions } from "./sqlite.ts";
 
@@ -25,6 +26,8 @@ export interface OpenJournalOptions {
   readonly bytesMax?: number;
   /** Defaults to the system's clock. */
   readonly clock?: Clock;
+  /** Where to read the URL again for each login to PostgreSQL or etcd, so that credentials can be rotated. */
+  readonly urlSource?: UrlSource | undefined;
   /** Only for testing an engine. */
   readonly testing?: NonNullable<SqliteJournalOptions["testing"]>;
 }

@@ -25,7 +25,7 @@ import { readMetrics } from "./etcd/metrics.ts";
 import { isAbsent, methods, opPut, opRange, txn, txnAnswer } from "./etcd/messages.ts";
 import { refusedAtOpening, survey, type EtcdSettings } from "./etcd/preflight.ts";
 import { EtcdStore } from "./etcd/store.ts";
-import { parseEtcdUrl, type EtcdPlace } from "./etcd/url.ts";
+import { etcdLogins } from "./etcd/url.ts";
 import { followKey } from "./etcd/watch.ts";
 import { JournalHalt } from "./halt.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
@@ -36,11 +36,14 @@ import type {
   RefusalCode,
   StoredBatch,
 } from "./journal.ts";
+import type { UrlSource } from "./logins.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 export interface EtcdJournalOptions {
   /** Like "etcd://a:2379,b:2379,c:2379/skein"; see `etcd/url.ts`. */
   readonly url: string;
+  /** Where to read the URL again for each login. */
+  readonly urlSource?: UrlSource | undefined;
   /** The id to assign to a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
   /** Lowers the quota that `usage` reports. etcd only enforces its own quota. */
@@ -65,8 +68,9 @@ const requestRoom = 1024;
 export async function openEtcdJournal(options: EtcdJournalOptions): Promise<EtcdJournal> {
   const { url, clock = systemClock, journalId: wanted, callMs } = options;
   if (wanted !== undefined) checkJournalId(wanted);
-  const place = placeOf(url);
-  const client = new EtcdClient({ place, clock, ...(callMs !== undefined && { callMs }) });
+  const logins = etcdLogins(url, options.urlSource);
+  const client = new EtcdClient({ logins, clock, ...(callMs !== undefined && { callMs }) });
+  const { place } = client;
   try {
     const settings = await survey(client, batchBytesMax + requestRoom);
     const journalId = await findOrCreate(client, wanted);
@@ -84,8 +88,8 @@ export async function withEtcd<T>(
   url: string,
   work: (client: EtcdClient, settings: EtcdSettings) => Promise<T>,
 ): Promise<T> {
-  const place = placeOf(url);
-  const client = new EtcdClient({ place, clock: systemClock });
+  const client = new EtcdClient({ logins: etcdLogins(url), clock: systemClock });
+  const { place } = client;
   try {
     return await work(client, await survey(client, batchBytesMax + requestRoom));
   } catch (error) {
@@ -93,10 +97,6 @@ export async function withEtcd<T>(
   } finally {
     client.close(closed(place.prefix));
   }
-}
-
-function placeOf(url: string): EtcdPlace {
-  return parseEtcdUrl(url.replace(/^etcds?:\/\//, ""), url.startsWith("etcds:"));
 }
 
 /** Returns the id of the journal under the prefix. Creates the journal if the prefix is empty. */
@@ -180,7 +180,16 @@ export class EtcdJournal implements Journal {
   }
 
   get warnings(): readonly EngineWarning[] {
-    return this.#files.warnings;
+    const { failure } = this;
+    const refused = failure ? [{ kind: "file_full", topic: "refused", ...failure } as const] : [];
+    return [...refused, ...this.#files.warnings, ...this.#parts.client.logins.warnings()];
+  }
+
+  get failure(): Journal["failure"] {
+    const { loginRefusal, logins } = this.#parts.client;
+    if (!loginRefusal) return undefined;
+    const todo = `Check the user and the password in the URL. ${logins.advice}`;
+    return { text: `etcd refuses this master's login: ${loginRefusal.message}.`, todo };
   }
 
   get silentMembers(): readonly string[] {

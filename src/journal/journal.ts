@@ -106,6 +106,8 @@ export interface JournalUsage {
 export interface EngineWarning {
   /** Stays the same while the text changes. */
   readonly kind: "wal_held" | "files_deleted" | "files_restored" | "file_full";
+  /** Replaces `kind` in logs and metrics. Released programs switch over all kinds, so none can be added. */
+  readonly topic?: "refused" | "credentials" | "server_warning";
   /** A whole sentence. */
   readonly text: string;
   /** The remedy, as a whole sentence. */
@@ -143,6 +145,8 @@ export interface Journal extends AsyncDisposable {
   readonly warnings?: readonly EngineWarning[];
   /** The reason for the server's current failure. Present only for engines that can detect it. */
   readonly failure?: Pick<EngineWarning, "text" | "todo"> | undefined;
+  /** Set while the server is known to refuse every append. Calls to `head` find out when that has ended. */
+  readonly refusal?: Pick<EngineWarning, "text" | "todo"> | undefined;
   /** The number of members, for engines that need a majority (etcd). */
   members?(): number | undefined;
   /** The addresses of the unreachable members, as of the last call to `usage`. */

@@ -12,20 +12,30 @@ import { checkExpected, checkExtends, checkNext, foreignJournal, gap } from "./c
 import { headWentBack, trimmedAway, verifyByReading } from "./chain.ts";
 import { readBytesDefault, type AppendResult, type Head, type Journal } from "./journal.ts";
 import type { EncodedBatch, EngineWarning, JournalUsage, StoredBatch } from "./journal.ts";
-import { batchesBytes, deleteSlice, insertBatch, passBarrier } from "./postgres/batches.ts";
+import { Logins, type UrlSource } from "./logins.ts";
+import {
+  batchesBytes,
+  deleteSlice,
+  insertBatch,
+  passBarrier,
+  probeAppend,
+} from "./postgres/batches.ts";
 import { selectEnds, selectPage, type JournalBounds } from "./postgres/batches.ts";
 import { connect } from "./postgres/connections.ts";
 import type { Database } from "./postgres/database.ts";
 import { DatabaseFailure, unusable } from "./postgres/errors.ts";
+import { Failures } from "./postgres/failures.ts";
 import { createJournal, findJournal } from "./postgres/layout.ts";
 import { preflight } from "./postgres/preflight.ts";
 import { sql } from "./postgres/sql.ts";
-import { parsePostgresUrl } from "./postgres/url.ts";
+import { changeOfPlace, parsePostgresUrl } from "./postgres/url.ts";
 import { EngineUnavailable } from "./unavailable.ts";
 
 export interface PostgresJournalOptions {
   /** Like "postgres://user:password@host:5432/database?sslmode=require". */
   readonly url: string;
+  /** Where to read the URL again for each login. */
+  readonly urlSource?: UrlSource | undefined;
   /** The id to assign to a new journal, or the id that an existing journal must have. */
   readonly journalId?: string;
   /** The quota that `usage` reports. The engine does not enforce it. */
@@ -57,11 +67,12 @@ export function withPostgres<T>(url: string, work: (database: Database) => Promi
 }
 
 async function opened<T>(
-  { url, clock = systemClock }: PostgresJournalOptions,
+  { url, urlSource: source, clock = systemClock }: PostgresJournalOptions,
   work: (database: Database, notes: string[]) => Promise<T>,
 ): Promise<T> {
-  const place = parsePostgresUrl(url);
-  const database = connect(place, clock);
+  const logins = new Logins({ url, source, parse: parsePostgresUrl, changeOf: changeOfPlace });
+  const { place } = logins.first;
+  const database = connect(logins, clock);
   try {
     return await work(database, await preflight(database, place.trustsDurability));
   } catch (error) {
@@ -71,8 +82,7 @@ async function opened<T>(
   }
 }
 
-/** A small batch may still fit on a full disk, so one success does not end the warning. */
-const warnMs = 30_000;
+const probeMs = 500;
 
 class PostgresJournal implements Journal {
   readonly engine = "postgres";
@@ -88,28 +98,27 @@ class PostgresJournal implements Journal {
   #doubted: number | undefined;
   /** The latest append. A candidate's poll may see its row before its response has come. */
   #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
-  #refusal: { readonly warning: EngineWarning; readonly at: number } | undefined;
-  /** A read that succeeds does not disprove the failure of an append, because the database may be read-only. */
-  #failed:
-    | { readonly cause: DatabaseFailure; readonly at: number; readonly isAppend: boolean }
-    | undefined;
+  readonly #failures: Failures;
+  #probedAt = -Infinity;
 
   constructor(database: Database, journalId: string, notes: string[], bytesMax: number) {
     this.database = database;
     this.journalId = journalId;
     this.notes = notes;
     this.#bytesMax = bytesMax;
+    this.#failures = new Failures(database);
   }
 
   get warnings(): readonly EngineWarning[] {
-    const last = this.#refusal;
-    return last && systemClock.now() - last.at < warnMs ? [last.warning] : [];
+    return [...this.#failures.warnings, ...this.database.warnings];
   }
 
   get failure(): Journal["failure"] {
-    const last = this.#failed;
-    if (!last || systemClock.now() - last.at >= warnMs) return undefined;
-    return { text: `${last.cause.message}.`, todo: last.cause.todo };
+    return this.#failures.failure;
+  }
+
+  get refusal(): Journal["refusal"] {
+    return this.#failures.refusal;
   }
 
   async append(expected: number, batch: EncodedBatch): Promise<AppendResult> {
@@ -127,7 +136,7 @@ class PostgresJournal implements Journal {
   async #insert(batch: EncodedBatch): Promise<AppendResult> {
     const { journalId, index } = batch;
     try {
-      if (await this.#noting(insertBatch(this.database, batch), { isAppend: true })) {
+      if (await this.#failures.noting("append", insertBatch(this.database, batch))) {
         this.#seen = Math.max(this.#seen, index);
         if (index >= (this.#doubted ?? 0)) this.#doubted = undefined;
         return { kind: "appended" };
@@ -138,14 +147,8 @@ class PostgresJournal implements Journal {
       if (!(cause instanceof DatabaseFailure)) throw cause;
       if (cause.kind !== "away") {
         const code = cause.kind === "full" ? "no_space" : "forbidden";
-        const warning = {
-          // Released programs know all kinds, so this one also stands for a missing right.
-          kind: "file_full",
-          text: `${cause.message}.`,
-          todo: cause.todo,
-        } as const;
-        this.#refusal = { warning, at: systemClock.now() };
-        return { kind: "refused", code, why: `${warning.text} ${warning.todo}` };
+        const { text, todo } = this.#failures.wordsOf(cause);
+        return { kind: "refused", code, why: `${text} ${todo}` };
       }
       this.#doubted = Math.max(index, this.#doubted ?? 0);
       return { kind: "unknown", cause };
@@ -164,8 +167,22 @@ class PostgresJournal implements Journal {
   }
 
   async head(): Promise<Head> {
-    const { index, term, hash, batchId } = await this.#ends();
+    const { index, term, hash, batchId, isReadOnly } = await this.#ends().catch(async (error) => {
+      if (this.#failures.isRefused) await this.#probe();
+      throw error;
+    });
+    if (isReadOnly || this.#failures.isRefused) await this.#probe();
     return { index, term, hash, batchId };
+  }
+
+  /**
+   * Finds out whether appends are refused, for a leader that is idle or has stopped trying. Only the connection for
+   * appends can tell, because an open session may keep a password or a setting that has changed since.
+   */
+  async #probe(): Promise<void> {
+    if (systemClock.now() - this.#probedAt < probeMs) return;
+    this.#probedAt = systemClock.now();
+    await this.#failures.probing(probeAppend(this.database));
   }
 
   async trimmed(): Promise<number> {
@@ -196,7 +213,7 @@ class PostgresJournal implements Journal {
 
   async #ends(): Promise<JournalBounds> {
     const before = this.#seen;
-    const ends = await this.#noting(selectEnds(this.database));
+    const ends = await this.#failures.noting("read", selectEnds(this.database));
     if (!ends) throw gap(before, undefined);
     this.#saw(ends.index, before);
     return ends;
@@ -204,7 +221,8 @@ class PostgresJournal implements Journal {
 
   async #page(after: number, limitBytes: number) {
     const before = this.#seen;
-    const { trimmed, head, rows } = await this.#noting(
+    const { trimmed, head, rows } = await this.#failures.noting(
+      "read",
       selectPage(this.database, after, limitBytes),
     );
     this.#saw(head, before);
@@ -223,22 +241,10 @@ class PostgresJournal implements Journal {
     return { trimmed, batches };
   }
 
-  async #noting<T>(call: Promise<T>, { isAppend = false } = {}): Promise<T> {
-    try {
-      const result = await call;
-      if (isAppend || !this.#failed?.isAppend) this.#failed = undefined;
-      return result;
-    } catch (cause) {
-      if (cause instanceof DatabaseFailure)
-        this.#failed = { cause, at: systemClock.now(), isAppend };
-      throw cause;
-    }
-  }
-
   /** `before` is what had been seen when the read began, because an append may overtake a read. */
   #saw(head: number, before: number): void {
     if (head < before) throw headWentBack(head, before);
-    if (head > this.#seen) this.#failed = undefined;
+    if (head > this.#seen) this.#failures.grown();
     this.#seen = Math.max(this.#seen, head);
   }
 

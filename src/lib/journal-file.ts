@@ -9,6 +9,10 @@ import { writeWholeSync } from "./files/whole-file.ts";
 export const withoutMajority =
   "Start a majority of the etcd members. If the other machines are permanently lost, see `skein journal move --help`.";
 
+/** The advice for a master whose PostgreSQL is read-only. */
+export const ifReadOnly =
+  "Make the database writable again: a provider may set `default_transaction_read_only` when a disk or quota is full. If it is a replica, point the URL at the primary.";
+
 export function journalFile(dataDir: string): string {
   return join(dataDir, "journal");
 }
@@ -72,7 +76,7 @@ export function shownUrl(url: string): string {
     .replace(/\?.*/s, "");
 }
 
-const postgresFiles = /(?<=[?&]ssl(?:rootcert|cert|key)=)(?!system(?:&|$))[^&]+/g;
+const postgresFiles = /(?<=[?&]ssl(?:rootcert|cert|key|crl)=)(?!system(?:&|$))[^&]+/g;
 
 /** Returns the certificate files that the URL names and this user cannot read. */
 export function unreadableFiles(url: string): string[] {

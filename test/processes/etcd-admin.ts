@@ -40,6 +40,12 @@ export const admin = {
     await etcd.call(0, `${auth}/AuthEnable`, nothing);
   },
 
+  async changePassword(etcd: EtcdCluster, name: string, password: string) {
+    const login = credentials(root.name, root.password);
+    const token = tokenAnswer(await etcd.call(0, methods.authenticate, login));
+    await etcd.call(0, `${auth}/UserChangePassword`, credentials(name, password), token);
+  },
+
   /** Revokes the role that `enableAuth` granted to the user. */
   async revoke(etcd: EtcdCluster, name: string) {
     const login = credentials(root.name, root.password);

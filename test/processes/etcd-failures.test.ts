@@ -7,7 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { fill, nextBatch, patiently } from "../../src/journal/batches.fixture.ts";
-import { openEtcdJournal, type EtcdJournal } from "../../src/journal/etcd.ts";
+import {
+  openEtcdJournal,
+  type EtcdJournal,
+  type EtcdJournalOptions,
+} from "../../src/journal/etcd.ts";
 import { methods, opPut, txn } from "../../src/journal/etcd/messages.ts";
 import { EngineUnavailable } from "../../src/journal/unavailable.ts";
 import { EtcdCluster, type EtcdClusterOptions } from "../tools/etcd.ts";
@@ -28,7 +32,7 @@ async function start(options?: EtcdClusterOptions): Promise<EtcdCluster> {
   return etcd;
 }
 
-async function open(url: string, more: { journalId?: string; callMs?: number } = {}) {
+async function open(url: string, more: Omit<EtcdJournalOptions, "url"> = {}) {
   const journal = await openEtcdJournal({ url, ...more });
   onTestFinished(() => journal[Symbol.asyncDispose]());
   return journal;
@@ -177,6 +181,21 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
     await admin.revoke(etcd, "skein");
     const result = await journal.append(head.index, nextBatch(journal, head));
     expect(result).toMatchObject({ kind: "refused", code: "forbidden" });
+  });
+
+  it("names a refused password, and takes the next one from the URL's file", async () => {
+    const etcd = await start({ members: 1 });
+    await admin.enableAuth(etcd, { name: "skein", password: "first", prefix: "/skein/" });
+    let url = `etcd://skein:first@${etcd.endpoints.join()}/skein`;
+    const journal = await open(url, {
+      urlSource: { name: "FILE", read: () => url, accepted() {} },
+    });
+    await admin.changePassword(etcd, "skein", "second");
+    await expect.poll(() => journal.failure?.text).toContain("refuses this master's login");
+    url = url.replace("first", "second");
+    await patiently(() => journal.head());
+    expect((await fill(journal, { count: 1 })).result.kind).toBe("appended");
+    expect(journal.warnings).toEqual([]);
   });
 
   it.skipIf(!certificates)(

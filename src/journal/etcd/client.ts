@@ -11,11 +11,14 @@
 //   restored backup. Both violations are halts.
 // - Stale reads: etcd before 3.5.28 and 3.6.9 may return old state after one of its processes was paused. So
 //   a read with an older revision is checked with a transaction through etcd's log, and then repeated.
-// - Credentials in the URL are harmless if authentication is disabled, now or later.
+// - Credentials in the URL are harmless if authentication is disabled, now or later. Each dial and each login
+//   reads them again.
 
 import { delay } from "../../lib/abort.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { Rotation } from "../../lib/rotation.ts";
 import { JournalHalt } from "../halt.ts";
+import type { Login, Logins } from "../logins.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 import type { EtcdConnection, GrpcStreamOptions } from "./connection.ts";
 import { dialMembers, foreignCluster, hiddenLeader, noLeader, type DialResult } from "./dial.ts";
@@ -25,7 +28,7 @@ import { tokenAnswer, txn, valueIs, type Header, type Status } from "./messages.
 import type { EtcdPlace } from "./url.ts";
 
 export interface EtcdClientOptions {
-  readonly place: EtcdPlace;
+  readonly logins: Logins<EtcdPlace>;
   readonly clock: Clock;
   readonly callMs?: number;
 }
@@ -51,7 +54,12 @@ const staleReadsMax = 5;
 const staleReadMs = 50;
 
 export class EtcdClient {
-  readonly place: EtcdPlace;
+  readonly logins: Logins<EtcdPlace>;
+  /** Set while etcd refuses the user or the password. */
+  loginRefusal: EtcdRefusal | undefined;
+  /** Certificates and passwords are accepted at different times. */
+  readonly #tls: Rotation<EtcdPlace["tls"]>;
+  readonly #user: Rotation<Login<EtcdPlace>>;
   readonly #clock: Clock;
   readonly #callMs: number;
   #connection: EtcdConnection | undefined;
@@ -68,10 +76,17 @@ export class EtcdClient {
   #cancelAsk: CancelTimer = () => {};
   #stopped: JournalHalt | undefined;
 
-  constructor({ place, clock, callMs = callMsDefault }: EtcdClientOptions) {
-    this.place = place;
+  constructor({ logins, clock, callMs = callMsDefault }: EtcdClientOptions) {
+    this.logins = logins;
+    this.#tls = new Rotation(logins.first.place.tls);
+    this.#user = new Rotation(logins.first);
     this.#clock = clock;
     this.#callMs = callMs;
+  }
+
+  get place(): EtcdPlace {
+    const tls = this.#tls.accepted;
+    return { ...this.logins.first.place, ...(tls && { tls }) };
   }
 
   get clusterId(): string {
@@ -141,10 +156,7 @@ export class EtcdClient {
 
   /** Returns the status of every member that responds, using a temporary connection to each. */
   async statusOfAll(): Promise<readonly { readonly endpoint: string; readonly status: Status }[]> {
-    const { endpoints, tls } = this.place;
-    const [clock, clusterId] = [this.#clock, this.#clusterId];
-    const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
-    const found = await dialMembers({ endpoints, tls, clock, clusterId, all: true, ask });
+    const found = await this.#dialMembers(true);
     found.connection.destroy(new Error("the status check has finished"));
     return found.answered.map(({ connection: { endpoint }, status }) => ({ endpoint, status }));
   }
@@ -181,7 +193,7 @@ export class EtcdClient {
         return await connection.call(method, message, { limitMs: this.#left(end), token });
       } catch (error) {
         const stale = error instanceof EtcdRefusal && error.kind === "token";
-        if (!stale || !this.place.user || tries > 1) throw error;
+        if (!stale || tries > 1) throw error;
         this.#login = undefined; // Safe to resend: etcd did not process the call.
       }
     }
@@ -208,19 +220,29 @@ export class EtcdClient {
   }
 
   async #tokenFor(connection: EtcdConnection, end: number): Promise<string | undefined> {
-    const { user } = this.place;
-    if (!user) return undefined;
     if (this.#login) return this.#login.token;
+    const logIn = (login: Login<EtcdPlace>) => this.#logIn(connection, login.place, end);
+    try {
+      this.#login = { token: await this.#user.use(this.logins.read(), logIn, isForbidden) };
+    } catch (error) {
+      this.loginRefusal = isForbidden(error) ? error : undefined;
+      throw error;
+    }
+    this.loginRefusal = undefined;
+    this.logins.accepted(this.#user.accepted);
+    return this.#login.token;
+  }
+
+  async #logIn(connection: EtcdConnection, { user }: EtcdPlace, end: number) {
+    if (!user) return undefined;
     const message = credentials(user.name, user.password);
     const limitMs = this.#left(end);
     try {
-      const answer = await connection.call(methods.authenticate, message, { limitMs });
-      this.#login = { token: tokenAnswer(answer) };
+      return tokenAnswer(await connection.call(methods.authenticate, message, { limitMs }));
     } catch (error) {
       if (!(error instanceof EtcdRefusal) || error.kind !== "no_users") throw error;
-      this.#login = { token: undefined };
+      return undefined;
     }
-    return this.#login.token;
   }
 
   /**
@@ -264,10 +286,7 @@ export class EtcdClient {
 
   /** Concurrent callers share one dial. */
   #dial(all: boolean): Promise<DialResult> {
-    const { endpoints, tls } = this.place;
-    const [clock, clusterId] = [this.#clock, this.#clusterId];
-    const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
-    this.#dialling ??= dialMembers({ endpoints, tls, clock, clusterId, all, ask })
+    this.#dialling ??= this.#dialMembers(all)
       .then((dialled) => this.#adopt(dialled))
       .catch((error: unknown) => {
         if (error instanceof JournalHalt) this.close(error);
@@ -277,6 +296,18 @@ export class EtcdClient {
         this.#dialling = undefined;
       });
     return this.#dialling;
+  }
+
+  #dialMembers(all: boolean): Promise<DialResult> {
+    const { endpoints } = this.place;
+    const [clock, clusterId] = [this.#clock, this.#clusterId];
+    const ask = (connection: EtcdConnection) => this.#statusOf(connection, dialMs);
+    return this.#tls.use(
+      this.logins.read().place.tls,
+      (tls) => dialMembers({ endpoints, tls, clock, clusterId, all, ask }),
+      // A refused certificate may look like any other broken connection.
+      (error) => !(error instanceof JournalHalt),
+    );
   }
 
   #adopt(dialled: DialResult): DialResult {
@@ -334,6 +365,10 @@ export class EtcdClient {
     this.close(halt);
     throw halt;
   }
+}
+
+function isForbidden(error: unknown): error is EtcdRefusal {
+  return error instanceof EtcdRefusal && error.kind === "forbidden";
 }
 
 const hiddenStatus: Omit<Status, "header"> = {

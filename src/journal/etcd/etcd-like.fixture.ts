@@ -8,6 +8,7 @@ import { JournalHalt } from "../halt.ts";
 import { EtcdClient } from "./client.ts";
 import { frame } from "./frames.ts";
 import { messageField, numberField, bytesField } from "./protobuf.ts";
+import { etcdLogins } from "./url.ts";
 
 export type Answer =
   | Buffer
@@ -69,9 +70,9 @@ const slowClock: Clock = {
 };
 
 export function clientOf(port: number, login?: { name: string; password: string }): EtcdClient {
-  const endpoints = [`http://127.0.0.1:${port}`];
-  const place = { endpoints, prefix: "/skein/", ...(login && { user: login }) };
-  const client = new EtcdClient({ place, clock: slowClock });
+  const user = login ? `${login.name}:${login.password}@` : "";
+  const logins = etcdLogins(`etcd://${user}127.0.0.1:${port}/skein`);
+  const client = new EtcdClient({ logins, clock: slowClock });
   const closed = new JournalHalt("engine_failed", { what: "closed", why: "", todo: "" });
   onTestFinished(() => client.close(closed));
   return client;

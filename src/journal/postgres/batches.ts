@@ -5,7 +5,7 @@
 // dead versions, and those slow every append while the application holds a long transaction.
 
 import { emptyHead, type EncodedBatch, type Head } from "../journal.ts";
-import { durably, type Database } from "./database.ts";
+import { durably, isReadOnly, type Database } from "./database.ts";
 import { sql, type Sql } from "./sql.ts";
 
 /** The most rows that one call reads or deletes. */
@@ -42,6 +42,11 @@ export async function insertBatch(database: Database, batch: EncodedBatch): Prom
   return row?.append === true;
 }
 
+/** Needs all that an append needs, but stores nothing, because no batch has this index. */
+export async function probeAppend(database: Database): Promise<void> {
+  await database.append(sql`select ${database.schema}.append(-1, '', 0, '', '', '')`);
+}
+
 /** Commits a write behind the batch, which is then as durable as that write. Returns false if the batch is gone. */
 export async function passBarrier(database: Database, { index, hash }: Head): Promise<boolean> {
   const { schema } = database;
@@ -53,13 +58,15 @@ export async function passBarrier(database: Database, { index, hash }: Head): Pr
 
 export interface JournalBounds extends Head {
   readonly trimmed: number;
+  readonly isReadOnly: boolean;
 }
 
 /** Returns undefined if the table is empty. */
 export async function selectEnds(database: Database): Promise<JournalBounds | undefined> {
   const { schema } = database;
   const [ends] = await database.read<JournalBounds>(sql`
-    select index, term, hash, batch_id as "batchId", (select trimmed from ${schema}.cluster)
+    select index, term, hash, batch_id as "batchId", (select trimmed from ${schema}.cluster),
+      ${isReadOnly} as "isReadOnly"
     from ${schema}.batches order by index desc limit 1`);
   return ends;
 }

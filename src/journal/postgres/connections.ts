@@ -2,54 +2,108 @@
 // destroyed by any failure, so that the next call looks up the host again and finds a new primary.
 
 import { randomInt } from "node:crypto";
-import type { Client, QueryResult } from "pg";
-import type { Clock } from "../../lib/clock.ts";
+import type { Client } from "pg";
+import { systemClock, type Clock } from "../../lib/clock.ts";
+import { Rotation } from "../../lib/rotation.ts";
 import { JournalHalt } from "../halt.ts";
-import { durably, type Database, type Security } from "./database.ts";
-import { dial } from "./dial.ts";
+import type { EngineWarning } from "../journal.ts";
+import type { Login, Logins } from "../logins.ts";
+import { durably, warnMs, type Database, type Security } from "./database.ts";
+import { dial, type Dialed } from "./dial.ts";
 import { DatabaseFailure } from "./errors.ts";
+import { send, type Request } from "./send.ts";
 import { schemaNamed, sql, type Sql } from "./sql.ts";
 import type { PostgresPlace } from "./url.ts";
 
 const callMs = 5_000;
 const bulkCallMs = 30_000;
+const warningCharsMax = 300;
 
-export function connect(place: PostgresPlace, clock: Clock): Database {
-  const appends = new Connection(place, clock, callMs);
-  const reads = new Connection(place, clock, callMs);
-  const bulk = new Connection(place, clock, bulkCallMs);
+export function connect(logins: Logins<PostgresPlace>, clock: Clock): Database {
+  const server = new Server(logins);
+  const appends = new Connection(server, clock, callMs);
+  const reads = new Connection(server, clock, callMs);
+  const bulk = new Connection(server, clock, bulkCallMs);
   // A write that was given up may wait for a standby for hours. This lock keeps more from joining it.
-  const writing = sql`select ${durably}, pg_advisory_xact_lock(${randomInt(2 ** 47)})`;
+  const lock = sql`select ${durably}, pg_advisory_xact_lock(${randomInt(2 ** 47)})`;
   return {
-    schema: schemaNamed(place.schema),
-    schemaName: place.schema,
-    address: place.address,
+    schema: server.schema,
+    schemaName: logins.first.place.schema,
+    address: server.address,
     get security() {
       return reads.security;
     },
-    trimBound: undefined,
-    read: (statement) => reads.call(sql`${opening(callMs)}; ${statement}`),
-    bulk: (statement) => bulk.call(sql`${opening(bulkCallMs)}; ${statement}`),
-    write: (statement) => bulk.call(sql`${opening(bulkCallMs)}; ${writing}; ${statement}`),
-    async writeSecrets(statement, secrets) {
-      await bulk.call(sql`with written as (${statement}) ${writing}`, [...secrets]);
+    get warnings() {
+      return [...server.warnings, ...logins.warnings()];
     },
-    append: (statement) => appends.call(statement),
+    get loginAdvice() {
+      return logins.advice;
+    },
+    trimBound: undefined,
+    read: (statement) => reads.call({ opening: reading(callMs), statement }),
+    bulk: (statement) => bulk.call({ opening: reading(bulkCallMs), statement }),
+    write: (statement) => bulk.call({ opening: writing, statement: sql`${lock}; ${statement}` }),
+    append: (statement) => appends.call({ opening: limited(callMs), statement }),
     async [Symbol.asyncDispose]() {
       for (const connection of [appends, reads, bulk]) connection.close();
     },
   };
 }
 
-/** A replica refuses the first statement, so nothing stale is read. The rest overrides the role's defaults. */
-function opening(timeoutMs: number): Sql {
-  return sql`set transaction isolation level read committed, read write;
-    set local statement_timeout = ${timeoutMs}`;
+/** A replica refuses `read write`, so nothing stale is read. The rest overrides the role's defaults. */
+function reading(timeoutMs: number): Sql {
+  return sql`set transaction isolation level read committed, read write; ${limited(timeoutMs)}`;
+}
+
+/** Here `read write` would override the read-only mode with which a provider protects a full disk. */
+const writing = sql`set transaction isolation level read committed; ${limited(bulkCallMs)}`;
+
+function limited(timeoutMs: number): Sql {
+  return sql`set local statement_timeout = ${timeoutMs}`;
+}
+
+/** What the connections share: the credentials, and the latest warning. */
+class Server {
+  readonly address: string;
+  readonly schema: Sql;
+  readonly #logins: Logins<PostgresPlace>;
+  readonly #rotation: Rotation<Login<PostgresPlace>>;
+  #warned: { readonly message: string; readonly at: number } | undefined;
+
+  constructor(logins: Logins<PostgresPlace>) {
+    this.address = logins.first.place.address;
+    this.schema = schemaNamed(logins.first.place.schema);
+    this.#logins = logins;
+    this.#rotation = new Rotation(logins.first);
+  }
+
+  async dial(signal: AbortSignal): Promise<Dialed> {
+    const dialed = await this.#rotation.use(
+      this.#logins.read(),
+      ({ place }) => dial(place, signal),
+      // A server may reset the connection before its alert about a certificate arrives.
+      () => !signal.aborted,
+    );
+    this.#logins.accepted(this.#rotation.accepted);
+    return dialed;
+  }
+
+  warned(message: string): void {
+    this.#warned = { message: message.slice(0, warningCharsMax), at: systemClock.now() };
+  }
+
+  get warnings(): EngineWarning[] {
+    const last = this.#warned;
+    if (!last || systemClock.now() - last.at >= warnMs) return [];
+    const text = `PostgreSQL at ${this.address} warns: ${last.message.replace(/\.$/, "")}.`;
+    const todo = "Skein's writes still succeed. See the server's log for details.";
+    return [{ kind: "file_full", topic: "server_warning", text, todo }];
+  }
 }
 
 class Connection {
   security: Security = "plain";
-  readonly #place: PostgresPlace;
+  readonly #server: Server;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   #client: Client | undefined;
@@ -57,18 +111,19 @@ class Connection {
   #last: Promise<unknown> = Promise.resolve();
   /** The latest timeout. It also fails the calls that waited behind it, so that their waits do not add up. */
   #timeout: DatabaseFailure | undefined;
-  #warning: string | undefined;
+  /** The warning that the current call's commit has not reached a synchronous standby. */
+  #unreplicated: string | undefined;
   #closed: JournalHalt | undefined;
 
-  constructor(place: PostgresPlace, clock: Clock, timeoutMs: number) {
-    this.#place = place;
+  constructor(server: Server, clock: Clock, timeoutMs: number) {
+    this.#server = server;
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
   }
 
-  call<Row>(statement: Sql, values?: unknown[]): Promise<Row[]> {
+  call<Row>(request: Request): Promise<Row[]> {
     const before = this.#timeout;
-    const run = (): Promise<Row[]> => this.#run(statement, values, before);
+    const run = (): Promise<Row[]> => this.#run(request, before);
     const result = this.#last.then(run, run);
     this.#last = result;
     return result;
@@ -76,7 +131,7 @@ class Connection {
 
   close(): void {
     this.#closed = new JournalHalt("engine_failed", {
-      what: `the journal at ${this.#place.address} is closed`,
+      what: `the journal at ${this.#server.address} is closed`,
       why: "its owner closed it",
       todo: "Reopen it",
     });
@@ -85,23 +140,23 @@ class Connection {
     this.#destroy();
   }
 
-  async #run<Row>(statement: Sql, values: unknown[] | undefined, before: unknown): Promise<Row[]> {
+  async #run<Row>(request: Request, before: unknown): Promise<Row[]> {
     this.#checkNotGivenUp(before);
     const cancel = this.#clock.after(this.#timeoutMs, () => {
       const why = `it did not respond within ${this.#timeoutMs / 1000} s`;
-      this.#timeout = new DatabaseFailure(this.#place.address, new Error(why));
+      this.#timeout = new DatabaseFailure(this.#server.address, new Error(why));
       this.#destroy();
     });
     try {
       const client = this.#client ?? (await this.#open());
-      const results: QueryResult | QueryResult[] = await client.query(statement.sql, values);
-      if (this.#warning !== undefined) throw new Error(this.#warning);
+      const rows = await send(client, this.#server.schema, request);
+      if (this.#unreplicated !== undefined) throw new Error(this.#unreplicated);
       // The caller wrote the statement, so it knows the columns.
-      return [results].flat().at(-1)?.rows as Row[];
+      return rows as Row[];
     } catch (error) {
       this.#destroy();
       this.#checkNotGivenUp(before);
-      throw new DatabaseFailure(this.#place.address, error);
+      throw new DatabaseFailure(this.#server.address, error);
     } finally {
       cancel();
     }
@@ -113,15 +168,19 @@ class Connection {
   }
 
   async #open(): Promise<Client> {
-    const { client, security } = await dial(this.#place, this.#life.signal);
-    // A cancelled wait for a synchronous standby reports success, with only a warning.
-    client.on("notice", ({ code, message }) => {
-      if (this.#client === client && code?.startsWith("01")) this.#warning = message ?? code;
+    const { client, security } = await this.#server.dial(this.#life.signal);
+    client.on("notice", ({ code = "", message = code, routine }) => {
+      if (this.#client !== client || !code.startsWith("01")) return;
+      // A cancelled wait for a synchronous standby reports success, with only a warning. That has no code of its
+      // own, and its message may be translated.
+      if (routine === "SyncRepWaitForLSN" || message.includes("synchronous replication"))
+        this.#unreplicated = message;
+      else this.#server.warned(message);
     });
     client.on("error", () => {
       if (this.#client === client) this.#destroy();
     });
-    this.#warning = undefined;
+    this.#unreplicated = undefined;
     this.security = security;
     return (this.#client = client);
   }

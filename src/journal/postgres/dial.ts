@@ -1,10 +1,11 @@
 // Opens one connection to PostgreSQL, with `sslmode` as libpq has it. Only this file loads the driver.
 
-import type { ConnectionOptions } from "node:tls";
+import { isIP } from "node:net";
+import { checkServerIdentity, type ConnectionOptions } from "node:tls";
 import type { Client, CustomTypesConfig } from "pg";
 import type { Security } from "./database.ts";
 import { DatabaseFailure } from "./errors.ts";
-import type { PostgresPlace } from "./url.ts";
+import type { AuthMethod, PostgresPlace } from "./url.ts";
 
 export interface Dialed {
   readonly client: Client;
@@ -13,7 +14,7 @@ export interface Dialed {
 
 /** The signal destroys the connection, also long after it was opened. */
 export async function dial(place: PostgresPlace, signal: AbortSignal): Promise<Dialed> {
-  const mode = place.host.startsWith("/") ? "disable" : place.sslMode;
+  const mode = (place.hostAddress ?? place.host).startsWith("/") ? "disable" : place.sslMode;
   const hasTls = mode !== "disable" && mode !== "allow";
   try {
     return await attempt(place, hasTls, signal);
@@ -33,22 +34,22 @@ export async function dial(place: PostgresPlace, signal: AbortSignal): Promise<D
 async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSignal) {
   const { default: pg } = await import("pg");
   signal.throwIfAborted();
-  const { host, port, user, database, options, bindsChannel } = place;
+  const { hostAddress: host = place.host, port, user, database, options, bindsChannel } = place;
   const { INT8, NUMERIC } = pg.types.builtins;
   const types: CustomTypesConfig = {
     getTypeParser: (id): unknown =>
       id === INT8 || id === NUMERIC ? Number : pg.types.getTypeParser(id),
   };
   // The driver binds the channel if it can, but never insists.
-  const binding = { isOffered: false, isDone: false };
-  const checkBinding = (holds: boolean): void => {
-    if (!bindsChannel || holds) return;
-    throw Object.assign(new Error("the server does not support channel binding"), {
-      code: "UNBOUND",
-    });
+  const binding = { isBegun: false, isOffered: false, isDone: false };
+  let method: AuthMethod = "none";
+  const checkLogin = (isBound: boolean): void => {
+    if (bindsChannel && !isBound) throw unmet("the server does not support channel binding");
+    if (place.authMethods.includes(method)) return;
+    throw unmet(`the server uses the authentication method "${method}", which the URL forbids`);
   };
   const password = (): string => {
-    checkBinding(binding.isOffered);
+    checkLogin(binding.isOffered);
     return place.password;
   };
   const login = { host, port, user, database, password, enableChannelBinding: bindsChannel };
@@ -57,15 +58,20 @@ async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSigna
   const probes = { keepAlive: true, keepAliveInitialDelayMillis: 30_000 };
   const client = new pg.Client({ ...login, ...session, ...probes, ssl: hasTls && tlsOf(place) });
   client.connection.on("authenticationSASL", ({ mechanisms }: { mechanisms: string[] }) => {
+    [method, binding.isBegun] = ["scram-sha-256", true];
     binding.isOffered = hasTls && mechanisms.includes("SCRAM-SHA-256-PLUS");
   });
   client.connection.on("authenticationSASLFinal", () => (binding.isDone = true));
+  client.connection.on("authenticationCleartextPassword", () => (method = "password"));
+  client.connection.on("authenticationMD5Password", () => (method = "md5"));
   const destroy = (): void => void client.connection.stream.destroy();
   client.on("error", destroy);
   signal.addEventListener("abort", destroy);
   try {
     await client.connect();
-    checkBinding(binding.isDone);
+    // A server that skips the end of the exchange has not proved that it knows the password.
+    if (binding.isBegun && !binding.isDone) method = "none";
+    checkLogin(binding.isDone);
     return { client, security: securityOf(place, hasTls) };
   } catch (error) {
     destroy();
@@ -73,12 +79,21 @@ async function attempt(place: PostgresPlace, hasTls: boolean, signal: AbortSigna
   }
 }
 
-function tlsOf({ sslMode, tls }: PostgresPlace): ConnectionOptions {
-  const anyName = sslMode === "verify-ca" && { checkServerIdentity: () => undefined };
-  return { ...tls, ...anyName, rejectUnauthorized: sslMode.startsWith("verify") };
+function unmet(message: string): Error {
+  return Object.assign(new Error(message), { code: "UNMET" });
 }
 
-function securityOf({ host, sslMode, bindsChannel }: PostgresPlace, hasTls: boolean): Security {
+function tlsOf({ host, hostAddress, sslMode, tls }: PostgresPlace): ConnectionOptions {
+  const named: ConnectionOptions | false = hostAddress !== undefined && {
+    ...(isIP(host) === 0 && { servername: host }),
+    checkServerIdentity: (_, certificate) => checkServerIdentity(host, certificate),
+  };
+  const anyName = sslMode === "verify-ca" && { checkServerIdentity: () => undefined };
+  return { ...tls, ...named, ...anyName, rejectUnauthorized: sslMode.startsWith("verify") };
+}
+
+function securityOf(place: PostgresPlace, hasTls: boolean): Security {
+  const { hostAddress: host = place.host, sslMode, bindsChannel } = place;
   if (hasTls && (bindsChannel || sslMode.startsWith("verify"))) return "verified";
   if (/^(\/.*|localhost|127\.[\d.]+|::1)$/.test(host)) return "local";
   return hasTls ? "unverified" : "plain";

@@ -2,11 +2,12 @@
 // may quote a statement or a row.
 
 import { asError } from "../../lib/as-error.ts";
+import { ifReadOnly } from "../../lib/journal-file.ts";
 import { JournalHalt } from "../halt.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 /** After `away`, a write may have landed or may still land. After the other kinds it has not. */
-export type FailureKind = "away" | "refused" | "full";
+export type FailureKind = "away" | "refused" | "read_only" | "full";
 
 export class DatabaseFailure extends EngineUnavailable {
   readonly kind: FailureKind;
@@ -21,10 +22,8 @@ export class DatabaseFailure extends EngineUnavailable {
     const code = typeof found.code === "string" ? found.code : "";
     // The messages about bad values and bad syntax quote them.
     const said = /^(22...|42601)$/.test(code) ? `error ${code}` : found.message || code;
-    const isReplica = code === "25006" || found.routine === "call_bool_check_hook";
-    const why = isReplica
-      ? "it is a replica or read-only, and the URL must point to the primary"
-      : said;
+    const isReplica = found.routine === "call_bool_check_hook";
+    const why = isReplica ? replica : code === "25006" ? "the database is read-only" : said;
     super(`cannot use PostgreSQL at ${address}: ${why}`);
     const [, kind, todo] = remedies.find(([sign]) => sign.test(`${code} ${why}`)) ?? otherwise;
     // A server that panics over its full disk may have written the commit.
@@ -33,14 +32,26 @@ export class DatabaseFailure extends EngineUnavailable {
     this.why = why;
     this.todo = todo;
   }
+
+  /** Whether the server refuses every write until an operator acts. */
+  get isRefusal(): boolean {
+    return this.kind === "refused" || this.kind === "read_only";
+  }
+
+  get isOfLogin(): boolean {
+    return this.kind === "refused" && this.code !== "42501";
+  }
 }
+
+const replica = "it is a read-only replica, and the URL must point to the primary";
 
 type Remedy = readonly [sign: RegExp, kind: FailureKind, todo: string];
 
 /** PgBouncer has one code for all of its errors, and the driver has none. */
 const remedies: readonly Remedy[] = [
   [/^53100/, "full", "Increase the database's disk space."],
-  [/^25006/, "away", "Make the database writable again, or point the URL at the primary."],
+  [/^25006/, "read_only", ifReadOnly],
+  [new RegExp(`^\\w* ${replica}`), "read_only", "Promote it, or correct the host in the URL."],
   [
     /^42501/,
     "refused",
@@ -72,9 +83,9 @@ const remedies: readonly Remedy[] = [
     "Set SKEIN_JOURNAL_CA to the provider's root certificate, and use the host name in the server's certificate.",
   ],
   [
-    /^UNBOUND|^ The server does not support/,
+    /^UNMET|^ The server does not support/,
     "refused",
-    "Enable it on the server, or change `sslmode` or `channel_binding` in the URL.",
+    "Enable it on the server, or change `sslmode`, `channel_binding` or `require_auth` in the URL.",
   ],
 ];
 

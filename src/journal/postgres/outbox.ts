@@ -5,7 +5,7 @@
 // - The function is created once, with the schema. A change, even to a message, would not reach existing databases.
 
 import type { Database } from "./database.ts";
-import { sql, type Sql } from "./sql.ts";
+import { sql, unlogged, type Sql } from "./sql.ts";
 
 /** The table of limits is in another layer, so a test compares the two. */
 export const outboxLimits = {
@@ -114,11 +114,12 @@ export class OutboxTable {
     const values = [...rows].map(([row, { code, message, hint }]) => {
       // A message may quote the caller, and not every database can store every character.
       const error = `${message} ${hint}`.slice(0, errorCharsMax).replaceAll(/[^ -~]/g, "?");
-      return sql`(${[row, code, error]})`;
+      return { id: row, code, error };
     });
     await this.#database.write(sql`
-      update ${this.#table} set retry = now() + interval '1 minute', code = column2, error = column3
-      from (values ${values}) refused where row_id = column1::uuid`);
+      update ${this.#table} set retry = now() + interval '1 minute', code = refused.code, error = refused.error
+      from json_to_recordset(${unlogged(JSON.stringify(values))}::json) refused (id uuid, code text, error text)
+      where row_id = refused.id`);
   }
 
   async refused(): Promise<RefusedRows | undefined> {

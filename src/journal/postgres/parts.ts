@@ -95,7 +95,7 @@ class PartsStore implements ObjectStore {
     } catch (error) {
       const { kind, message, todo } =
         error instanceof DatabaseFailure ? error : new DatabaseFailure(this.address, error);
-      throw new StoreUnavailable(kind, `${message}.`, todo);
+      throw new StoreUnavailable(kind === "read_only" ? "refused" : kind, `${message}.`, todo);
     }
   }
 

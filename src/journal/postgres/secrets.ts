@@ -1,8 +1,7 @@
-// The cluster's token and key in the row of `cluster`. They travel only as bound parameters, because a server
-// may log statements.
+// The cluster's token and key in the row of `cluster`. They must never reach the server's log.
 
 import type { Database } from "./database.ts";
-import { sql, type Sql } from "./sql.ts";
+import { sql, unlogged, type Sql } from "./sql.ts";
 
 export interface StoredSecrets {
   readonly tokenHash: string;
@@ -30,10 +29,12 @@ export async function swapSecrets(
   before: StoredSecrets | undefined,
   next: StoredSecrets,
 ): Promise<StoredSecrets | undefined> {
-  await database.writeSecrets(
-    sql`update ${database.schema}.cluster set token_hash = $1, pin = $2, token = $3, tls_key = $4
-      where token_hash is not distinct from $5`,
-    [next.tokenHash, next.pin, next.token, next.key, before?.tokenHash ?? null],
-  );
+  const values = [next.tokenHash, next.pin, next.token, next.key].map(unlogged);
+  // The detail of an error may quote the row, so the error is raised again without it.
+  await database.write(sql`do $$ begin
+      update ${database.schema}.cluster set (token_hash, pin, token, tls_key) = (${values})
+      where token_hash is not distinct from ${unlogged(before?.tokenHash ?? null)};
+    exception when others then raise using errcode = sqlstate, message = sqlerrm;
+    end $$`);
   return selectSecrets(database);
 }

@@ -4,17 +4,24 @@
 // No error quotes the URL, because in a malformed one any part may belong to the password.
 
 import { readFileSync } from "node:fs";
+import type { SecureContextOptions } from "node:tls";
 import { postgresUrlParts, shownUrl, unescaped } from "../../lib/journal-file.ts";
 import { unusable } from "./errors.ts";
 import { isSchemaName } from "./sql.ts";
 
 const sslModes = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
 
+const tlsVersions = ["TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"] as const;
+const authMethods = ["none", "password", "md5", "scram-sha-256", "gss", "sspi", "oauth"] as const;
+export type AuthMethod = (typeof authMethods)[number];
+
 export interface PostgresPlace {
   /** For messages, and for the record of a move. */
   readonly address: string;
   /** A name, an IP address, or the folder of a socket. */
   readonly host: string;
+  /** The IP address to connect to. `host` is then only the name in the certificate. */
+  readonly hostAddress: string | undefined;
   readonly port: number;
   readonly user: string | undefined;
   readonly password: string;
@@ -25,17 +32,32 @@ export interface PostgresPlace {
   readonly trustsDurability: boolean;
   readonly sslMode: (typeof sslModes)[number];
   readonly bindsChannel: boolean;
+  /** The ways in which the server may ask for the password. */
+  readonly authMethods: readonly AuthMethod[];
   /** PEM texts. Without `ca`, Node's own roots are used. */
-  readonly tls: Readonly<Record<"ca" | "cert" | "key" | "passphrase", string | undefined>>;
+  readonly tls: Pick<
+    SecureContextOptions,
+    "ca" | "cert" | "key" | "passphrase" | "crl" | "minVersion" | "maxVersion"
+  >;
 }
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 const understood =
-  /^(host|port|user|password|dbname|options|application_name|skein_schema|durability|channel_binding|ssl(|mode|accept|rootcert|cert|key|password))$/;
+  /^(host(addr)?|port|user|password|dbname|options|(fallback_)?application_name|skein_schema|durability|channel_binding|require_auth|requiressl|ssl(|mode|accept|rootcert|cert|key|password|crl|_m(in|ax)_protocol_version))$/;
 /** These tune the pools and timeouts of other clients, so that an application's URL works unchanged. */
 const forOthers =
   /^(schema|search_path|pgbouncer|supa|pool\w*|\w+_(timeout|lifetime)|connection_limit|statement_cache_size|keepalives\w*|(client_)?encoding|target_session_attrs|uselibpqcompat|sslnegotiation)$/;
+/** The rest of libpq's parameters, with the values that ask for nothing that Skein lacks. */
+const ofLibpq: readonly (readonly [name: RegExp, harmless: RegExp])[] = [
+  [/^(krbsrvname|gsslib|gssdelegation|sslcompression|sslsni|load_balance_hosts)$/, /^/],
+  [/^gssencmode$/, /^(disable|prefer)$/],
+  [/^sslcertmode$/, /^allow$/],
+  [/^replication$/, /^(0|off|false|no)$/],
+  [/^min_protocol_version$/, /^3\.0$/],
+  [/^max_protocol_version$/, /^/],
+  [/^(passfile|service|requirepeer|sslcrldir|sslkeylogfile|scram_\w+_key|oauth_\w+)$/, /^$/],
+];
 
 export function parsePostgresUrl(url: string, env: Environment = process.env): PostgresPlace {
   const address = shownUrl(url);
@@ -44,12 +66,10 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
     "Use the form postgres://user:password@host:5432/database, with one host. In a password or a parameter, encode @ as %40, ? as %3F and & as %26";
   if (!parts) throw unusable(address, "the URL is malformed", form);
   const query = new Map(parts.query);
-  const unknown = [...query.keys()].find((name) => !understood.test(name) && !forOthers.test(name));
-  if (unknown !== undefined) {
-    const name = /password=/i.test(url) ? "" : ` "${unknown}"`;
-    throw unusable(address, `the URL has an unknown parameter${name}`, "Correct it, or remove it");
-  }
-  const host = query.get("host") ?? unescaped(parts.host).replace(/^\[(.*)]$/, "$1");
+  checkNames({ address, query }, !/password=/i.test(url));
+  const hostAddress = query.get("hostaddr") || undefined;
+  const named = query.get("host") ?? unescaped(parts.host).replace(/^\[(.*)]$/, "$1");
+  const host = named || (hostAddress ?? "");
   if (host === "") throw unusable(address, "the URL has no host", form);
   const port = Number(query.get("port") ?? (parts.port || 5432));
   if (!Number.isInteger(port) || port < 1 || port > 65_535) {
@@ -65,21 +85,65 @@ export function parsePostgresUrl(url: string, env: Environment = process.env): P
   return {
     address: `postgres://${host.includes(":") ? `[${host}]` : host}:${port}/${database ?? ""}`,
     host,
+    hostAddress,
     port,
     user: query.get("user") ?? (unescaped(user) || undefined),
     password: query.get("password") ?? unescaped(password.join(":")),
     database,
     options: query.get("options"),
-    applicationName: query.get("application_name") ?? "skein",
+    applicationName:
+      query.get("application_name") ?? query.get("fallback_application_name") ?? "skein",
     schema,
     trustsDurability: choice({ address, query }, "durability", ["trust"]) !== undefined,
+    authMethods: allowedMethods({ address, query }),
     ...protection({ address, query }, env),
   };
+}
+
+/** Describes what has changed apart from the credentials. Without a name, the database is the user's own. */
+export function changeOfPlace(first: PostgresPlace, next: PostgresPlace): string | undefined {
+  const differs = (part: (place: PostgresPlace) => unknown[]) =>
+    part(first).join("\n") !== part(next).join("\n");
+  if (differs((one) => [one.address, one.hostAddress, one.database ?? one.user, one.schema]))
+    return "names another database or schema";
+  const protectionOf = ({ sslMode, bindsChannel, authMethods: methods, tls }: PostgresPlace) => [
+    ...[sslMode, bindsChannel, methods, tls.minVersion],
+    ...[tls.ca, tls.crl].map(Boolean),
+  ];
+  return differs(protectionOf) ? "has other security settings" : undefined;
 }
 
 interface Given {
   readonly address: string;
   readonly query: ReadonlyMap<string, string>;
+}
+
+function checkNames({ address, query }: Given, mayQuote: boolean): void {
+  for (const [name, value] of query) {
+    if (understood.test(name) || forOthers.test(name)) continue;
+    const harmless = ofLibpq.find(([form]) => form.test(name))?.[1];
+    if (harmless?.test(value)) continue;
+    const quoted = mayQuote ? ` "${name}"` : "";
+    throw harmless
+      ? unusable(
+          address,
+          `Skein does not support what libpq's parameter${quoted} asks for`,
+          "Remove it",
+        )
+      : unusable(address, `the URL has an unknown parameter${quoted}`, "Correct it, or remove it");
+  }
+}
+
+/** As in libpq, the list names either the allowed methods, or with a "!" the forbidden ones. */
+function allowedMethods({ address, query }: Given): readonly AuthMethod[] {
+  const items = query.get("require_auth")?.split(",").filter(Boolean) ?? [];
+  const sign = items[0]?.startsWith("!") === false ? "" : "!";
+  const listed = authMethods.filter((method) => items.includes(sign + method));
+  if (listed.length !== items.length) {
+    const todo = `List some of ${authMethods.join(", ")}, either all with a "!" or all without`;
+    throw unusable(address, "`require_auth` has an unknown value", todo);
+  }
+  return sign === "" ? listed : authMethods.filter((method) => !listed.includes(method));
 }
 
 function choice<const T extends string>(given: Given, name: string, values: readonly T[]) {
@@ -121,7 +185,8 @@ function protection(given: Given, env: Environment) {
     const todo = "Put the PEM text in SKEIN_JOURNAL_CA, or its path in SKEIN_JOURNAL_CA_FILE";
     throw unusable(address, "the root certificate is not in PEM format", todo);
   }
-  const ssl = choice(given, "ssl", ["true", "1", "false", "0"]);
+  const isRequired = choice(given, "requiressl", ["0", "1"]) === "1";
+  const ssl = isRequired ? "1" : choice(given, "ssl", ["true", "1", "false", "0"]);
   const implied = ssl === undefined ? "prefer" : /true|1/.test(ssl) ? "require" : "disable";
   const named = choice(given, "sslmode", [...sslModes, "no-verify"]) ?? implied;
   let sslMode: PostgresPlace["sslMode"] = named === "no-verify" ? "require" : named;
@@ -131,6 +196,9 @@ function protection(given: Given, env: Environment) {
   // Anybody can get a certificate from a public root, so only the name in it proves something.
   if (isStrict || hasSystemRoots || (sslMode === "verify-ca" && !ca)) sslMode = "verify-full";
   const binding = choice(given, "channel_binding", ["disable", "prefer", "require"]);
-  const tls = { ca, key, cert: key && read("sslcert"), passphrase: query.get("sslpassword") };
+  const own = { key, cert: key && read("sslcert"), passphrase: query.get("sslpassword") };
+  const minVersion = choice(given, "ssl_min_protocol_version", tlsVersions);
+  const maxVersion = choice(given, "ssl_max_protocol_version", tlsVersions);
+  const tls = { ca, ...own, crl: read("sslcrl"), minVersion, maxVersion };
   return { sslMode, bindsChannel: binding === "require", tls };
 }

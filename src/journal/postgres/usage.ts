@@ -3,10 +3,11 @@
 
 import { batchesBytes } from "./batches.ts";
 import type { Database } from "./database.ts";
+import { exposureColumns, type Exposure } from "./exposure.ts";
 import { logsBytes } from "./logs.ts";
 import { sql } from "./sql.ts";
 
-export interface TableBytes {
+export interface TableBytes extends Partial<Exposure> {
   readonly journalBytes: number;
   readonly objectBytes: number;
   readonly logBytes: number;
@@ -23,6 +24,7 @@ export async function measureTables(database: Database): Promise<TableBytes> {
     select ${batchesBytes(schema)} as "journalBytes", ${logsBytes(schema)} as "logBytes",
       coalesce(sum(length(bytes)), 0) as "objectBytes",
       exists (select from ${schema}.cluster where token is not null or tls_key is not null) as "hasSecrets",
+      ${exposureColumns(database.schemaName)},
       current_setting('synchronous_standby_names') <> '' as "hasSynchronousStandby"
     from ${schema}.parts`);
   if (!row) throw new Error("the usage query returned no rows");

@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { rootCertificates } from "node:tls";
 import { inspect } from "node:util";
@@ -262,6 +262,17 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     );
   });
 
+  test("hostaddr and require_auth mean what they mean to libpq", async () => {
+    const checked = `sslmode=verify-full&sslrootcert=${postgres.certificate}&hostaddr=127.0.0.1`;
+    expect(await protectionOf(checked)).toBe("TLS, verified");
+    expect(await protectionOf(checked, "other.invalid")).toMatch(/Halt.*host name/s);
+    expect(await protectionOf("require_auth=scram-sha-256")).toBe("TLS, local");
+    expect(await protectionOf("require_auth=md5")).toMatch(/Halt.*"scram-sha-256"/);
+    expect(await protectionOf(`require_auth=!none&host=${postgres.folder}`)).toMatch(
+      /Halt.*"none"/,
+    );
+  });
+
   test("a root certificate from the environment is checked", async () => {
     vi.stubEnv(
       "SKEIN_JOURNAL_CA",
@@ -298,6 +309,25 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       // The server's reset may overtake its alert. A master then tries again too.
       for (const bad of ["", files("stranger"), files("own", "stranger"), files("own", "own", "x")])
         await expect.poll(() => refusalOf(url + bad)).toMatch(/Halt.*`sslcert` and `sslkey`/s);
+    }
+
+    // A rotation replaces the files one at a time, and the server may trust the new pair only later.
+    const replace = (file: string) =>
+      copyFileSync(`${folder}/stranger.${file}`, `${folder}/rotated.${file}`);
+    for (const file of ["crt", "key"])
+      copyFileSync(`${folder}/own.${file}`, `${folder}/rotated.${file}`);
+    await using rotating = await openJournal(bare + files("rotated"));
+    for (const step of [
+      () => writeFileSync(`${folder}/rotated.key`, ""),
+      () => replace("key"),
+      () => replace("crt"),
+      () => postgres.set("ssl_ca_file", `${folder}/stranger.crt`),
+    ]) {
+      await step();
+      await postgres.query(
+        "select pg_terminate_backend(pid, 5000) from pg_stat_activity where usename = 'bo'",
+      );
+      await expect.poll(() => rotating.head()).toBeDefined();
     }
   });
 

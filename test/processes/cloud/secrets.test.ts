@@ -21,7 +21,7 @@ const bearing = (token: string) => ({ headers: { authorization: `Bearer ${token}
 describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () => {
   let postgres: Postgres;
   beforeAll(async () => {
-    const settings = { log_statement: "all", log_parameter_max_length: "0" };
+    const settings = { log_statement: "all" };
     postgres = await Postgres.start({ settings });
   });
   afterAll(() => postgres[Symbol.asyncDispose]());
@@ -42,7 +42,7 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     for (const name of ["token", "tls.key", "journal-id"])
       expect(textIn(one, name)).toBe(textIn(other, name));
     for (const master of [a, b]) await master.shows("/v1/masters", /"id":"a".*"id":"b"/);
-    expect(postgres.log).toContain("set token_hash");
+    expect(postgres.log).toContain("set (token_hash");
     expect(postgres.log).not.toContain(a.token);
     expect(postgres.log).not.toContain("PRIVATE KEY");
   });
