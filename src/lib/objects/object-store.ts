@@ -13,6 +13,8 @@ export type ObjectStores = { readonly [Place in StorePlace]?: ObjectStore | unde
 export interface ObjectStore {
   /** Names the store in messages and in the journal. It contains no credentials. */
   readonly address: string;
+  /** Set if the latest write showed that deleted objects remain as old versions. */
+  readonly versioning?: Versioning | undefined;
   /**
    * Stores exactly `size` bytes, and resolves when they are durable. After a failure the key must not be used
    * again. `list` may then still show it, so that the partial upload can be deleted.
@@ -25,6 +27,14 @@ export interface ObjectStore {
   /** Deletes the objects. A missing key is not an error. */
   delete(keys: readonly string[], signal?: AbortSignal): Promise<void>;
 }
+
+/** Old versions are `kept` unless a lifecycle rule is known to expire them. */
+export type Versioning = "kept" | "expiring";
+
+export const versionsAdvice = {
+  why: "Deleted objects remain as old versions, so the bucket only grows, and deleted jobs are not erased.",
+  todo: "Add a lifecycle rule that expires noncurrent versions, and let Skein's keys read the lifecycle rules. The leader checks again within an hour.",
+};
 
 export interface ObjectBody {
   readonly size: number;

@@ -5,11 +5,12 @@
 import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import { AwsV4Signer } from "aws4fetch";
-import { Agent, request, type Dispatcher } from "undici";
+import { Agent, EnvHttpProxyAgent, request, type Dispatcher } from "undici";
 import { unlessAborted } from "../abort.ts";
 import { asError } from "../as-error.ts";
+import { Rotation } from "../rotation.ts";
 import { StoreUnavailable } from "./object-store.ts";
-import { keyVariables, type BucketUrl } from "./s3-url.ts";
+import { BadBucket, keyVariables, type BucketUrl } from "./s3-url.ts";
 
 export interface BucketKeys {
   readonly accessKeyId: string;
@@ -19,7 +20,7 @@ export interface BucketKeys {
 
 export interface BucketOptions {
   readonly url: BucketUrl;
-  /** It is called for each request, because the keys of a role expire. */
+  /** It is called for each request, because keys expire or are rotated. */
   readonly keys: () => Promise<BucketKeys>;
   /** How long a request may make no progress. */
   readonly silenceMs?: number;
@@ -57,22 +58,34 @@ const remedies: readonly (readonly [RegExp, StoreUnavailable["kind"], string])[]
 ];
 
 export class S3Http {
+  /** Whether the latest object that was written in one request got a version. */
+  isVersioned = false;
+  isMinio = false;
   readonly #options: BucketOptions;
   readonly #silenceMs: number;
-  readonly #dispatcher: Agent;
+  readonly #dispatcher: Dispatcher;
+  #keys: Rotation<BucketKeys> | undefined;
   #signingKeys = new Map<string, ArrayBuffer>();
 
   constructor(options: BucketOptions) {
     this.#options = options;
     this.#silenceMs = options.silenceMs ?? 30_000;
-    this.#dispatcher = new Agent({ headersTimeout: this.#silenceMs, bodyTimeout: this.#silenceMs });
+    this.#dispatcher = dispatcherFor(options.url, this.#silenceMs);
   }
 
   /** Returns undefined if the key or the upload does not exist. The caller must read the body. */
   async send(call: S3Call): Promise<Response | undefined> {
-    const response = await unlessAborted(this.#request(call), call.signal).catch((error) => {
-      throw this.#broken(error);
-    });
+    const asking = unlessAborted(this.#options.keys(), AbortSignal.timeout(this.#silenceMs));
+    const keys = await this.#unbroken(asking, call);
+    this.#keys ??= new Rotation(keys);
+    const isRefusal = (error: unknown) =>
+      error instanceof StoreUnavailable && error.kind === "refused";
+    return this.#keys.use(keys, (chosen) => this.#sendWith(chosen, call), isRefusal);
+  }
+
+  async #sendWith(keys: BucketKeys, call: S3Call): Promise<Response | undefined> {
+    const response = await this.#unbroken(this.#request(keys, call), call);
+    this.isMinio ||= /^MinIO/i.test(String(response.headers["server"]));
     if (response.statusCode < 300) return response;
     const text = await this.#textOf(response);
     if (/^NoSuch(Key|Upload)$/.test(field(text, "Code"))) return undefined;
@@ -97,6 +110,9 @@ export class S3Http {
       throw this.#refusal({ method: "PUT" }, response, text);
     const etag = response?.headers["etag"];
     if (typeof etag !== "string") throw this.strange();
+    // A bucket whose versioning is suspended gives new objects the version "null".
+    if (!call.query)
+      this.isVersioned = (response?.headers["x-amz-version-id"] ?? "null") !== "null";
     return etag;
   }
 
@@ -114,14 +130,30 @@ export class S3Http {
   }
 
   strange(): StoreUnavailable {
-    return this.#failure("away", "returned an invalid S3 response", checkEndpoint);
+    return this.#failure(
+      "away",
+      "returned an invalid S3 response",
+      this.#ifNamedTwice() ?? checkEndpoint,
+    );
   }
 
-  async #request({ method, key, query = {}, headers, body, signal }: S3Call): Promise<Response> {
+  #unbroken<T>(work: Promise<T>, { signal }: S3Call): Promise<T> {
+    return unlessAborted(work, signal).catch((error) => {
+      throw this.#broken(error);
+    });
+  }
+
+  /** Such an endpoint is not refused, because a proxy may serve a bucket under a path with the same name. */
+  #ifNamedTwice(): string | undefined {
+    if (!this.#options.url.endsWithBucket) return undefined;
+    return "The endpoint in --store ends with the bucket's name. Remove the name from the endpoint.";
+  }
+
+  async #request(keys: BucketKeys, call: S3Call): Promise<Response> {
+    const { method, key, query = {}, headers, body, signal } = call;
     const { base, prefix, region } = this.#options.url;
     const path = key === undefined ? "" : `/${prefix}${key}`.replace(/[^/]+/g, encodeURIComponent);
     const search = Object.entries(query).map((pair) => pair.map(encodeURIComponent).join("="));
-    const keys = await unlessAborted(this.#options.keys(), AbortSignal.timeout(this.#silenceMs));
     if (this.#signingKeys.size > 8) this.#signingKeys = new Map();
     const signed = await new AwsV4Signer({
       ...keys,
@@ -163,7 +195,8 @@ export class S3Http {
     const region = String(headers["x-amz-bucket-region"] ?? field(text, "Region"));
     const isElsewhere = statusCode <= 400 && region !== "" && region !== this.#options.url.region;
     const what = `${kind === "away" ? "failed" : "refused"} a ${verbs[method]} (${why})`;
-    return this.#failure(kind, what, isElsewhere ? `Add region=${region} to --store.` : todo);
+    const advice = (statusCode === 404 ? this.#ifNamedTwice() : undefined) ?? todo;
+    return this.#failure(kind, what, isElsewhere ? `Add region=${region} to --store.` : advice);
   }
 
   #broken(error: unknown): StoreUnavailable {
@@ -175,13 +208,35 @@ export class S3Http {
     return this.#failure(
       "away",
       `cannot be reached (${why})`,
-      /CERT|VERIFY/.test(code ?? "") ? trust : checkEndpoint,
+      /CERT|VERIFY/.test(code ?? "") ? trust : checkEndpoint + proxyAdvice(this.#options.url),
     );
   }
 
   #failure(kind: StoreUnavailable["kind"], what: string, todo: string): StoreUnavailable {
     return new StoreUnavailable(kind, `The bucket ${this.#options.url.address} ${what}.`, todo);
   }
+}
+
+/** A proxy is opt-in, because machines often set one for the internet, and reach their bucket directly. */
+function dispatcherFor({ usesProxy }: BucketUrl, silenceMs: number): Dispatcher {
+  const timeouts = { headersTimeout: silenceMs, bodyTimeout: silenceMs };
+  if (!usesProxy) return new Agent(timeouts);
+  try {
+    return new EnvHttpProxyAgent(timeouts);
+  } catch {
+    // The error would quote the proxy's password.
+    throw new BadBucket("HTTPS_PROXY or HTTP_PROXY is not a valid URL.", "Use http://HOST:PORT.");
+  }
+}
+
+function proxyAdvice({ usesProxy }: BucketUrl): string {
+  const name = ["https_proxy", "HTTPS_PROXY", "http_proxy", "HTTP_PROXY"].find(
+    (one) => process.env[one],
+  );
+  if (name === undefined) return "";
+  return usesProxy
+    ? ` Also check the proxy in ${name}, and NO_PROXY.`
+    : ` To connect through the proxy in ${name}, add proxy=env to --store.`;
 }
 
 /** Hashes in slices, because 16 MiB at once would hold up the leader's loop for 30 ms. */

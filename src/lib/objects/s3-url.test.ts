@@ -6,6 +6,12 @@ test.each([
   ["s3://data/a?region=eu-west-1", "https://data.s3.eu-west-1.amazonaws.com", "eu-west-1"],
   ["s3://a.b?region=cn-north-1", "https://s3.cn-north-1.amazonaws.com.cn/a.b", "cn-north-1"],
   ["s3://data?endpoint=https://id.r2.example&region=auto", "https://id.r2.example/data", "auto"],
+  [
+    "s3://data?endpoint=https://id.r2.cloudflarestorage.com/data/",
+    "https://id.r2.cloudflarestorage.com/data",
+    "us-east-1",
+  ],
+  ["s3://data?endpoint=https://x.example/data", "https://x.example/data/data", "us-east-1"],
   ["s3://data?endpoint=http://minio:9000/", "http://minio:9000/data", "us-east-1"],
   ["s3://data?endpoint=https://x.example/v1/s3", "https://x.example/v1/s3/data", "us-east-1"],
   ["s3://data?endpoint=https://x.example&style=host", "https://data.x.example", "us-east-1"],

@@ -1,4 +1,4 @@
-// Reads the URL of a bucket: s3://BUCKET/PREFIX?endpoint=…&region=…&style=…&credentials=aws.
+// Reads the URL of a bucket: s3://BUCKET/PREFIX?endpoint=…&region=…&style=…&credentials=aws&proxy=env.
 // No error quotes the URL, because somebody may have put a key into it.
 
 export interface BucketUrl {
@@ -10,6 +10,10 @@ export interface BucketUrl {
   readonly prefix: string;
   readonly region: string;
   readonly usesAwsChain: boolean;
+  /** Whether HTTPS_PROXY, HTTP_PROXY and NO_PROXY apply. */
+  readonly usesProxy: boolean;
+  /** The endpoint's path ends with the bucket's name, which is usually a mistake. */
+  readonly endsWithBucket: boolean;
 }
 
 /** It has the fields of a `SkeinError`, which this layer may not import. */
@@ -30,6 +34,7 @@ const parameters = new Map([
   ["region", { form: /^[\w-]+$/, example: "eu-west-1" }],
   ["style", { form: /^(path|host)$/, example: "path or style=host" }],
   ["credentials", { form: /^aws$/, example: "aws" }],
+  ["proxy", { form: /^env$/, example: "env" }],
 ]);
 
 /** @throws BadBucket */
@@ -52,7 +57,7 @@ export function parseBucketUrl(text: string): BucketUrl {
     given ?? `https://s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
   // AWS's certificate does not cover a bucket's name with a dot.
   const style = query.get("style") ?? (given !== null || bucket.includes(".") ? "path" : "host");
-  const root = URL.canParse(endpoint) ? new URL(endpoint).href.replace(/\/+$/, "") : "";
+  const root = rootOf(endpoint, bucket);
   const base = style === "path" ? `${root}/${bucket}` : root.replace("//", `//${bucket}.`);
   if (!URL.canParse(base)) throw bad("has an invalid endpoint", "Use endpoint=https://HOST:PORT.");
   return {
@@ -61,7 +66,18 @@ export function parseBucketUrl(text: string): BucketUrl {
     prefix: folders.map((name) => `${name}/`).join(""),
     region,
     usesAwsChain: query.has("credentials"),
+    usesProxy: query.has("proxy"),
+    endsWithBucket: new URL(root).pathname.endsWith(`/${bucket}`),
   };
+}
+
+/** R2's dashboard shows the endpoint with the bucket at its end, but R2 has no other paths than buckets. */
+function rootOf(endpoint: string, bucket: string): string {
+  if (!URL.canParse(endpoint)) return "";
+  const { href, origin, hostname } = new URL(endpoint);
+  const root = href.replace(/\/+$/, "");
+  const isOfR2 = hostname.endsWith(".r2.cloudflarestorage.com");
+  return isOfR2 && root === `${origin}/${bucket}` ? origin : root;
 }
 
 function checked(query: URLSearchParams): URLSearchParams {

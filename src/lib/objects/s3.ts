@@ -11,10 +11,12 @@ import {
   type ListedObject,
   type ObjectBody,
   type ObjectStore,
+  type Versioning,
 } from "./object-store.ts";
 import { elements, field, S3Http, type BucketOptions } from "./s3-http.ts";
 import { S3Uploads } from "./s3-uploads.ts";
 import { BadBucket } from "./s3-url.ts";
+import { S3Versions } from "./s3-versions.ts";
 
 /** Not every provider can delete many keys in one request. */
 const deletesAtOnce = 16;
@@ -42,16 +44,23 @@ export class S3Store implements ObjectStore {
   readonly #prefix: string;
   readonly #http: S3Http;
   readonly #uploads: S3Uploads;
+  readonly #versions: S3Versions;
 
   constructor(options: BucketOptions) {
     this.address = options.url.address;
     this.#prefix = options.url.prefix;
     this.#http = new S3Http(options);
     this.#uploads = new S3Uploads(this.#http);
+    this.#versions = new S3Versions(this.#http, this.#prefix);
   }
 
-  put(key: string, body: ObjectBody, signal?: AbortSignal): Promise<void> {
-    return this.#uploads.put(key, body, signal);
+  get versioning(): Versioning | undefined {
+    return this.#versions.versioning;
+  }
+
+  async put(key: string, body: ObjectBody, signal?: AbortSignal): Promise<void> {
+    await this.#uploads.put(key, body, signal);
+    await this.#versions.look();
   }
 
   async get(key: string, { range, signal }: GetOptions = {}) {
@@ -97,8 +106,11 @@ export class S3Store implements ObjectStore {
     const { query, root, item, next } = listings[what];
     const prefix = this.#prefix + below;
     for (let markers = {}; ;) {
-      const call = { method: "GET", query: { ...query, prefix, ...markers }, signal } as const;
-      const page = await this.#http.document(call, root);
+      // MinIO takes the prefix of uploads for a complete key, and lists all of them only without one.
+      const isWhole = what === "uploads" && this.#http.isMinio;
+      const wanted = { ...query, ...(!isWhole && { prefix }), ...markers };
+      const page = await this.#http.document({ method: "GET", query: wanted, signal }, root);
+      if (what === "uploads" && !isWhole && this.#http.isMinio) continue;
       for (const xml of elements(page, item)) {
         const key = field(xml, "Key");
         if (key.startsWith(prefix)) yield { key: key.slice(this.#prefix.length), xml };
