@@ -24,7 +24,8 @@ import { handlePutSmallPayloads, handleSmallPayloads } from "./data/small-payloa
 import { handleCheckUpload, handlePostPayload, handlePutPayload } from "./data/uploads.ts";
 import { handleEvents } from "./events/events.ts";
 import type { EventStreams } from "./events/streams.ts";
-import type { Handlers } from "./http/handler.ts";
+import { unlessJournalFails } from "./http/failing-journal.ts";
+import type { ApiContext, Handlers } from "./http/handler.ts";
 import { handleOpenapi } from "./http/openapi.ts";
 import { handleReference } from "./http/reference.ts";
 import { handleIncidents, handleReport } from "./incidents/incidents.ts";
@@ -170,13 +171,13 @@ const handlers = {
 
   version: handleVersion,
   probe: handleProbe,
-  status: handleStatus,
+  status: (context: ApiContext) => unlessJournalFails(context.master, handleStatus(context)),
   workers: handleWorkers,
   worker: handleWorker,
   cordonWorker: handleCordonWorker,
   forgetWorker: handleForgetWorker,
   drainWorker: handleDrainWorker,
-  masters: handleMasters,
+  masters: (context: ApiContext) => unlessJournalFails(context.master, handleMasters(context)),
   stepDown: handleStepDown,
   queues: handleQueues,
   queue: handleQueue,
@@ -232,7 +233,7 @@ export function createHandlers(
     ...handlers,
     events: (context, call) => handleEvents(context, call, streams),
     waitJobs: handleWaitJobs(findNamedWaits),
-    overview: () => handleOverview(overview),
+    overview: ({ master }) => unlessJournalFails(master, handleOverview(overview)),
     openapi: handleOpenapi(version),
     reference: handleReference(version),
   };

@@ -4,7 +4,11 @@ import { randomUUID } from "node:crypto";
 import { text } from "node:stream/consumers";
 import { checkStoreLevel } from "../../core/store/change.ts";
 import { asError } from "../../lib/as-error.ts";
-import { StoreUnavailable, type ObjectStore } from "../../lib/objects/object-store.ts";
+import {
+  StoreUnavailable,
+  versionsAdvice,
+  type ObjectStore,
+} from "../../lib/objects/object-store.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { StoreCopies } from "../data/blobs/blob-ports.ts";
@@ -51,6 +55,7 @@ export async function tryBucket({
   const signal = AbortSignal.timeout(isNew ? trialMs.first : trialMs.later);
   try {
     await useEveryRight(bucket, `${journal.journalId}/trial-${randomUUID()}`, signal);
+    if (bucket.versioning === "kept") log.warn("the bucket is versioned", versionsAdvice);
   } catch (cause) {
     if (!isNew && signal.aborted) return;
     if (!(cause instanceof StoreUnavailable)) throw cause;

@@ -19,6 +19,7 @@ import { openArchive } from "../storage/archive/sqlite/sqlite-archive.ts";
 import { openDataDir, type DataDir } from "../storage/disk/data-dir.ts";
 import { journalUrlOf } from "../storage/disk/journal-url.ts";
 import { knownMasters } from "../storage/disk/known-masters.ts";
+import { urlSourceOf } from "../storage/disk/url-file.ts";
 import { retentionOf } from "../storage/history/history-size.ts";
 import { openHistory } from "../storage/history/history.ts";
 import { openLogStore } from "../storage/logs/log-store.ts";
@@ -35,6 +36,8 @@ export interface StoreOptions {
   readonly log: Log;
   /** A journal URL (see journal/engines.ts). Defaults to SQLite in the data directory. */
   readonly journalUrl?: string | undefined;
+  /** The file that `journalUrl` was read from. It is read again for each login. */
+  readonly journalUrlFile?: string | undefined;
   /** Addresses of other masters to copy from, in addition to those in the data directory. */
   readonly join?: readonly string[] | undefined;
   /** The history's size limit. It replaces the age limit, and persists across restarts. */
@@ -87,7 +90,8 @@ export async function openStores(
 ): Promise<Stores> {
   const { log } = options;
   const journalUrl = journalUrlOf(dir, options.journalUrl);
-  const journal = opening.use(await onceEngineAnswers(() => openJournal(journalUrl), options));
+  const open = () => openJournal(journalUrl, { urlSource: urlSourceOf(options) });
+  const journal = opening.use(await onceEngineAnswers(open, options));
   for (const note of journal.notes ?? []) log.warn("journal engine warning", { note });
   const { journalId } = journal;
   const database = databaseOf(journal);

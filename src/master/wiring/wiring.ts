@@ -236,6 +236,11 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
         done(result);
       });
     },
+    refusal() {
+      const { refusal } = stores.journal;
+      if (refusal) parts().troubles.stalls.withheld(parts().loop.durableIndex + 1);
+      return refusal?.text;
+    },
     look: (done) => parts().tail.look(done),
     perform(durable) {
       const { loop } = parts();

@@ -23,6 +23,10 @@ export const databaseSchema = z.object({
   hasSynchronousStandby: z.boolean(),
   /** Whoever reads the schema has the cluster's token or key. */
   hasSecrets: z.boolean(),
+  /** The server's settings that log statements, as "name=value". */
+  logSettings: z.array(z.string()).optional(),
+  /** The publications that include any of Skein's tables. */
+  publications: z.array(z.string()).optional(),
 });
 
 export const storeSchema = z.object({
@@ -32,6 +36,10 @@ export const storeSchema = z.object({
       address: z.string(),
       bytes: z.number(),
       failure: z.object({ why: z.string(), todo: z.string() }).optional(),
+      /** How long freed data stays in the bucket. */
+      graceMs: z.number().optional(),
+      /** Present for a versioned bucket. Old versions are `kept` unless a lifecycle rule is known to expire them. */
+      versioning: z.enum(["kept", "expiring"]).optional(),
     })
     .optional(),
   /** The newest checkpoint of the cluster, or null before the first. Only a cluster on PostgreSQL has any. */

@@ -262,7 +262,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
       help: "1 for each active warning from the journal engine.",
       labels: ["kind"],
     },
-    () => (master.journal.warnings ?? []).map(({ kind }) => [1, kind]),
+    () => (master.journal.warnings ?? []).map(({ kind, topic }) => [1, topic ?? kind]),
   );
   one("skein_state_bytes", "Estimated bytes of memory used by jobs and tasks.", () =>
     see(({ bytes }) => bytes),

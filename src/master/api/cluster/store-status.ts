@@ -36,7 +36,13 @@ export function storeView({
   const { unstored, isCurrent } = hasBlobs ? blobs.summary() : { unstored: 0, isCurrent: true };
   const isCounted = payloads !== undefined && isCurrent;
   return {
-    bucket: bucket && { address: bucket.address, bytes: bucket.bytes, failure },
+    bucket: bucket && {
+      address: bucket.address,
+      bytes: bucket.bytes,
+      failure,
+      graceMs: bucket.graceMs,
+      versioning: bucket.versioning,
+    },
     checkpoint: checkpoints && (newest ? { index: newest.index, at, bytes: newest.bytes } : null),
     onlyOnMachines: isCounted ? { state: isNeeded, payloads, blobs: unstored } : null,
   };

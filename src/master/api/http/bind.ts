@@ -9,6 +9,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
 import { bearerOf } from "../../access/bearer.ts";
+import { checkNotRefused } from "./failing-journal.ts";
 import { asLeader } from "./final-answers.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
 import { acts, recordingRoutes, type Router } from "./guard.ts";
@@ -46,12 +47,12 @@ const unbounded = new Set<RouteName>([
   "report",
 ]);
 
+const submits = new Set<RouteName>(["submit", "submitJobs", "enqueue"]);
+
 /** Every route but a GET runs `asLeader`, unless it is listed here. */
 const unconfirmed = new Set<RouteName>([
   // These confirm the lead themselves.
-  "submit",
-  "submitJobs",
-  "enqueue",
+  ...submits,
   "keep",
   "namedResults",
   "poolBeat",
@@ -197,6 +198,7 @@ async function handle(
       ? handlers.atMoment(context, moment, call as Call<RouteName>)
       : (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>);
   const isChange = route.method !== "GET" && !unconfirmed.has(name);
+  if (isChange || submits.has(name)) checkNotRefused(context.master);
   const answer = await (isChange ? asLeader<unknown>(context, run, bytes.length) : run());
   if (answer === answered) return reply;
   reply.code(route.status ?? 200).header("content-type", jsonType);

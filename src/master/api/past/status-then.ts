@@ -2,23 +2,9 @@
 
 import type { State } from "../../../core/state.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
-import type { TroubleName } from "../../../protocol/past/troubles.ts";
 import { recordedProblems } from "../../health/troubles/cluster-problems.ts";
+import { shownByState } from "../../health/troubles/of-leader.ts";
 import { healthy, recordedStatus } from "../cluster/status.ts";
-
-/**
- * The state itself shows these, with the numbers of the moment. Their recorded texts would say the same again,
- * with the numbers of their beginning, and for a minute after their end.
- */
-const shownByState: ReadonlySet<string> = new Set<TroubleName>([
-  "NoWorker",
-  "WorkersSilent",
-  "WorkerSilent",
-  "QueuePaused",
-  "NothingFits",
-  "ServiceShort",
-  "ScheduleStopped",
-]);
 
 export function statusThen(state: State, time: number): StateView<"status"> {
   const troubles = [...state.troubles.values()].filter(({ name }) => !shownByState.has(name));

@@ -40,6 +40,8 @@ export class Candidacy {
   /** The response to an append of the batch was lost. */
   #unsure = false;
   #tries = 0;
+  /** The latest refusal of this candidacy, which is logged only once. */
+  #refusal = "";
 
   constructor(ports: CandidacyPorts) {
     this.#ports = ports;
@@ -56,6 +58,7 @@ export class Candidacy {
 
   campaign(): void {
     this.#isCandidate = true;
+    this.#refusal = "";
     this.go();
   }
 
@@ -93,7 +96,10 @@ export class Candidacy {
         if (this.#ports.clock.now() - this.#since > limits.leaseMs) this.#ports.stuck();
       }
       if (result.kind === "refused") {
-        this.#ports.log.warn("failed to write the election to the journal", { why: result.why });
+        const { why } = result;
+        if (why !== this.#refusal)
+          this.#ports.log.warn("failed to write the election to the journal", { why });
+        this.#refusal = why;
         if (this.#batch === batch && !this.#unsure) this.#batch = null;
       }
       // Follow the batch at that index. If there is none, retry.

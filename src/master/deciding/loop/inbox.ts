@@ -126,6 +126,13 @@ export class Inbox {
     return all.filter(({ request }) => isOfTerm(request));
   }
 
+  /** Removes and returns the other requests, which have a caller that can retry. */
+  dropOfCallers(): Waiting[] {
+    const all = this.drain();
+    this.putBack(all.filter(({ request }) => isOfTerm(request)));
+    return all.filter(({ request }) => !isOfTerm(request));
+  }
+
   drain(): Waiting[] {
     this.#bytes = 0;
     return this.#waiting.splice(0);

@@ -146,6 +146,8 @@ export class LeaderTurns {
   // ── a turn ─────────────────────────────────────────────────────────────────────────────
 
   #turn(): void {
+    const refusal = this.#leads ? this.#ports.refusal?.() : undefined;
+    if (refusal !== undefined) return this.#refuseUndecided(refusal);
     if (this.#flight !== null || !this.#leads || this.#owner.paused()) return;
     const turn = this.#openTurn();
     if (this.#resigning !== null) return this.#resign(turn, this.#resigning);
@@ -357,6 +359,14 @@ export class LeaderTurns {
     // Workers' reports are never refused (J7). They return to the inbox and are retried after a backoff.
     this.#inbox.putBack(results);
     for (const { done } of rest) done(answer);
+    this.#timer.backOff();
+  }
+
+  /** Refuses requests without deciding them, because every batch that the journal refuses costs a rebuild. */
+  #refuseUndecided(why: string): void {
+    this.#resigning?.done(false);
+    this.#resigning = null;
+    for (const { done } of this.#inbox.dropOfCallers()) done(journalRefusal("forbidden", why));
     this.#timer.backOff();
   }
 

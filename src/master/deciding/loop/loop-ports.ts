@@ -28,6 +28,8 @@ export interface LoopPorts {
   readonly clock: Clock;
   readonly log: Log;
   append(expected: number, batch: EncodedBatch, done: (result: AppendResult) => void): void;
+  /** Why the journal refuses every append, while that is known. Called before each turn of a leader. */
+  refusal?(): string | undefined;
   /** Reads a contested index; undefined above the head. The appender retries after an error. */
   read(index: number, done: (batch: StoredBatch | undefined | "trimmed" | Error) => void): void;
   /** Makes the tail read the journal, and calls `done` once the new batches are folded in. */

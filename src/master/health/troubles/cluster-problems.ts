@@ -12,6 +12,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
+import { ofLeader } from "./of-leader.ts";
 import { ofSchedules, ofTokens } from "./of-owners.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys } from "./of-standbys.ts";
@@ -41,8 +42,11 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     !isPatient || troubles.some((trouble) => watch.hasLasted(trouble));
   // The compiler demands a row for each finder of `findWatched`. The rows are shown in this order.
   const all: Record<keyof typeof found, Problem[]> & Record<string, Problem[]> = {
-    leader: master.loop.leads ? [] : [warn(standsBy(master), null, "/masters")],
+    leader: master.loop.leads ? ofJournal(master) : [warn(standsBy(master), null, "/masters")],
     self: found.self,
+    ofLeader: freshLeader(master)
+      ? ofLeader(state, master.identity.id, Object.values(found).flat())
+      : [],
     database: found.database,
     lacking: ofLacking(master),
     store: found.store,
@@ -147,7 +151,18 @@ function standsBy(master: Master): string {
   const leader = freshLeader(master);
   if (leader) return `Standby: the leader is ${leader.id} at ${leader.addresses[0] ?? "?"}.`;
   const nobody = "There is no known leader: no work is being accepted or started.";
-  return `${nobody} ${adviceOnEngine(master) ?? ""}`.trim();
+  return isAmongWarnings(master) ? nobody : `${nobody} ${adviceOnEngine(master) ?? ""}`.trim();
+}
+
+/** An idle leader has no append that would stall. */
+function ofJournal(master: Master): Problem[] {
+  const { failure } = master.journal;
+  if (!failure || isAmongWarnings(master)) return [];
+  return [bad(`${failure.text} ${failure.todo}`, null, "/masters")];
+}
+
+function isAmongWarnings({ journal: { failure, warnings = [] } }: Master): boolean {
+  return warnings.some(({ text }) => text === failure?.text);
 }
 
 /** The gap never closes by itself, so it would be a trouble without an end. */

@@ -102,12 +102,15 @@ function ofArchive({ id, archive, index }: SelfFacts): Problem[] {
   return [asTrouble(patient(warn(text, null, link)), { ...trouble, patienceMs, size: behind })];
 }
 
-/** Warnings from a journal engine that still works. */
+/** All masters share the engine, so the leader speaks for them, except about their own credentials. */
 function ofEngine({ id, leads, warnings }: SelfFacts): Problem[] {
-  return warnings.map(({ text, todo }) => {
-    const problem = warn(`${text} ${todo}`, null, link);
+  return warnings.map(({ text, todo, topic }) => {
+    const problem = (leads && topic === "refused" ? bad : warn)(`${text} ${todo}`, null, link);
     const said = `The journal of ${id} needs attention. ${problem.text}`;
-    return leads ? asTrouble(problem, { name: "JournalEngine", about: id, text: said }) : problem;
+    const isTrouble = leads || topic === "refused" || topic === "credentials";
+    return isTrouble
+      ? asTrouble(problem, { name: "JournalEngine", about: id, text: said })
+      : problem;
   });
 }
 

@@ -83,6 +83,12 @@ export class Stalls {
     if (this.#wait) this.#wait.refusedAt = now;
   }
 
+  /** Call this for each batch that is not even tried, because the journal would refuse it. */
+  withheld(index: number): void {
+    this.appending(index);
+    this.refused();
+  }
+
   /** Call this for each durable batch, whoever made it. */
   performed({ index, term, leader }: State): void {
     const wait = this.#wait;

@@ -26,6 +26,7 @@ import { diskError, StoreError } from "../store-error.ts";
 import { checkBucket } from "../store/store.ts";
 import { checked, isDamage } from "../store/monitored-store.ts";
 import { checkRoom, readCheckpoints, type Checkpoint, type StoredFile } from "./manifest.ts";
+import { checkNotExpired } from "./expired.ts";
 
 export interface DownloadOptions {
   /** The master's own folder. */
@@ -112,7 +113,7 @@ export class Downloads implements AsyncDisposable {
     for (const checkpoint of all) {
       const why = await this.#inTurn(() => this.#take(checkpoint, withArchive));
       if (why === undefined) return;
-      log.error("cluster checkpoint is corrupt", { index: checkpoint.index, why });
+      log.error("cluster checkpoint is corrupt or missing", { index: checkpoint.index, why });
       // The leader then replaces it, and the older one with it.
       if (damage.push(why) === 1)
         await writeMemo(database, "damaged-checkpoint", `${checkpoint.index}`);
@@ -120,6 +121,7 @@ export class Downloads implements AsyncDisposable {
     // The leader may have dropped both during a long download.
     const [newest] = await readCheckpoints(database);
     if (newest?.index !== all[0]?.index) return this.#takeAny(withArchive);
+    await checkNotExpired(all, objects.bucket);
     throw new StoreError("corrupt", {
       what: "No cluster checkpoint can be used",
       why: damage.join(", and "),

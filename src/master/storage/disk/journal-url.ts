@@ -3,7 +3,9 @@
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import { withEtcd } from "../../../journal/etcd.ts";
+import { isReadOnly } from "../../../journal/postgres/database.ts";
 import { findJournal } from "../../../journal/postgres/layout.ts";
+import { sql } from "../../../journal/postgres/sql.ts";
 import { movedAway } from "../../../journal/sqlite/errors.ts";
 import { endOfSqliteJournal } from "../../../journal/sqlite/end.ts";
 import { isPostgresUrl, journalFile, readJournalUrl } from "../../../lib/journal-file.ts";
@@ -80,5 +82,6 @@ export async function visitDatabase(url: string) {
   return withPostgres(url, async (database) => ({
     address: database.address,
     journalId: await findJournal(database),
+    isReadOnly: (await database.read(sql`select where ${isReadOnly}`)).length > 0,
   }));
 }

@@ -1,7 +1,7 @@
 // Polls once a second how full the journal and its disk are. Submits and dispatch are throttled by the result
 // (J7).
 
-import type { Journal, JournalUsage, EngineWarning } from "../../../journal/journal.ts";
+import type { Journal, JournalUsage } from "../../../journal/journal.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -117,7 +117,7 @@ export class UsageWatch {
 export class EngineWarnings {
   readonly #journal: Pick<Journal, "warnings">;
   readonly #log: Log;
-  #told: readonly EngineWarning["kind"][] = [];
+  #told: readonly string[] = [];
 
   constructor(journal: Pick<Journal, "warnings">, log: Log) {
     this.#journal = journal;
@@ -126,11 +126,14 @@ export class EngineWarnings {
 
   /** Call this after each poll of the journal's usage. */
   tell(): void {
-    const warnings = this.#journal.warnings ?? [];
+    const warnings = (this.#journal.warnings ?? []).map((one) => ({
+      ...one,
+      kind: one.topic ?? one.kind,
+    }));
     for (const { kind, text, todo } of warnings) {
       if (!this.#told.includes(kind)) this.#log.warn(text, { kind, todo });
     }
-    const kinds = warnings.map(({ kind }) => kind);
+    const kinds: string[] = warnings.map(({ kind }) => kind);
     for (const kind of this.#told) {
       if (!kinds.includes(kind)) this.#log.info("journal warning cleared", { kind });
     }

@@ -34,6 +34,10 @@ export class MonitoredStore implements PlaceCalls {
     return [...this.#failures.values()].find(({ at }) => this.#clock.now() - at < failureMs)?.error;
   }
 
+  get versioning(): ObjectStore["versioning"] {
+    return this.#store.versioning;
+  }
+
   put(key: string, { size, chunks }: ObjectBody, signal = this.#signal): Promise<void> {
     // A source that fails is not the store's fault, however the store reports it.
     let ofSource: unknown;

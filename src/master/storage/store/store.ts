@@ -14,7 +14,7 @@ import {
   type StoredObject,
 } from "../../../core/store/list.ts";
 import type { GetOptions, ObjectBody, ObjectStores } from "../../../lib/objects/object-store.ts";
-import type { StoreUnavailable } from "../../../lib/objects/object-store.ts";
+import type { StoreUnavailable, Versioning } from "../../../lib/objects/object-store.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Done, StorePorts } from "./store-ports.ts";
@@ -51,6 +51,7 @@ export interface PlaceFacts {
   readonly bytes: number;
   readonly trashKeys: number;
   readonly failure: StoreUnavailable | undefined;
+  readonly versioning?: Versioning | undefined;
 }
 
 type Hashed = StoredObject & { readonly hash: string };
@@ -152,9 +153,9 @@ export class Store {
       places: places
         .filter((place) => this.#places[place])
         .map((place) => {
-          const { address, graceMs, failure } = this.#place(place);
+          const { address, graceMs, failure, versioning } = this.#place(place);
           const [bytes, trashKeys] = [store.bytes[place], store.trash[place].size];
-          return { place, address, graceMs, failure, bytes, trashKeys };
+          return { place, address, graceMs, failure, versioning, bytes, trashKeys };
         }),
       objects: store.objects.size,
       lacking: term?.upkeep.get("database")?.hasListed === false ? undefined : term?.lacking,

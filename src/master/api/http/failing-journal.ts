@@ -1,0 +1,37 @@
+// Keeps requests from waiting for a journal that is known to fail, which would hide the cause until they time out.
+// The error handler adds that cause to these errors.
+
+import { SkeinError } from "../../../protocol/errors.ts";
+import { freshLeader } from "../../masters/leading/known-leader.ts";
+import type { Master } from "../../wiring/parts.ts";
+
+const lookMs = 500;
+
+/**
+ * Refuses a change that would wait for a rebuild or an election, neither of which can end while the server refuses
+ * this master. @throws SkeinError `stalled`
+ */
+export function checkNotRefused(master: Master): void {
+  const { loop, journal } = master;
+  const wouldWait = loop.rebuilding || (!loop.leads && !freshLeader(master));
+  if (wouldWait && journal.warnings?.some(({ topic }) => topic === "refused")) throw stalled();
+}
+
+/** For the routes that diagnose a cluster. Their reads wait until the state is durable. @throws SkeinError `stalled` */
+export function unlessJournalFails<T>(
+  { journal }: Pick<Master, "journal">,
+  read: Promise<T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setInterval(() => {
+      if (!journal.failure) return;
+      clearInterval(timer);
+      reject(stalled());
+    }, lookMs).unref();
+    read.then(resolve, reject).finally(() => clearInterval(timer));
+  });
+}
+
+function stalled(): SkeinError {
+  return new SkeinError("stalled", "No work is being accepted or started.");
+}

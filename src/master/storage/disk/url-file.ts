@@ -1,0 +1,36 @@
+// The file from which a running master reads its journal's URL again, to get rotated credentials.
+
+import { readFileSync } from "node:fs";
+import type { UrlSource } from "../../../journal/logins.ts";
+import { isPostgresUrl, journalFile, withAbsolutePaths } from "../../../lib/journal-file.ts";
+import type { Log } from "../../../lib/log.ts";
+import { setSharedFile } from "./key-files.ts";
+
+interface Given {
+  readonly dataDir: string;
+  readonly journalUrl?: string | undefined;
+  readonly journalUrlFile?: string | undefined;
+  readonly log: Log;
+}
+
+/** Returns undefined for a URL that was given as a flag or a variable. */
+export function urlSourceOf(given: Given): UrlSource | undefined {
+  const { dataDir, journalUrl, journalUrlFile, log } = given;
+  if (journalUrl !== undefined && journalUrlFile === undefined) return undefined;
+  const noted = journalFile(dataDir);
+  const name = journalUrlFile === undefined ? noted : "SKEIN_JOURNAL_FILE";
+  return {
+    name,
+    read: () => readFileSync(journalUrlFile ?? noted, "utf8").trim(),
+    accepted(url) {
+      log.info("logged in to the journal with new credentials", { from: name });
+      if (journalUrlFile === undefined || !isPostgresUrl(url)) return;
+      try {
+        // `skein doctor` and a master without the variable use this copy.
+        setSharedFile(noted, `${withAbsolutePaths(url)}\n`);
+      } catch (error) {
+        log.warn("failed to update the journal's URL", { file: noted, error });
+      }
+    },
+  };
+}
