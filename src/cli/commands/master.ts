@@ -21,7 +21,12 @@ import { spaceBytes, spaceOptions, type SpaceFlags } from "../daemon/space-flags
 import { listenOptions, shutOutText, type ListenFlags } from "../daemon/listen-flags.ts";
 import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
 import { storeOptions, storeSettings, type StoreFlags } from "../daemon/store-flags.ts";
-import { givenJournal, sharedToken, withListenVariables } from "../daemon/variables.ts";
+import {
+  givenJournal,
+  givenJournalFile,
+  sharedToken,
+  withListenVariables,
+} from "../daemon/variables.ts";
 import {
   collected,
   described,
@@ -124,6 +129,7 @@ export async function runMaster(
   const { startMaster } = await import("../../master/master.ts");
   const settings = {
     ...settingsOf(options),
+    journalUrlFile: givenJournalFile(given.journal, cli.io.env),
     proxyPort: proxyPortOf(options, cli.io.env),
     ...(await storeSettings({ ...readJoinedMaster(dataDir)?.flags, ...options }, cli.io.env)),
     ...spaceBytes(options, cli.io.env),

@@ -51,7 +51,7 @@ import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
 import { secretFiles } from "../../sdk/secret-names.ts";
 import { defaultMasterId, isOnPostgres } from "../daemon/master-id.ts";
-import { givenJournal, withListenVariables } from "../daemon/variables.ts";
+import { givenJournal, givenJournalFile, withListenVariables } from "../daemon/variables.ts";
 
 interface UpOptions
   extends
@@ -68,6 +68,8 @@ interface UpOptions
   readonly allowHost?: readonly string[];
   readonly data?: string;
   readonly journal?: string | undefined;
+  /** The file that `journal` was read from. */
+  readonly journalFile?: string | undefined;
   readonly port: number;
   readonly gatewayPort?: number;
   readonly masters: number;
@@ -143,21 +145,24 @@ export function runUp(options: UpOptions, cli: Cli): Promise<void> {
   // The workers do not get the variables that name these files.
   const secrets = options.sandbox ? [...secretFiles(env), ...journalKeys(journal)] : [];
   const hide = [...(options.hide ?? []), ...secrets];
-  return new Up(cli, { ...withListenVariables(options, env), journal, hide }).run();
+  const journalFile = givenJournalFile(options.journal, env);
+  return new Up(cli, { ...withListenVariables(options, env), journal, journalFile, hide }).run();
 }
 
 /** The URL may hold a password, so it does not go into the masters' arguments. */
-function envForMasters(
-  env: Environment,
-  dataDir: string,
-  journal: string | undefined,
-): Environment {
+function envForMasters(env: Environment, dataDir: string, options: UpOptions): Environment {
+  const { journal, journalFile = "" } = options;
   const token = secretVariable(env, "SKEIN_TOKEN") ?? "";
   // Otherwise the token is a person's, and the masters need the one in their directory.
   const isForMasters =
     isOnPostgres(dataDir, journal) || journal || secretVariable(env, "SKEIN_KEY");
   const own = isForMasters && !parseToken(token) ? {} : { SKEIN_TOKEN: "", SKEIN_TOKEN_FILE: "" };
-  return { ...env, ...own, SKEIN_JOURNAL: journal, SKEIN_JOURNAL_FILE: "" };
+  return {
+    ...env,
+    ...own,
+    SKEIN_JOURNAL: journalFile ? "" : journal,
+    SKEIN_JOURNAL_FILE: journalFile,
+  };
 }
 
 function wordsForMasters(options: UpOptions): string[] {
@@ -216,7 +221,7 @@ class Up {
       // A cluster on any free port, as in a test, must not take the gateway's usual port either.
       gatewayPort: options.gatewayPort ?? (options.port === 0 ? 0 : undefined),
       logLevel: options.logLevel,
-      env: envForMasters(cli.io.env, this.#dataDir, options.journal),
+      env: envForMasters(cli.io.env, this.#dataDir, options),
       onLine: (child, line) => {
         // During shutdown, warnings about lost connections are noise.
         if (this.#ending.signal.aborted && / warn /.test(line)) return;

@@ -52,6 +52,7 @@ export interface Cluster extends Located {
 const firstContactMs = 1_000;
 /** Connection failures are reported once they last this long. */
 const quietMs = 1_000;
+const stalledMs = 5_000;
 const retryMs = 30_000;
 const startOne = "Start one with `skein up`, or specify another with --url or SKEIN_URL.";
 const joinAgain = "If the cluster has moved: `skein join NEW-ADDRESS`.";
@@ -83,13 +84,29 @@ export async function clientOf(
     masters: await answeringFirst(cluster, env),
     token: cluster.token,
     retryMs,
-    onRefused: onceWaiting(say),
+    onRefused: reportingRefusals(say),
     waitsForRoom: cluster.isOfTask,
     at,
     onAsOf,
     // Another machine can vanish without closing its connections, and only a probe notices that.
     transport: cluster.listens ? Object.assign(transport, { aside: send }) : transport,
   });
+}
+
+/** A call is retried for 30 s, so the cause of a stall that outlasts an election is shown before that. */
+function reportingRefusals(say: (text: string) => void): (error: SkeinError) => void {
+  const onWaiting = onceWaiting(say);
+  let stall = { since: 0, lastAt: -Infinity, isSaid: false };
+  return (error) => {
+    onWaiting(error);
+    if (error.code !== "stalled" || error.details.waits) return;
+    const now = performance.now();
+    if (now - stall.lastAt > retryMs) stall = { since: now, lastAt: now, isSaid: false };
+    stall.lastAt = now;
+    if (stall.isSaid || now - stall.since < stalledMs) return;
+    stall.isSaid = true;
+    say(`${error.message} Retrying.`);
+  };
 }
 
 export function transportTo({ dialer, isForPeople }: Cluster): Transport {
@@ -246,9 +263,15 @@ export async function fromLeader<T>(
     return await ask({ signal, strong: true, retryMs: leaderMs });
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
-    if (!nobody.has(error.code) && !isSilence(error.cause)) throw error;
-    return ask({ signal });
+    if (error.code === "not_leading" || isSilence(error.cause)) return ask({ signal });
+    // If no master can respond, its error names the cause, which is what the caller wants to know.
+    if (error.code === "stalled") return ask({ signal, retryMs: leaderMs });
+    if (error.code !== "unreachable") throw error;
+    // The leader may have an address that this machine cannot reach, as behind a load balancer.
+    const soon = AbortSignal.any([signal, AbortSignal.timeout(leaderMs)]);
+    return ask({ signal: soon, retryMs: firstContactMs }).catch(() => {
+      signal.throwIfAborted();
+      throw error;
+    });
   }
 }
-
-const nobody: ReadonlySet<string> = new Set(["not_leading", "stalled"]);

@@ -1,4 +1,8 @@
-import { expect, test } from "vitest";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { fakeCluster } from "../fakes.fixture.ts";
 import { storeSettings } from "./store-flags.ts";
 
 const store = "s3://data/a?endpoint=http://127.0.0.1:1";
@@ -22,4 +26,21 @@ test.each([
 ])("a mistake is named: %s", async (text, flags, env) => {
   const error = { code: "usage", message: expect.stringContaining(text) };
   await expect(storeSettings(flags, env)).rejects.toMatchObject(error);
+});
+
+test("a key's file is read again for each request, unless it is empty", async () => {
+  const dir = mkdtempSync(join(tmpdir(), "skein-keys-"));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const file = join(dir, "id");
+  writeFileSync(file, "first");
+  await using server = await fakeCluster({ "GET /data/a": () => "" });
+  const env = { SKEIN_STORE_ACCESS_KEY_FILE: file, SKEIN_STORE_SECRET_KEY: "secret" };
+  const settings = await storeSettings({ store: `s3://data?endpoint=${server.url}` }, env);
+  const { bucket } = "objects" in settings ? settings.objects : expect.unreachable();
+  for (const text of ["", "second\n"]) {
+    writeFileSync(file, text);
+    for await (const _ of (await bucket.get("a")) ?? []);
+  }
+  const used = server.requests.map(({ token }) => /=(\w+)\//.exec(token)?.[1]);
+  expect(used).toEqual(["first", "second"]);
 });

@@ -7,6 +7,7 @@ import { withSkeinCode } from "../../protocol/errors.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import { usageError } from "../text/errors.ts";
+import { isRereadable } from "./variables.ts";
 
 export interface StoreFlags {
   readonly store?: string | undefined;
@@ -57,8 +58,24 @@ export async function storeSettings({ store, storeGrace }: StoreFlags, env: Env)
   }
   const url = urlOf(text);
   const { awsChain, S3Store } = await import("../../lib/objects/s3.ts");
-  const bucket = new S3Store({ url, keys: url.usesAwsChain ? coded(awsChain) : keysIn(env) });
+  const keys = url.usesAwsChain ? coded(awsChain) : rotatingKeys(env);
+  const bucket = coded(() => new S3Store({ url, keys }));
   return { objects: { bucket }, ...(storeGrace && { trashMs: { bucket: graceOf(storeGrace) } }) };
+}
+
+/** Reads the keys' files again for each request. */
+function rotatingKeys(env: Env) {
+  let keys = keysIn(env);
+  const files = keyNames.flat().flatMap((name) => env[`${name}_FILE`] || []);
+  const mayChange = files.length > 0 && files.every(isRereadable);
+  return async () => {
+    try {
+      if (mayChange) keys = keysIn(env);
+    } catch {
+      // A file is being replaced. If the previous keys have expired too, the bucket's refusal is reported.
+    }
+    return keys;
+  };
 }
 
 /** Half of one pair is never completed from the other. */
@@ -66,8 +83,7 @@ function keysIn(env: Env) {
   for (const names of keyNames) {
     const values = names.map((name) => secretVariable(env, name));
     const [accessKeyId, secretAccessKey, sessionToken] = values;
-    if (accessKeyId && secretAccessKey)
-      return async () => ({ accessKeyId, secretAccessKey, sessionToken });
+    if (accessKeyId && secretAccessKey) return { accessKeyId, secretAccessKey, sessionToken };
     if (accessKeyId || secretAccessKey)
       throw usageError(`Only one of ${names[0]} and ${names[1]} is set.`, "Set both.");
   }

@@ -1,5 +1,7 @@
 // The variables that stand for options of the long-running commands, as containers set them. A flag wins.
 
+import { statSync } from "node:fs";
+import { resolve } from "node:path";
 import { shownUrl } from "../../lib/journal-file.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { secretVariable, type Environment } from "../../sdk/locate.ts";
@@ -23,6 +25,18 @@ export function givenJournal(typed: string | undefined, env: Environment): strin
     process.title = ["skein", ...words].join(" ");
   }
   return typed;
+}
+
+/** The file behind `givenJournal`, if it can be read again. */
+export function givenJournalFile(typed: string | undefined, env: Environment): string | undefined {
+  const file = env["SKEIN_JOURNAL_FILE"];
+  return typed === undefined && file && isRereadable(file) ? resolve(file) : undefined;
+}
+
+/** A pipe can be read only once, and a descriptor only by this process. */
+export function isRereadable(file: string): boolean {
+  if (/^\/(dev\/(stdin$|fd\/)|proc\/)/.test(file)) return false;
+  return statSync(file, { throwIfNoEntry: false })?.isFile() ?? false;
 }
 
 export function sharedToken(role: "worker" | "gateway", env: Environment): string | undefined {

@@ -200,7 +200,7 @@ const rows: readonly Row[] = [
   ],
   ["no master", cluster.checkReach([silent]), "bad", "no master is reachable from here"],
   ["a leader", reported.checkLeader(fakeStatus()), "ok", "m1 is the leader in term 1"],
-  ["no leader", reported.checkLeader({ leader: null }), "bad", "no leader"],
+  ["no leader", reported.checkLeader(fakeStatus({ leader: null })), "bad", "no leader"],
   [
     "standbys",
     reported.checkStandbys(twoMasters({ state: "standing by" })),

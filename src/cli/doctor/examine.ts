@@ -1,7 +1,13 @@
 // Runs the local checks and, if a cluster is configured, the cluster checks.
 
 import { join } from "node:path";
-import { addresses, createClient, type Client, type WorkerView } from "../../client/index.ts";
+import {
+  addresses,
+  createClient,
+  type CallOptions,
+  type Client,
+  type WorkerView,
+} from "../../client/index.ts";
 import { journalFile } from "../../lib/journal-file.ts";
 import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -20,6 +26,7 @@ import { take } from "../invocation/lists.ts";
 import type { Io } from "../process/io.ts";
 import { newestBackup } from "./backups.ts";
 import * as cluster from "./cluster-checks.ts";
+import { checkCopies } from "./copy-checks.ts";
 import { checkCoverage } from "./coverage-checks.ts";
 import type { Reached } from "./cluster-checks.ts";
 import { examineEtcd } from "./etcd-check.ts";
@@ -144,6 +151,8 @@ async function portOwner(machine: MachineProbe): Promise<"nobody" | "skein" | "a
 interface Visit {
   readonly found: Cluster;
   readonly client: Client;
+  /** Another client. Following the leader may leave one at an address that this machine cannot reach. */
+  readonly forLeader: Client;
   readonly options: DoctorOptions;
   readonly io: DoctorIo;
   /** The addresses that this machine knew before it asked. */
@@ -162,8 +171,8 @@ async function examineCluster(
     return { findings: [cluster.checkReach(first)], localOnly: "no master is reachable from here" };
   }
   const transport = transportTo(found);
-  const client = createClient({ masters: living, token, retryMs: askMs, transport });
-  const visit = { found, client, options, io, first };
+  const connect = () => createClient({ masters: living, token, retryMs: askMs, transport });
+  const visit = { found, client: connect(), forLeader: connect(), options, io, first };
   const isNamed = parseToken(token) !== undefined;
   const findings: Finding[] = [];
   try {
@@ -184,8 +193,8 @@ function answering(reached: readonly Reached[]): string[] {
 }
 
 async function examineOneMachine(visit: Visit): Promise<Finding[]> {
-  const { client, io } = visit;
-  const seen = await ask(client, io);
+  const { io } = visit;
+  const seen = await askLeader(visit);
   const reached = await reachAlso(
     seen.view.items.map(({ address }) => address),
     visit,
@@ -217,7 +226,7 @@ async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
     yield network.checkOwnWorker(who.name, await ownWorker(who.name, visit));
   } else {
     // Nothing connects to a worker on another machine, so no port is dialled.
-    yield* checkSeen(await ask(client, io), reached, undefined, visit.options);
+    yield* checkSeen(await askLeader(visit), reached, undefined, visit.options);
   }
 }
 
@@ -262,18 +271,30 @@ function checkSeen(
     reported.checkArchive(status),
     ...coverage,
     ...checkStore(status),
+    ...checkCopies(status),
     ...(backup === undefined ? [cluster.checkBackup(undefined)] : []),
     reported.checkAttention(overview),
   ];
 }
 
-async function ask(client: Client, io: Io) {
+/** Only the leader knows every problem. Any master is asked if there is none, or if it cannot be reached. */
+async function askLeader({ client, forLeader, io }: Visit) {
+  const signal = AbortSignal.any([io.signal, AbortSignal.timeout(2 * askMs)]);
+  const hasLeader = await forLeader.version({ signal, strong: true }).then(
+    () => true,
+    () => false,
+  );
+  return hasLeader ? ask(forLeader, { strong: true }, io) : ask(client, {}, io);
+}
+
+async function ask(client: Client, wish: Pick<CallOptions, "strong">, io: Io) {
   const { signal } = io;
+  const how = { ...wish, signal };
   const [status, view, workers, overview, server] = await Promise.all([
-    client.status({ signal }),
-    client.masters({ signal }),
-    take(Infinity, (page) => client.workers(page, { signal })),
-    client.overview({ signal }),
+    client.status(how),
+    client.masters(how),
+    take(Infinity, (page) => client.workers(page, how)),
+    client.overview(how),
     client.version({ signal }),
   ]);
   // A master that names no time zone data may be too old to have schedules.

@@ -6,7 +6,12 @@ import { archiveLevel, clockLevel, noWorkerLevel } from "../../protocol/health.t
 import { count, duration, listed, plural } from "../../protocol/text.ts";
 import { bad, judged, ntp, ok, warn, type Finding } from "./finding.ts";
 
-export function checkLeader({ leader }: Pick<StatusView, "leader">): Finding {
+export function checkLeader({ leader, master }: Pick<StatusView, "leader" | "master">): Finding {
+  if (leader && !master.leads) {
+    const why = `The standby ${master.id} responded instead. It knows the leader's problems only after a delay, and cannot check the database, the bucket or other standbys.`;
+    const todo = `Run this where ${leader.address} is reachable, or use a master's --proxy-port.`;
+    return warn("leader", `${leader.id} is the leader, but did not respond`, why, todo);
+  }
   if (leader) return ok("leader", `${leader.id} is the leader in term ${leader.term}`);
   const why = "No work is scheduled until a leader is elected, which normally takes seconds.";
   const todo = "Check the masters' logs. `skein master list` shows which are running.";

@@ -3,7 +3,7 @@
 
 import type { StatusView } from "../../client/index.ts";
 import { asError } from "../../lib/as-error.ts";
-import { isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
+import { ifReadOnly, isPostgresUrl, readJournalUrl } from "../../lib/journal-file.ts";
 import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import { sizeText } from "../../protocol/text.ts";
 import { secretVariable } from "../../sdk/locate.ts";
@@ -20,7 +20,9 @@ export async function examineDatabase(dataDir: string, env: Io["env"]): Promise<
     const url = secretVariable(env, "SKEIN_JOURNAL") ?? readJournalUrl(dataDir);
     if (url === undefined || !isPostgresUrl(url)) return [];
     const { visitDatabase } = await import("../../master/storage/disk/journal-url.ts");
-    const { address, journalId } = await visitDatabase(url);
+    const { address, journalId, isReadOnly } = await visitDatabase(url);
+    if (isReadOnly)
+      return [bad("database", `read-only at ${address}`, "No job can be stored.", ifReadOnly)];
     const empty = journalId === undefined ? ", and has no cluster yet" : "";
     return [ok("database", `reachable at ${address}${empty}`)];
   } catch (error) {
