@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import { fakeCluster } from "../fakes.fixture.ts";
 import { storeSettings } from "./store-flags.ts";
 
@@ -35,8 +36,8 @@ test("a key's file is read again for each request, unless it is empty", async ()
   writeFileSync(file, "first");
   await using server = await fakeCluster({ "GET /data/a": () => "" });
   const env = { SKEIN_STORE_ACCESS_KEY_FILE: file, SKEIN_STORE_SECRET_KEY: "secret" };
-  const settings = await storeSettings({ store: `s3://data?endpoint=${server.url}` }, env);
-  const { bucket } = "objects" in settings ? settings.objects : expect.unreachable();
+  const settings: { objects?: ObjectStores } = await storeSettings({ store: `s3://data?endpoint=${server.url}` }, env);
+  const bucket = settings.objects?.bucket ?? expect.unreachable();
   for (const text of ["", "second\n"]) {
     writeFileSync(file, text);
     for await (const _ of (await bucket.get("a")) ?? []);

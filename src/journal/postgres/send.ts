@@ -44,7 +44,7 @@ export async function send(client: Client, schema: Sql, { opening, statement }: 
 }
 
 function copyInto(schema: Sql): string {
-  return `set local lock_timeout = 1500; copy ${schema.sql}.batches (hash, bytes) from stdin (format binary)
+  return `copy ${schema.sql}.batches (hash, bytes) from stdin (format binary)
     where set_config(hash, encode(bytes, 'hex'), true) is null`;
 }
 
