@@ -191,7 +191,8 @@ describe.skipIf(found === undefined)("etcd in trouble (skipped without an etcd)"
       urlSource: { name: "FILE", read: () => url, accepted() {} },
     });
     await admin.changePassword(etcd, "skein", "second");
-    await expect.poll(() => journal.failure?.text).toContain("refuses this master's login");
+    await expect(journal.head()).rejects.toThrow("authentication failed");
+    expect(journal.failure?.text).toContain("refuses this master's login");
     url = url.replace("first", "second");
     await patiently(() => journal.head());
     expect((await fill(journal, { count: 1 })).result.kind).toBe("appended");

@@ -36,7 +36,10 @@ test("a key's file is read again for each request, unless it is empty", async ()
   writeFileSync(file, "first");
   await using server = await fakeCluster({ "GET /data/a": () => "" });
   const env = { SKEIN_STORE_ACCESS_KEY_FILE: file, SKEIN_STORE_SECRET_KEY: "secret" };
-  const settings: { objects?: ObjectStores } = await storeSettings({ store: `s3://data?endpoint=${server.url}` }, env);
+  const settings: { objects?: ObjectStores } = await storeSettings(
+    { store: `s3://data?endpoint=${server.url}` },
+    env,
+  );
   const bucket = settings.objects?.bucket ?? expect.unreachable();
   for (const text of ["", "second\n"]) {
     writeFileSync(file, text);

@@ -169,12 +169,11 @@ class Connection {
 
   async #open(): Promise<Client> {
     const { client, security } = await this.#server.dial(this.#life.signal);
-    client.on("notice", ({ code = "", message = code, routine }) => {
+    client.on("notice", ({ code = "", message = code, file }) => {
       if (this.#client !== client || !code.startsWith("01")) return;
       // A cancelled wait for a synchronous standby reports success, with only a warning. That has no code of its
-      // own, and its message may be translated.
-      if (routine === "SyncRepWaitForLSN" || message.includes("synchronous replication"))
-        this.#unreplicated = message;
+      // own, and its message may be translated. A warning that does not name its source file could be that one.
+      if (file === undefined || file === "syncrep.c") this.#unreplicated = message;
       else this.#server.warned(message);
     });
     client.on("error", () => {

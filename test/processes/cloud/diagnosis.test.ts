@@ -43,24 +43,19 @@ async function withOwnRole() {
   return { cluster, master, file, urlWith, alter };
 }
 
-function cli(line: string, masters: readonly Started[], more = {}) {
-  const [SKEIN_URL, [{ token = "", dataDir = "" } = {}]] = [
-    masters.map(({ url }) => url).join(),
-    masters,
-  ];
+function cli(line: string, { url, token, dataDir }: Started, more = {}) {
   const SKEIN_DATA = join(dataDir, "elsewhere");
-  return run(line, { env: { SKEIN_URL, SKEIN_TOKEN: token, SKEIN_DATA, ...more } });
+  return run(line, { env: { SKEIN_URL: url, SKEIN_TOKEN: token, SKEIN_DATA, ...more } });
 }
 
-async function doctor(masters: readonly Started[], more = {}) {
-  const { stdout } = await cli("doctor --json", masters, more);
+async function doctor(master: Started, more = {}) {
+  const { stdout } = await cli("doctor --json", master, more);
   // The command's output has this form.
   const { checks } = JSON.parse(stdout) as { checks: Finding[] };
   return (name: string) => JSON.stringify(checks.find(({ check }) => check === name));
 }
 
-const statusOf = (master: Started) =>
-  cli("status", [master]).then((ran) => ran.stdout + ran.stderr);
+const statusOf = (master: Started) => cli("status", master).then((ran) => ran.stdout + ran.stderr);
 
 function refusalOf({ client }: Started): Promise<string> {
   return client.submit({ spec, inputs: ["input"] }, { retryMs: 0 }).then(
@@ -83,7 +78,7 @@ describe.skipIf(!hasPostgres())("the diagnosis (needs PostgreSQL)", () => {
     const logged = cluster.log.length;
     expect(await refusalOf(master)).toMatch(/^stalled.*read-only.*writable again/);
     expect(cluster.log.slice(logged)).not.toContain("rebuilding");
-    const found = await doctor([master], { SKEIN_JOURNAL: urlWith("first") });
+    const found = await doctor(master, { SKEIN_JOURNAL: urlWith("first") });
     for (const check of ["database", "cluster"]) expect(found(check)).toMatch(/"bad".*read-only/);
     const store = partsStore(databaseOf(journal) ?? expect.unreachable());
     await expect(store.put("a", { size: 0, chunks: [] })).rejects.toThrow("read-only");
@@ -127,7 +122,7 @@ describe.skipIf(!hasPostgres())("the diagnosis (needs PostgreSQL)", () => {
         as 'begin raise warning ''vacuum soon''; return new; end';
       create trigger grumble before insert on ${cluster.schema}.batches for each row execute function grumble()`);
     await cluster.work(master);
-    expect((await doctor([master]))("cluster")).toMatch(/"warn".*warns: vacuum soon/);
+    expect((await doctor(master))("cluster")).toMatch(/"warn".*warns: vacuum soon/);
     await expect.poll(() => cluster.log).toContain("warns: vacuum soon");
     expect(await cluster.query("select barrier from cluster")).toEqual(["0"]);
   });
@@ -145,7 +140,7 @@ describe.skipIf(!hasPostgres())("the diagnosis (needs PostgreSQL)", () => {
       return attention.map(({ level, text }) => `${master} ${level} ${text}`).join("\n");
     };
     await expect.poll(levels, { interval: 350 }).toMatch(/m2 bad .*outbox/);
-    const found = await doctor([standby]);
+    const found = await doctor(standby);
     expect(found("cluster")).toMatch(/"bad".*outbox/);
     expect(found("database link")).toContain('"ok"');
   });
@@ -159,7 +154,7 @@ describe.skipIf(!hasPostgres())("the diagnosis (needs PostgreSQL)", () => {
     await expect
       .poll(async () => (await master.client.status()).database?.publications)
       .toEqual(["everything", "part"]);
-    const found = await doctor([master]);
+    const found = await doctor(master);
     expect(found("database publications")).toMatch(/"warn".*everything/);
     expect(found("database log")).toMatch(/"warn".*log_statement=mod.*skein.enqueue/);
     expect(found("database backups")).toMatch(/"unknown".*usable for 2.*--store-grace/);

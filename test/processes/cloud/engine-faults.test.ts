@@ -318,9 +318,9 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
       copyFileSync(`${folder}/own.${file}`, `${folder}/rotated.${file}`);
     await using rotating = await openJournal(bare + files("rotated"));
     for (const step of [
-      () => writeFileSync(`${folder}/rotated.key`, ""),
-      () => replace("key"),
-      () => replace("crt"),
+      async () => writeFileSync(`${folder}/rotated.key`, ""),
+      async () => replace("key"),
+      async () => replace("crt"),
       () => postgres.set("ssl_ca_file", `${folder}/stranger.crt`),
     ]) {
       await step();
