@@ -516,8 +516,11 @@ export interface Worker {
   /** Derived: the most slots that may have awake attempts here (S8), and how many have. */
   slotsMax: number;
   slotsUsed: number;
-  /** Derived: share key → the awake attempts that have it, and the slots that they take. */
-  readonly sharing: Map<string, { awake: number; slots: number; amounts: readonly Amount[] }>;
+  /** Derived: share key → the awake attempts that have it, by `perSlot`, and the slots that they take. */
+  readonly sharing: Map<
+    string,
+    { awake: Map<number, number>; slots: number; amounts: readonly Amount[] }
+  >;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */

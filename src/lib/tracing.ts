@@ -84,7 +84,8 @@ export function startExport(
   log: Log,
   env: Environment = process.env,
 ): TraceExporter {
-  if (!wantsExport(env) || registered in globalThis) return nothing;
+  // The global also exists if a program has set only a logger or a meter provider.
+  if (!wantsExport(env) || Reflect.get(globalThis, registered)?.trace) return nothing;
   if (!canExport(log, env)) return nothing;
   try {
     return load(service, env);

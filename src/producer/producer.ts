@@ -24,7 +24,7 @@ import { findPlace, variable } from "./place.ts";
 export interface ProducerOptions {
   /** The address of a proxy, or those of all masters, with commas between them. Defaults to `$SKEIN_URL`. */
   readonly url?: string | undefined;
-  /** A token from `skein token create NAME --role producer`. Defaults to `$SKEIN_TOKEN`. */
+  /** A token from `skein token create NAME --role producer`. Defaults to `$SKEIN_TOKEN`, or in an app to its pass. */
   readonly token?: string | undefined;
   /** How long each call keeps retrying. Defaults to "5s". It never ends a job. */
   readonly callTimeout?: Duration | undefined;
@@ -77,8 +77,8 @@ export interface Producer<App = unknown> {
 }
 
 /**
- * Creates a producer, which does nothing until its first call, and needs no closing. Inside a task it uses the
- * pass of the attempt, and its jobs are not that task's children.
+ * Creates a producer, which does nothing until its first call, and needs no closing. In an app or a task it needs
+ * no address and no token, and its jobs are not children of the task.
  *
  * @example
  * const jobs = createProducer<typeof app>({ callTimeout: "2s" });
@@ -88,7 +88,7 @@ export interface Producer<App = unknown> {
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
   const own = ownConnection(options);
   const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
-    const found = options.skein ?? ofAttempt(options) ?? own();
+    const found = options.skein ?? ofSlot(options) ?? own();
     return act(found instanceof Promise ? await found : found);
   };
   const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
@@ -133,20 +133,22 @@ function ownConnection(options: ProducerOptions): () => NamedJobs {
     send ??= sendByFetch(findPlace(options));
     // Unlike `navigator.userAgent`, this global exists at every compatibility date.
     if ("WebSocketPair" in globalThis) queueMicrotask(() => (jobs = undefined));
-    return (jobs = new NamedJobs(send, { wait: waitBy({ openWait: openWaitBy(send) }) }));
+    const wait = waitBy({ openWait: openWaitBy(send) });
+    return (jobs = new NamedJobs(send, { wait, traceparent: variable("TRACEPARENT") }));
   };
 }
 
-/** Inside a task or a service, returns its `ctx.skein`, unless the options name another cluster. */
-function ofAttempt({ url }: ProducerOptions): Promise<Connection> | undefined {
+/** Inside an app, a task or a service, returns the connection of its slot, unless the options name another cluster. */
+function ofSlot({ url, token }: ProducerOptions): Connection | Promise<Connection> | undefined {
   const slot = skeinSlot<Connection>();
   if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
   if (slot.loading) {
     const message = "A producer was called while a worker was loading the task's module.";
     throw new SkeinError("inside_task", message, {
-      hint: "Call it from a task's run function instead.",
+      hint: "Call it later, such as from a task's run or an app's setup.",
     });
   }
+  if (slot.producer) return slot.producer(token?.trim() || undefined);
   if (slot.aliases && slot.connect) return slot.connect({});
   throw new SkeinError("not_yet", "This worker is too old to support a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",

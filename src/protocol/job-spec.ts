@@ -4,7 +4,7 @@ import { z } from "zod";
 import { isFileName } from "./data/values.ts";
 import { hash, jobRef, labels, milliseconds, name } from "./fields.ts";
 import { limits } from "./limits.ts";
-import { backoffMaxDefaultMs, failureModes, overlaps } from "./model.ts";
+import { backoffMaxDefaultMs, failureModes, overlaps, uniqueScopes } from "./model.ts";
 import { plainNames, type FieldName } from "./model/job-fields.ts";
 
 export const rateSchema = z.strictObject({
@@ -178,6 +178,8 @@ export const jobSpecSchema = z.strictObject({
   scratch: z.boolean().optional(),
   /** A submitter's jobs with this name run one at a time. */
   unique: z.string().min(1).max(255).optional(),
+  /** With "task", the `unique` name of a named job belongs to its task instead of its submitter. */
+  uniqueScope: z.enum(uniqueScopes).optional(),
   /** What happens while an earlier job with the same `unique` name has not ended. */
   overlap: z.enum(overlaps).optional(),
   /** All tasks start together and restart together. */

@@ -64,6 +64,10 @@ export const failureModes = ["continue", "stop", "ask"] as const;
 export const overlaps = ["follow", "replace", "skip"] as const;
 export type Overlap = (typeof overlaps)[number];
 
+/** Which jobs share a unique name: those of one submitter, or the named jobs of one task. */
+export const uniqueScopes = ["submitter", "task"] as const;
+export type UniqueScope = (typeof uniqueScopes)[number];
+
 /** The task that submitted a child. */
 export interface ChildOf {
   readonly job: JobId;
@@ -238,6 +242,7 @@ export interface JobSpec {
   readonly childOf?: ChildOf | undefined;
   /** One of a submitter's jobs with this name runs at a time. `overlap` is "follow" unless it is set. */
   readonly unique?: string | undefined;
+  readonly uniqueScope?: UniqueScope | undefined;
   readonly overlap?: Overlap | undefined;
   /** If true, all tasks start together and restart together. A task's number is its rank. */
   readonly gang?: boolean | undefined;
@@ -247,6 +252,8 @@ export interface JobSpec {
   readonly hook?: string | undefined;
   /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
   readonly perSlot?: number | undefined;
+  /** Its slot also runs attempts that have another `perSlot`. Only the core sets this, by `mayMix`. */
+  readonly mixes?: boolean | undefined;
   /** The tenants of one queue and priority take turns. */
   readonly tenant?: string | undefined;
   readonly environment?: JobEnvironment | undefined;

@@ -47,7 +47,8 @@ const slowMsDefault = 30_000;
 
 /**
  * Connects to a cluster. Without an address, it starts a local cluster of child processes, which stops on
- * `close` or at the end of `await using`. Inside a task or a service, it returns `ctx.skein`.
+ * `close` or at the end of `await using`. Inside a task or a service, it returns `ctx.skein`. Elsewhere in an app, it
+ * returns a connection that can enqueue and manage named jobs.
  *
  * @example
  * await using skein = await connect();
@@ -56,7 +57,7 @@ const slowMsDefault = 30_000;
  */
 export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   const slot = skeinSlot<Skein>();
-  if (slot?.isApp) return connectInApp(slot, options);
+  if (slot?.isApp && !namesOtherCluster(slot, options)) return connectInApp(slot, options);
   const { dataDir, signal, retryMs } = options;
   const env = environmentFor(options);
   const masters = parseMasters(options.url ?? env["SKEIN_URL"] ?? "");
@@ -104,11 +105,16 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
   }
 }
 
+/** `runTask` also sets the mark of an app, but has no `producer`. It must never reach a real cluster. */
+function namesOtherCluster({ producer }: SlotMark<Skein>, { url, token }: ConnectOptions): boolean {
+  return Boolean(producer && token && url && url !== process.env["SKEIN_URL"]);
+}
+
 /** A bundle has another `connect` (in-task.ts), but an app imports this one. */
 function connectInApp(slot: SlotMark<Skein>, options: ConnectOptions): Promise<Skein> {
   if (slot.connect && !slot.loading) return slot.connect(options);
   throw new SkeinError("inside_task", "connect() was called while a worker was loading the app.", {
-    hint: "Call it inside a task's run, or use createProducer, which does nothing until its first call.",
+    hint: "Call it in a task's setup or run, or use createProducer, which does nothing until its first call.",
   });
 }
 

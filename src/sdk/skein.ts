@@ -40,7 +40,7 @@ import { eachOutput } from "./submit/each-output.ts";
 import { feed, watchPromises, type InputFeed } from "./submit/feed.ts";
 import { PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
-import { traced } from "./submit/trace-submit.ts";
+import { inherited, traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
 import type { Cores } from "../protocol/policy/units.ts";
@@ -401,7 +401,8 @@ export class Skein implements AsyncDisposable {
   }
 
   #namedJobs(): NamedJobs {
-    return (this.#named ??= namedJobsOf(this.client, this.#parent));
+    const parent = this.#parent;
+    return (this.#named ??= namedJobsOf(this.client, parent, parent?.traceparent ?? inherited()));
   }
 
   #calls(): Promise<ServiceCaller> {

@@ -39,6 +39,8 @@ export interface SubmitOptions<Cpu = number> extends TaskPolicy<Cpu> {
     | undefined;
   /** Your jobs with this name run one at a time. */
   readonly unique?: string | undefined;
+  /** With "task", the `unique` name of a named job belongs to its task instead of its submitter. */
+  readonly uniqueScope?: "submitter" | "task" | undefined;
   /**
    * What happens while an earlier job with the same `unique` name is unfinished. With "follow" (the default), the
    * new job waits, and replaces one that has not started. "replace" cancels the earlier job. "skip" submits

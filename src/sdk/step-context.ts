@@ -8,7 +8,7 @@ import type { Json } from "./values/types.ts";
 /** The options of a child that `ctx.invoke` or `ctx.invokeAll` creates. */
 export type InvokeOptions = Omit<
   SubmitOptions<Cores>,
-  "key" | "unique" | "overlap" | "detached" | "outlive" | "signal"
+  "key" | "unique" | "uniqueScope" | "overlap" | "detached" | "outlive" | "signal"
 >;
 
 /** A step's value is serialized like a result, so a Date becomes a string. The exception is undefined, which is preserved. */

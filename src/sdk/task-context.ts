@@ -14,7 +14,7 @@ export type TaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFi
 
 /** Passed to `setup`, once per slot and bundle. */
 export interface SetupContext extends Added<SetupCalls> {
-  /** Aborted when the slot stops. */
+  /** Aborted when the slot stops. In an app, the process waits for the promises that its listeners return. */
   readonly signal: AbortSignal;
   /** Writes lines with a level and fields to the log. */
   readonly log: TaskLog;

@@ -345,7 +345,7 @@ class WorkerProcess implements Life {
       log: this.#o.log,
       executor: this.#replicas,
       watch: this.#o.app?.watch ?? false,
-      drainMs: this.#o.app?.graceMs ?? 10_000,
+      drainMs: app.first.launch.graceMs ?? 0,
       onAiling: () => this.#sayAiling(),
       onReload: ({ app: name, version }) => this.#o.onReload?.({ name, version }),
       onVersion: () => this.#sessions.renew(this.agent.leader, "its app has a new version"),

@@ -20,6 +20,7 @@ await terminal.write("price.js", "export const price = 1;");
 await terminal.write(
   "jobs.js",
   `import { connect, defineApp, defineTask } from "skein";
+  import { writeSync } from "node:fs";
   import { price } from "./price.js";
   const wrapped = new WeakMap();
   export const quote = defineTask({ name: "quote", run: () => price });
@@ -35,6 +36,14 @@ await terminal.write(
     ],
   });
   export const nap = defineTask({ name: "nap", run: (_, ctx) => ctx.sleep("night", "1d") });
+  export const loud = defineTask({
+    name: "loud",
+    run() {
+      console.log('{"msg":"ordered"}');
+      writeSync(2, "from native code\\n");
+      throw new Error("out of stock");
+    },
+  });
   async function wrap(ctx, next) {
     wrapped.set(ctx, ctx.name);
     await next();
@@ -71,6 +80,15 @@ test("an exported child runs by name, and another one is refused with the reason
   expect(await resultOf("parent")).toEqual([1, refusal]);
   const { items } = await skein.client.jobs({ filter: "task:quote" });
   expect(items).toMatchObject([{ app: "acme-shop", state: "succeeded" }]);
+});
+
+test("the app's output and errors reach those of `skein up`, and the job's log", async () => {
+  const job = await enqueue("loud");
+  await up.prints(/attempt failed task=loud .*Error: out of stock/);
+  await expect.poll(() => up.text.stdout).toBe('{"msg":"ordered"}\n');
+  await expect.poll(() => up.text.stderr).toMatch(/^from native code$/m);
+  const logs = async () => (await terminal.ok(`skein logs ${job.id}`)).stdout;
+  await expect.poll(logs).toContain('{"msg":"ordered"}');
 });
 
 test("a wrapper can enqueue after a suspension", async () => {

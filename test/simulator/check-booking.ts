@@ -41,7 +41,7 @@ export function checkWorker(state: State, worker: Worker, counted: Counted): voi
     if (!job.spec.serves) slots += awake;
   }
   for (const [key, { job, awake }] of sharing) {
-    same(worker.sharing.get(key)?.awake ?? 0, awake, `${name} shares`);
+    same(worker.sharing.get(key)?.awake.get(job.spec.perSlot ?? 1) ?? 0, awake, `${name} shares`);
     const count = Math.ceil(awake / (job.spec.perSlot ?? 1));
     slots += count;
     for (const [amount, each] of job.amounts)

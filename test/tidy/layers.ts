@@ -64,6 +64,7 @@ const coreMayUse = [
   "varint",
   "apps/undos",
   "compute/memory-max",
+  "compute/mixing",
   "compute/tools",
 ];
 

@@ -68,7 +68,7 @@ async function enqueueOne(task: string, text: string | undefined, flags: Enqueue
   const call = { callTimeout, signal: cli.io.signal };
   // Without a cluster, this fails with the usual advice, and nobody has to doubt whether there is a job.
   await client.version({ signal: call.signal });
-  const jobs = namedJobsOf(client);
+  const jobs = namedJobsOf(client, undefined, cli.io.env["TRACEPARENT"]);
   const job = await jobs.enqueue(task, input, { ...settings, ...call });
   if (!job.created) cli.say(existsText(task, job));
   const { wait, waitTimeout: timeout } = flags;

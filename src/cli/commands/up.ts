@@ -11,6 +11,7 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir, secretVariable, type Environment } from "../../sdk/locate.ts";
 import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
+import { appOutput } from "../daemon/app-output.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import { deviceOption, deviceWords, type DeviceFlag } from "../daemon/device-flag.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -196,6 +197,7 @@ class Up {
     const joinedId = readJoinedMaster(this.#dataDir)?.id;
     // Two machines may have one host name, but their masters cannot. The first machine's master is m1.
     const host = joinedId === undefined || joinedId === "m1" ? idOfHost() : joinedId;
+    const hasApp = options.app !== undefined || options.workerWords?.includes("--app");
     this.#cluster = new LaptopCluster({
       dataDir: this.#dataDir,
       port: options.port,
@@ -217,9 +219,13 @@ class Up {
       gatewayPort: options.gatewayPort ?? (options.port === 0 ? 0 : undefined),
       logLevel: options.logLevel,
       env: envForMasters(cli.io.env, this.#dataDir, options.journal),
+      onOutput: hasApp
+        ? appOutput(cli.io, { json: options.json, warn: (text) => cli.say(text) })
+        : undefined,
       onLine: (child, line) => {
-        // During shutdown, warnings about lost connections are noise.
-        if (this.#ending.signal.aborted && / warn /.test(line)) return;
+        // During shutdown, warnings about lost connections are noise, but an app's clean-up may also fail.
+        const isOfApp = hasApp && child.startsWith("worker");
+        if (this.#ending.signal.aborted && !isOfApp && / warn /.test(line)) return;
         cli.say(`${cli.err.dim(`${child} |`)} ${line}`);
       },
     });

@@ -1,6 +1,6 @@
 // skein worker: runs a worker in this process. Also defines skein worker list|drain.
 
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { orFromLeader, hasUse } from "../../client/from-leader.ts";
 import type { AnyItem } from "../../client/index.ts";
 import { measuredText } from "../../protocol/compute/use-text.ts";
@@ -59,7 +59,8 @@ export function defineWorker(worker: Command, cli: Cli): void {
       .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
       .option("--port <port>", "port for serving data (default: 7421)", wholeNumber(0, 65_535))
       .option("--listen <address>", "serve other machines on this address only")
-      .option("--advertise <address>", "address that others connect to, for example behind NAT"),
+      .option("--advertise <address>", "address that others connect to, for example behind NAT")
+      .addOption(new Option("--relay-output", "send the app's output to `skein up`").hideHelp()),
   );
   showOptions(placeOptions(worker)).action(async (options: WorkerOptions) => {
     const url = options.master?.join(",") ?? options.url;

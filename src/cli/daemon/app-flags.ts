@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import type { WorkerApp } from "../../worker/apps/app-options.ts";
-import { collected } from "../invocation/options.ts";
+import { collected, wholeNumber } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { graceMsOf } from "./grace-flag.ts";
 
@@ -13,9 +13,12 @@ export interface AppFlags {
   readonly appVersion?: string | undefined;
   readonly import?: readonly string[] | undefined;
   readonly envFile?: readonly string[] | undefined;
+  readonly inspect?: number | true | undefined;
   readonly watch?: boolean | undefined;
   readonly grace?: string | undefined;
 }
+
+const inspectPortDefault = 9229;
 
 export function appOptions(command: Command): Command {
   return command
@@ -27,13 +30,19 @@ export function appOptions(command: Command): Command {
       "--env-file <file>",
       "file of environment variables for the app; may be repeated",
       collected,
+    )
+    .option(
+      "--inspect [port]",
+      `let a debugger attach to the app on 127.0.0.1 (default: ${inspectPortDefault})`,
+      wholeNumber(0, 65_535),
     );
 }
 
 /** @throws SkeinError `usage` */
 export function appOf(flags: AppFlags): WorkerApp | undefined {
   const { app: file, appDir: dir, appVersion: version, envFile: envFiles, watch } = flags;
-  const more = { imports: flags.import, envFiles, watch, graceMs: graceMsOf(flags) };
+  const inspectPort = flags.inspect === true ? inspectPortDefault : flags.inspect;
+  const more = { imports: flags.import, envFiles, watch, graceMs: graceMsOf(flags), inspectPort };
   if (file !== undefined) return { file, dir, version, ...more };
   const [flag] = [...companions(flags), ...(watch ? ["--watch"] : [])];
   if (flag === undefined) return undefined;
@@ -51,12 +60,14 @@ function companions({
   appVersion,
   import: imports = [],
   envFile = [],
+  inspect,
 }: AppFlags): string[] {
   return [
     ...(appDir === undefined ? [] : ["--app-dir", appDir]),
     ...(appVersion === undefined ? [] : ["--app-version", appVersion]),
     ...imports.flatMap((module) => ["--import", module]),
     ...envFile.flatMap((file) => ["--env-file", file]),
+    ...(inspect === undefined ? [] : ["--inspect", ...(inspect === true ? [] : [String(inspect)])]),
   ];
 }
 

@@ -10,13 +10,17 @@ import { fileURLToPath } from "node:url";
 import type { Unfinished } from "../../master/master.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { defer } from "../../sdk/deferred.ts";
+import type { OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import type { Io } from "../process/io.ts";
+import type { RelayedOutput } from "./app-output.ts";
 
 export interface Ready {
   /** Set in the last line of a drained worker, which must not be restarted. */
   readonly left?: boolean;
   /** Set in the last line of a master with --tell-unfinished. */
   readonly unfinished?: Unfinished;
+  /** Set in the lines that carry the output of a worker's app. */
+  readonly output?: RelayedOutput;
   readonly url?: string;
   /** Where other machines reach a master that listens for them. */
   readonly address?: string;
@@ -59,6 +63,7 @@ export interface DaemonChildOptions {
   readonly env: Io["env"];
   /** Receives each line of the child's stderr. */
   readonly onLine: (line: string) => void;
+  readonly onOutput?: OnAppOutput | undefined;
 }
 
 /** A child exited before it was ready. Its error output went to `onLine`. */
@@ -72,7 +77,7 @@ export class ChildFailed extends Error {
   }
 }
 
-export function startChild({ name, args, env, onLine }: DaemonChildOptions): Child {
+export function startChild({ name, args, env, onLine, onOutput }: DaemonChildOptions): Child {
   // The child's command line selects the cluster, so the environment must not.
   const { SKEIN_URL: _url, SKEIN_DATA: _data, ...rest } = env;
   const child = spawn(
@@ -99,6 +104,7 @@ export function startChild({ name, args, env, onLine }: DaemonChildOptions): Chi
   reports.on("line", (line) => {
     const said = parseLine(line);
     if (said?.ready) ready.resolve(said);
+    if (said?.output) onOutput?.(said.output.stream, Buffer.from(said.output.base64, "base64"));
     hasLeft ||= said?.left === true;
     unfinished ??= said?.unfinished;
   });

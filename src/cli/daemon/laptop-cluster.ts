@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { createClient, type Client } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { usable } from "../../lib/capacity.ts";
+import type { OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import { startChild, type Child, type Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
@@ -36,6 +37,8 @@ export interface LaptopClusterOptions {
   readonly env: Io["env"];
   /** Receives each line that a child prints on stderr. */
   readonly onLine: (child: string, line: string) => void;
+  /** Receives the output of the workers' app. */
+  readonly onOutput?: OnAppOutput | undefined;
 }
 
 export interface MasterService extends Service {
@@ -45,8 +48,8 @@ export interface MasterService extends Service {
   readonly address: string | undefined;
 }
 
-/** Extra time for workers to get their reports recorded. */
-const reportMs = 8_000;
+/** Extra time for workers to end their attempts, to let their app clean up, and to get their reports recorded. */
+const reportMs = 14_000;
 const masterStopMs = 5_000;
 const forcedMs = 1_000;
 const registeredMs = 15_000;
@@ -139,6 +142,7 @@ export class LaptopCluster {
         "--id",
         id,
         ...share,
+        ...(this.#options.onOutput ? ["--relay-output"] : []),
         ...(this.#options.workerWords ?? []),
       ];
       this.workers.push(new Worker(id, () => this.#start(`worker ${id}`, args)));
@@ -294,10 +298,16 @@ export class LaptopCluster {
   }
 
   #start(name: string, args: readonly string[]): Child {
-    const { env: all, logLevel, onLine } = this.#options;
+    const { env: all, logLevel, onLine, onOutput } = this.#options;
     const env = args[0] === "master" ? { ...all, SKEIN_PROXY_PORT: "" } : withoutSecrets(all);
     const log = ["--log-level", logLevel, "--log-format", "text"];
-    return startChild({ name, args: [...args, ...log], env, onLine: (line) => onLine(name, line) });
+    return startChild({
+      name,
+      args: [...args, ...log],
+      env,
+      onLine: (line) => onLine(name, line),
+      onOutput,
+    });
   }
 }
 

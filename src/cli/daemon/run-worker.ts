@@ -17,6 +17,7 @@ import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
+import { appOutput, relayedOutput } from "./app-output.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
 import { deviceOption, devicesOf, type DeviceFlag } from "./device-flag.ts";
@@ -42,6 +43,7 @@ export interface WorkerFlags
   readonly advertise?: string | undefined;
   readonly passEnv?: readonly string[];
   readonly exitWithStdin?: boolean;
+  readonly relayOutput?: boolean;
 }
 
 /** The cluster that the worker works for. */
@@ -154,17 +156,18 @@ export async function runWorker(
 }
 
 function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
+  const app = appOf(options);
   return {
     amounts: amountsOf(options),
     devices: devicesOf(options),
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
-    app: appOf(options),
+    app: app && { ...app, onOutput: outputOf(options, cli, log) },
     // `skein up` shows only warnings of its workers' logs.
-    onReload: (app) =>
+    onReload: (loaded) =>
       logsAsText(options, cli)
-        ? cli.say(`${cli.err.symbols.ok} reloaded the app ${app.name} ${app.version}`)
-        : log.info("app reloaded", { app }),
+        ? cli.say(`${cli.err.symbols.ok} reloaded the app ${loaded.name} ${loaded.version}`)
+        : log.info("app reloaded", { app: loaded }),
     port: options.port,
     listenHost: options.listen === true ? undefined : options.listen,
     advertise: options.advertise,
@@ -173,6 +176,10 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
     slotsMax: options.slotsMax,
     takes: takesOf(options),
   } satisfies Partial<WorkerOptions>;
+}
+
+function outputOf({ json, relayOutput }: WorkerFlags, { io }: Cli, { warn }: Log) {
+  return relayOutput ? relayedOutput(io, warn) : appOutput(io, { json, warn });
 }
 
 /** Throws what a worker with these options would throw at its start, without starting one. */

@@ -30,6 +30,8 @@ export interface Io {
   now(): number;
   /** Aborted when writing to stdout fails. If the reason is PipeClosed, the CLI exits silently. */
   readonly signal: AbortSignal;
+  /** From now on, the first failure to write to stdout calls `listener` instead of ending the command. */
+  outliveStdout?(listener: (error: Error) => void): void;
   /** Calls `listener` on Ctrl-C instead of exiting. Returns a function that removes the listener. */
   onInterrupt(listener: () => void): () => void;
   /** Like `onInterrupt`, for SIGTERM and a closed terminal (see hang-up.ts). */
@@ -79,6 +81,11 @@ export function processIo(): Io {
     stderr: sinkOf(process.stderr, left.signal),
     now: () => Date.now(),
     signal: pipe.signal,
+    outliveStdout: (listener) =>
+      void process.stdout
+        .off("error", closed)
+        .once("error", listener)
+        .on("error", () => {}),
     onInterrupt: (listener) => onSignals(["SIGINT"], listener),
     onTerminate: (listener) => {
       const stops = [

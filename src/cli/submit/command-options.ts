@@ -85,6 +85,7 @@ const flagsOfFields: Readonly<Record<string, string>> = {
   pieces: "a command's stdin",
   files: "--in and --dir",
   environment: "environments",
+  uniqueScope: "--unique-scope",
   overlap: "--unique",
   on: "--after-end",
 };

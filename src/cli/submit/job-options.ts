@@ -3,7 +3,7 @@
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { parseRate } from "../../protocol/data/rate.ts";
 import { limits } from "../../protocol/limits.ts";
-import { overlaps } from "../../protocol/model.ts";
+import { overlaps, uniqueScopes } from "../../protocol/model.ts";
 import { eitherName } from "../../protocol/policy/older-names.ts";
 import type { FieldName } from "../../protocol/model/job-fields.ts";
 import type { TaskConcurrency, TaskNeeds } from "../../protocol/policy/policy.ts";
@@ -111,6 +111,10 @@ export function jobOptions(command: Command): Command {
 function plainFlags(): Record<FieldName<"plain">, Option> {
   return {
     unique: option("--unique <name>", "run only one of your jobs with this name at a time"),
+    uniqueScope: option(
+      "--unique-scope <scope>",
+      "who owns the name: submitter (default), or the task of an app",
+    ).argParser(oneOf(...uniqueScopes)),
     overlap: option(
       "--overlap <what>",
       "if one is unfinished: follow (default) or replace it, or skip this one",

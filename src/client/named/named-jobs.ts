@@ -13,11 +13,18 @@ import type { NamedCallOptions, NamedJob } from "./types.ts";
 
 const utf8 = new TextEncoder();
 
+interface NamedJobsOptions extends Partial<Omit<Line, "send">> {
+  /** The trace context of the jobs that are enqueued outside any span. */
+  readonly traceparent?: string | undefined;
+}
+
 export class NamedJobs {
   readonly #line: Line;
+  readonly #traceparent: string | undefined;
   readonly #enqueues: EnqueueSender;
 
-  constructor(send: Line["send"], given: Partial<Omit<Line, "send">> = {}) {
+  constructor(send: Line["send"], given: NamedJobsOptions = {}) {
+    this.#traceparent = given.traceparent;
     this.#line = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
       wait: given.wait ?? (async () => undefined),
@@ -41,7 +48,7 @@ export class NamedJobs {
 
   async #one(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued> {
     const { callTimeout: _time, signal: _signal, ...settings } = options;
-    const job = encode(Object.assign(settings, { task, input }));
+    const job = encode(Object.assign(settings, { task, input }), this.#traceparent);
     const [answer] = await this.#enqueues.add([job], this.#line.limitOf(options));
     if (answer === undefined || answer instanceof Error) throw answer;
     return answer;
@@ -49,7 +56,7 @@ export class NamedJobs {
 
   async #many(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]> {
     // A mistake in the last job must not leave the others half sent.
-    const all = Array.from(jobs, (job, index) => encode(job, ` (job ${index})`));
+    const all = Array.from(jobs, (job, index) => encode(job, this.#traceparent, ` (job ${index})`));
     const answers = await this.#sendInParts(all, options);
     const enqueued = answers.filter((one): one is Enqueued => !(one instanceof Error));
     if (enqueued.length === all.length) return enqueued;
@@ -77,8 +84,9 @@ function explainOlder(error: unknown): never {
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }
 
-function encode(given: JobToEnqueue, which = ""): EncodedJob {
+function encode(given: JobToEnqueue, traceparent: string | undefined, which = ""): EncodedJob {
   const job = checkedJob(given, which);
+  job["traceparent"] ??= traceparent;
   const id = (job.id ??= randomId());
   const json = JSON.stringify(job);
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;

@@ -16,27 +16,34 @@ interface Requesting extends WaitingClient {
 /** The attempt that makes the calls. */
 interface InTask extends Pick<Line, "track"> {
   readonly patience: OutageTolerance | undefined;
-  readonly token: string;
+  /** Its pass, unless the client has a token of its own. */
+  readonly token: string | undefined;
   readonly over: AbortSignal;
 }
 
 /** The attempts of a slot have one connection pool, so they wait on one stream. */
 const slotWaits = new WaitMultiplexer();
 
-export function namedJobsOf(client: Added<Requesting>, task?: InTask): NamedJobs {
+/** `traceparent` is the trace context of the jobs that are enqueued outside any span. */
+export function namedJobsOf(
+  client: Added<Requesting>,
+  task?: InTask,
+  traceparent?: string,
+): NamedJobs {
   // The client tries once, because only `NamedJobs` knows who still waits.
   const send: Send = (request, signal) => client.request(request, { signal, retryMs: 0 });
   const openWait = openWaitWith(client, 0);
-  if (!task) return new NamedJobs(send, { wait: waitBy({ openWait }) });
+  if (!task) return new NamedJobs(send, { wait: waitBy({ openWait }), traceparent });
   const { track, patience, token: pass, over } = task;
-  const wait = waitBy({ openWait, pass, over }, slotWaits);
-  if (!patience) return new NamedJobs(send, { wait, track });
+  const wait = waitBy({ openWait, pass, over }, pass === undefined ? undefined : slotWaits);
+  if (!patience) return new NamedJobs(send, { wait, track, traceparent });
   return new NamedJobs(
     // A read is not tracked, so the client retries it, and accounts for the wait.
     (request, signal) =>
       request.method === "GET" ? client.request(request, { signal }) : send(request, signal),
     {
       wait,
+      traceparent,
       track: (change) => track(patience.during(change)),
       limitOf: (options) => throughOutages(limitOf(options), patience),
     },

@@ -2,9 +2,10 @@
 // a value that JSON would silently change is rejected.
 
 import { SkeinError } from "../../protocol/errors.ts";
+import { activeTraceparent } from "./active-trace.ts";
 import type { JobToEnqueue } from "./types.ts";
 
-/** The job as the master reads it. @throws SkeinError `invalid`, `bad_input` */
+/** The job as the master reads it, in the caller's trace. @throws SkeinError `invalid`, `bad_input` */
 export function checkedJob(
   job: JobToEnqueue,
   which = "",
@@ -14,7 +15,8 @@ export function checkedJob(
   if (id !== undefined) checkSegment(id, `A job's id${which}`);
   checkPlain(input, `The input of ${task}${which}`);
   checkPlain(settings, `An option of ${task}${which}`);
-  return { task, id, input, at: timeText(at), after: afterOf(after), ...settings };
+  const traceparent = settings.traceparent ?? activeTraceparent();
+  return { task, id, input, at: timeText(at), after: afterOf(after), ...settings, traceparent };
 }
 
 /** The route says `job` where the SDK says `id`. It rejects anything else that an untyped program passes. */

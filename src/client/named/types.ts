@@ -24,7 +24,7 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "envir
   readonly at?: Date | string | undefined;
   /** The job waits at least this long. */
   readonly delay?: Duration | undefined;
-  /** The W3C trace context that the job's spans continue. */
+  /** The W3C trace context that the job's spans continue. Defaults to that of the active span. */
   readonly traceparent?: string | undefined;
   /** A queue serves its tenants round-robin. */
   readonly tenant?: string | undefined;
@@ -32,6 +32,11 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "envir
   readonly labels?: Readonly<Record<string, string>> | undefined;
   /** Your jobs with this name run one at a time. */
   readonly unique?: string | undefined;
+  /**
+   * Which jobs share the `unique` name. With "submitter" (the default), all jobs that your token's name submits,
+   * of any task. With "task", the jobs of this task that also set it, whoever enqueues them.
+   */
+  readonly uniqueScope?: "submitter" | "task" | undefined;
   /** What happens while an earlier job with the same `unique` name has not ended, as in a submit. */
   readonly overlap?: Overlap | undefined;
   /** The `jobId` of each job that must succeed first. With `on: "ended"`, any end of it will do. */
@@ -69,15 +74,17 @@ export interface JobToEnqueue<Name = string, Input = unknown> extends NamedJobOp
 
 /** The result of an enqueue. */
 export interface Enqueued {
-  /** The id that you passed, or the random one. */
+  /** The id that you passed, or the random one. If the job was skipped, it is the id of the earlier job. */
   readonly id: string;
   /** The id that Skein assigned, which `skein job get` accepts. */
   readonly jobId: string;
   /** It is false if a job had this id already. That can also be an earlier try of this very call. */
   readonly created: boolean;
   readonly state: JobState;
-  /** With `overlap: "skip"`: `jobId` is the earlier job of the `unique` name, and no job has `id`. */
+  /** With `overlap: "skip"`: no job was created, and this result describes the earlier job of the `unique` name. */
   readonly skipped?: true;
+  /** The task of that earlier job. It is absent if the job was not enqueued, so that only `jobId` identifies it. */
+  readonly task?: string;
 }
 
 /** The options of a named job's `result`. */

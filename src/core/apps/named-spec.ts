@@ -10,6 +10,8 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import type { Definition } from "./app.ts";
 import { memoryMaxFault } from "../../protocol/compute/memory-max.ts";
+import { mayMix } from "../../protocol/compute/mixing.ts";
+import { jobFields } from "../../protocol/model/job-fields.ts";
 import { undoFault, undoneName } from "../../protocol/apps/undos.ts";
 
 /** What the spec has in place of the policy that `policyOf` reads, so that a deploy makes no new kind. */
@@ -71,13 +73,16 @@ export function namedSpec(
   const places = perSlot ?? task.perSlot ?? 1;
   if (places === 1) return { ok: true, spec };
   const obstacle = needs || spec.gang || perSlot ? cannotShare(spec) : undefined;
-  if (obstacle === undefined) spec.perSlot = places;
-  // The definition's `perSlot` may be only the default of its app, which is for tasks that can share.
-  else if (perSlot !== undefined) {
-    const hint = "Use only one of the two options.";
-    return refuse("invalid", `A task with perSlot cannot ${obstacle}.`, { hint });
+  if (obstacle === undefined) {
+    spec.perSlot = places;
+    // This is recorded, because older masters book each `perSlot` separately, and so must a replay of their jobs.
+    if (mayMix(spec) && state.featureLevel >= jobFields.mixes.level) spec.mixes = true;
+    return { ok: true, spec };
   }
-  return { ok: true, spec };
+  // The definition's `perSlot` may be only the default of its app, which is for tasks that can share.
+  if (perSlot === undefined) return { ok: true, spec };
+  const hint = "Use only one of the two options.";
+  return refuse("invalid", `A task with perSlot cannot ${obstacle}.`, { hint });
 }
 
 export function unknownTask(state: State, name: string): Refusal {

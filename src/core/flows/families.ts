@@ -23,6 +23,13 @@ export function parentOf(state: State, { spec: { childOf } }: Job): Job | undefi
   return childOf && state.jobs.get(state.jobNumbers.get(childOf.job) ?? 0);
 }
 
+/** Whether the job's code was chosen by an app, and not by whoever enqueued the job or one above it (U6). */
+export function isOfApp(state: State, job: Job): boolean {
+  if (job.spec.code.kind === "app") return true;
+  const parent = parentOf(state, job);
+  return parent !== undefined && isOfApp(state, parent);
+}
+
 /**
  * Whether a child of this job may be stopping without having ended. The job must not retire then, because only
  * its end tells whether the child's end fires hooks (C7).

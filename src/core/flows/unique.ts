@@ -1,9 +1,9 @@
-// Indexes the unfinished jobs that have a unique name (F10). Each submitter has names of its own.
+// Indexes the unfinished jobs that have a unique name (F10). A name belongs to a submitter or to a task.
 
 import type { Job, JobSettings, State } from "../state.ts";
 
-function keyOf({ by, unique }: JobSettings): string {
-  return JSON.stringify([by, unique]);
+function keyOf({ by, task, unique, uniqueScope }: JobSettings): string {
+  return JSON.stringify([uniqueScope === "task" ? { task } : by, unique]);
 }
 
 /** The jobs with the spec's unique name that have not ended and are not being stopped, oldest first. */

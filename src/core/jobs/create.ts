@@ -134,15 +134,18 @@ function refuseGang(turn: Turn, job: Job, size: number, isOpen: boolean): Refusa
   return refusal;
 }
 
+const optionsOfUnique = ["overlap", "uniqueScope"] as const;
+
 function checkUnique(spec: JobSpec): Refusal | undefined {
   if (spec.unique !== undefined && spec.onFailure === "ask") {
     const message =
       "A unique job cannot hold failed tasks, because a held task would block the name for days.";
     return refuse("invalid", message, { hint: "Use only one of the two options." });
   }
-  if (spec.overlap !== undefined && spec.unique === undefined) {
+  for (const option of spec.unique === undefined ? optionsOfUnique : []) {
+    if (spec[option] === undefined) continue;
     const hint = "Give the job a unique name.";
-    return refuse("invalid", "`overlap` requires `unique`.", { hint });
+    return refuse("invalid", `\`${option}\` requires \`unique\`.`, { hint });
   }
   return undefined;
 }

@@ -9,8 +9,10 @@ import { stopJob } from "./stop.ts";
 import { checkJob, createJob, type SubmitRequest } from "./create.ts";
 import { present } from "../invariants.ts";
 import { namesakesOf } from "../flows/unique.ts";
-import { refuse, type Answer } from "../refusal.ts";
-import type { Job } from "../state.ts";
+import type { Actor } from "../audit.ts";
+import { isOfApp } from "../flows/families.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
+import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Parent } from "../flows/flow.ts";
 import {
@@ -123,6 +125,8 @@ function makeRoom(turn: Turn, job: Job, { task, attempt }: Parent): void {
 function submitJob(turn: Turn, given: SubmitRequest): Submitted {
   const request = given.spec.childOf ? { ...given, spec: withoutParent(given.spec) } : given;
   const { spec, key, id } = request;
+  const misused = spec.uniqueScope === "task" && checkTaskScope(turn.state, request);
+  if (misused) return misused;
   const earlier = spec.unique === undefined ? none : namesakesOf(turn.state, spec);
   const newest = earlier.at(-1);
   if (newest && spec.overlap === "skip") {
@@ -142,6 +146,24 @@ function submitJob(turn: Turn, given: SubmitRequest): Submitted {
 }
 
 const none: readonly Job[] = [];
+
+/** Such a job can replace those of other submitters, so its sender must be allowed to cancel them (U6). */
+function checkTaskScope(
+  state: State,
+  { spec, parent, actor }: SubmitRequest & { readonly actor?: Actor | undefined },
+): Refusal | undefined {
+  if (spec.code.kind !== "app") {
+    return refuse("invalid", 'uniqueScope "task" is only for jobs that are enqueued by name.', {
+      hint: "Include the task's name in the unique name instead.",
+    });
+  }
+  const sender = state.jobs.get((parent ?? actor?.pass)?.job ?? 0);
+  if (!sender || isOfApp(state, sender)) return undefined;
+  const message = `Only the pass of an app's task can use uniqueScope "task", because it affects the jobs of other submitters.`;
+  return refuse("forbidden", message, {
+    hint: "Use a token from `skein token create NAME --role producer`.",
+  });
+}
 
 function hasBegun({ startedWall }: Job): boolean {
   return startedWall !== 0;

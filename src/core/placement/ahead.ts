@@ -9,7 +9,7 @@ import { firstOf } from "../job-line.ts";
 import { needsWhatSleepersKeep } from "../flows/sleep.ts";
 import { partOf } from "../parts.ts";
 import { keyPaceOf } from "../rates/rates.ts";
-import { isShared, perSlotOf } from "../sharing.ts";
+import { areSideBySide, isShared, perSlotOf } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { isEligible, queueRoom } from "./filters.ts";
 import { goesByKind, measureOf } from "./small-jobs.ts";
@@ -179,7 +179,7 @@ export function givesWay(
   if (stuck.length === 0) return false;
   return stuck.slice(0, stuckClassesMax).some((other) => {
     const first = waitingFor(state, other, worker);
-    if (!first) return false;
+    if (!first || areSideBySide(job, first)) return false;
     if (isMoreUrgent(other, job)) return true;
     return !hasAlternative(state, job, first, worker) && wouldFit(job, first, worker);
   });

@@ -21,7 +21,7 @@ import type { Devices } from "../../protocol/model/workers.ts";
 import { asleepOn, hasEnoughAsleep } from "../flows/crowds.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { hasResultAsleep, lacksWhatSleepersKeep } from "../flows/sleep.ts";
-import { openPlaces } from "../sharing.ts";
+import { areSideBySide, openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { offers } from "../apps/versions.ts";
 import { isTaken, notTakenText } from "./takes.ts";
@@ -240,7 +240,12 @@ export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   if (own.belowKeeper || waitsForSleepers(state, other, worker)) return false;
   const waiting = worker.failedBuilds && state.jobs.get(firstOf(other));
   if (waiting && isPausedFor(waiting, worker)) return false;
-  return keeps(state, other);
+  return keeps(state, other) && !hasOtherPlaces(state, own, other);
+}
+
+function hasOtherPlaces({ jobs }: State, own: TaskClass, other: TaskClass): boolean {
+  const [job, waiting] = [jobs.get(firstOf(own)), jobs.get(firstOf(other))];
+  return job !== undefined && waiting !== undefined && areSideBySide(job, waiting);
 }
 
 function waitsForSleepers(state: State, own: TaskClass, worker: Worker): boolean {

@@ -37,6 +37,7 @@ function specOf(job: Job, task: number): JobSpec {
     childOf: _childOf,
     scheduled: _scheduled,
     unique: _unique,
+    uniqueScope: _uniqueScope,
     overlap: _overlap,
     labels: { [stepLabel]: _step, ...labels },
     ...spec

@@ -19,6 +19,8 @@ export interface Bearer {
   readonly pass?: PassAttempt;
   /** The pass's task has ended, and its attempt is still finishing. */
   readonly isAborted?: true;
+  /** Only the pass of an app has this, which is the number of its worker. */
+  readonly appWorker?: number;
 }
 
 export const ownBearer: Bearer = { hash: undefined, name: ownTokenName, party: "master" };
@@ -49,6 +51,11 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
   if (party === "worker" && (weakest === "viewer" || weakest === "submitter")) {
     return new SkeinError("forbidden", `${name} has joined as a worker.`, {
       hint: `To submit jobs from this machine, run \`skein invite NAME\` on ${hostname()}.`,
+    });
+  }
+  if (bearer.appWorker !== undefined) {
+    return new SkeinError("forbidden", `Outside a task's \`run\`, an app cannot ${act}.`, {
+      hint: "It can enqueue and manage named jobs. For anything else, use ctx.skein or pass a token to connect().",
     });
   }
   if (party === "pass") {

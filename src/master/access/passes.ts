@@ -3,6 +3,7 @@
 // - The state says which worker process runs the attempt, and so which key must have signed the pass.
 // - A pass is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
 //   ended could continue with the pass of a service or a job that they started earlier.
+// - The pass of an app belongs to no attempt. It makes the app a producer for as long as its worker is registered.
 // - As with tokens, a pass is refused only after this master has read the journal to its end.
 
 import { timingSafeEqual } from "node:crypto";
@@ -12,15 +13,17 @@ import { vouchesFor } from "../../core/tokens/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent, isHolding } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
-import { passSecret } from "../../payloads/transfer/passes.ts";
+import { appPassOf, passSecret } from "../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { outboxName, ownTokenName } from "../../protocol/model/cluster.ts";
+import { appOwnerName, outboxName, ownTokenName } from "../../protocol/model/cluster.ts";
 import { readState } from "../deciding/loop/propose.ts";
 import { attemptOver, type Bearer } from "./bearer.ts";
 import type { BearersPorts } from "./bearers.ts";
 import { inTime } from "./journal-end.ts";
-import { parentOf } from "../../core/flows/families.ts";
+import { isAway } from "../../core/workers/worker.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import { isOfApp } from "../../core/flows/families.ts";
 
 interface PassesPorts extends BearersPorts {
   readonly held: { hold(state: State, pass: PassAttempt, error: SkeinError): SkeinError };
@@ -33,6 +36,7 @@ export class Passes {
   readonly #ports: PassesPorts;
   /** The token that last vouched for a job's passes. It saves a search through all tokens. */
   readonly #vouchers = new WeakMap<Job, string>();
+  readonly #appPasses = new WeakMap<WorkerInfo, PassAttempt>();
 
   constructor(clusterToken: string, ports: PassesPorts) {
     this.#clusterToken = clusterToken;
@@ -62,11 +66,10 @@ export class Passes {
   }
 
   #check(state: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
+    if (pass.job === 0) return this.#checkApp(state, secret, pass);
     const running = runningAttempt(state, pass);
     if (!running) return attemptOver();
-    const { id, incarnation } = running.worker.info;
-    const signed = passSecret(workerKey(this.#clusterToken, id, incarnation), pass);
-    if (!timingSafeEqual(secret, signed)) return attemptOver();
+    if (!this.#isSignedBy(running.worker, secret, pass)) return attemptOver();
     const name = running.job.spec.by;
     if (!this.#isVouchedFor(state, running.job))
       return running.isAborted
@@ -79,6 +82,29 @@ export class Passes {
       pass,
       ...(running.isAborted && { isAborted: true }),
     };
+  }
+
+  #checkApp({ workers }: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
+    for (const worker of workers.values()) {
+      const { info, number, state } = worker;
+      if (!info.app || state === "gone" || this.#appPassOf(info).task !== pass.task) continue;
+      if (!this.#isSignedBy(worker, secret, pass)) continue;
+      if (isAway(worker)) return workerLost(info.id);
+      const name = appOwnerName(info.app.name);
+      return { hash: undefined, name, party: "producer", appWorker: number };
+    }
+    return attemptOver();
+  }
+
+  #appPassOf(info: WorkerInfo): PassAttempt {
+    const pass = this.#appPasses.get(info) ?? appPassOf(info.id);
+    this.#appPasses.set(info, pass);
+    return pass;
+  }
+
+  #isSignedBy({ info }: Worker, secret: Uint8Array, pass: PassAttempt): boolean {
+    const key = workerKey(this.#clusterToken, info.id, info.incarnation);
+    return timingSafeEqual(secret, passSecret(key, pass));
   }
 
   #isVouchedFor(state: State, job: Job): boolean {
@@ -95,13 +121,6 @@ export class Passes {
   }
 }
 
-/** Whether the job's code was chosen by an app, and not by whoever enqueued the job or one above it (U6). */
-export function isOfApp(state: State, job: Job): boolean {
-  if (job.spec.code.kind === "app") return true;
-  const parent = parentOf(state, job);
-  return parent !== undefined && isOfApp(state, parent);
-}
-
 function runningAttempt(
   { jobs, workers, featureLevel }: State,
   { job: number, task, attempt }: PassAttempt,
@@ -116,6 +135,12 @@ function runningAttempt(
   return isHolding(job, task, attempt, worker.number)
     ? { job, worker, isAborted: true }
     : undefined;
+}
+
+/** The worker may register again, so the caller should retry. */
+function workerLost(id: string): SkeinError {
+  const message = `This pass belongs to the app of worker ${id}, which is not connected to the leader.`;
+  return new SkeinError("stalled", message, { hint: "Check the worker's log.", retryAfter: 1 });
 }
 
 /** This answer lacks `ended`, because a new token of that name makes the pass good again. */

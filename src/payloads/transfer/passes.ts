@@ -4,11 +4,20 @@
 // a pass without asking, nothing is journaled, and a stolen worker cannot make one for another worker's attempt.
 
 import { createHmac } from "node:crypto";
+import { crc32 } from "node:zlib";
 import { formatToken, secretBytes, type PassAttempt } from "../../protocol/access/token.ts";
 
 /** `key` is the result of `workerKey`. `pin` is that of the cluster, if its masters listen for other machines. */
 export function makePass(key: string, attempt: PassAttempt, pin: string | undefined): string {
   return formatToken({ secret: passSecret(key, attempt), pin, pass: attempt });
+}
+
+/**
+ * What the pass of a worker's app has in place of an attempt. No job has the number 0. The checksum only helps a
+ * master to find the worker, whose key must still have signed the pass.
+ */
+export function appPassOf(workerId: string): PassAttempt {
+  return { job: 0, task: crc32(workerId), attempt: 0 };
 }
 
 export function passSecret(key: string, { job, task, attempt }: PassAttempt): Uint8Array {

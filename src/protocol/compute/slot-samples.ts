@@ -3,6 +3,7 @@
 
 import { z } from "zod";
 import type { JobSpec } from "../model.ts";
+import { mayMix } from "./mixing.ts";
 
 const whole = z.int().min(0);
 
@@ -36,7 +37,8 @@ export function sampleKey({
   perSlot,
 }: Pick<JobSpec, "code" | "needs" | "perSlot">): string {
   const module = code.kind === "function" ? code.bundle : code.kind === "app" ? code.app : "";
-  return [code.kind, module, needs.amounts["cpu"], needs.amounts["memory"], perSlot].join(" ");
+  const size = perSlot && mayMix({ code, needs }) ? "any" : perSlot;
+  return [code.kind, module, needs.amounts["cpu"], needs.amounts["memory"], size].join(" ");
 }
 
 export function mergeSamples(a: SlotSample, b = a): SlotSample {

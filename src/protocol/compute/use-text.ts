@@ -40,7 +40,9 @@ export function useLines(use: JobUseView): [name: string, text: string][] {
 export function slotText(slot: JobUseView["slot"]): string {
   if (!slot) return "Usage is unknown. The leader retains the usage of busy slots for one hour.";
   const used = `${coresText(slot.cores)} cores and ${sizeText(slot.bytes)}`;
-  return `One slot with ${count(slot.attempts)} of ${count(slot.perSlot)} attempts used ${used}.`;
+  // The slot of an app also has the attempts of tasks with another `perSlot`.
+  const limit = slot.attempts > slot.perSlot ? "" : ` of ${count(slot.perSlot)}`;
+  return `One slot with ${count(slot.attempts)}${limit} attempts used ${used}.`;
 }
 
 /** "0.7 cores of 2 reserved, and 410 MiB of 1 GiB". Without `reserved`, it is short enough for a table. */

@@ -49,5 +49,10 @@ export const ownTokenName = "token";
 /** The owner of the jobs that were enqueued in SQL. No token's name can begin with a colon. */
 export const outboxName = ":outbox";
 
+/** The owner of the jobs that an app enqueues outside its attempts. */
+export function appOwnerName(app: string): string {
+  return `:app:${app}`;
+}
+
 /** The fields from which a trouble's sentences were written. `FactsOf` in past/troubles.ts has their names. */
 export type Facts = Readonly<Record<string, string | number | boolean>>;

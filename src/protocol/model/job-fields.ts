@@ -49,6 +49,7 @@ export const jobFields = {
   by: { scope: "kind", source: "master", level: 1 },
   serves: { scope: "kind", source: "master", level: 4 },
   hook: { scope: "kind", source: "master", level: 7 },
+  mixes: { scope: "kind", source: "master", level: 8 },
 
   queue: { scope: "kind", source: "policy", level: 1 },
   priority: { scope: "kind", source: "policy", level: 1 },
@@ -86,6 +87,7 @@ export const jobFields = {
     level: ({ after }) => (after.some(({ on }) => on !== undefined) ? 5 : 1),
   },
   unique: { scope: "job", source: "plain", level: 5 },
+  uniqueScope: { scope: "job", source: "plain", level: 8 },
   overlap: { scope: "job", source: "plain", level: 5 },
   tenant: { scope: "job", source: "plain", level: 7 },
   childOf: { scope: "job", source: "master", level: 5 },

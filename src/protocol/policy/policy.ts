@@ -118,8 +118,8 @@ export interface TaskPolicy<Cpu = number> {
   /** Stores one copy of large results instead of two. That is faster, but they are lost with their machine. */
   readonly scratch?: boolean | undefined;
   /**
-   * Up to this many attempts run concurrently in one process and share the `setup` result. BullMQ calls this
-   * `concurrency`. `needs` then describes the process. If it dies, its attempts run again, even without retries.
+   * Up to this many attempts run concurrently in one process and share the `setup` result. A worker can run several
+   * such processes, and `needs` describes one. If it dies, its attempts run again, even without retries.
    * Defaults to 1. Commands and gangs cannot have it.
    */
   readonly perSlot?: number | undefined;

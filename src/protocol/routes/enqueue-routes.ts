@@ -65,8 +65,10 @@ const enqueuedSchema = z.object({
   /** False if the id had a job already. */
   created: z.boolean(),
   state: z.enum(jobStates),
-  /** With `overlap: "skip"`: this is the earlier job of the `unique` name, and the id remains unused. */
+  /** With `overlap: "skip"`: this is the earlier job of the `unique` name, and the given id remains unused. */
   skipped: z.literal(true).optional(),
+  /** The task of that earlier job, if it has a caller's id. `id` is then that id. */
+  task: z.string().optional(),
 });
 export type EnqueuedView = z.infer<typeof enqueuedSchema>;
 

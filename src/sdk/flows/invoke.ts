@@ -15,7 +15,15 @@ interface Invocation {
 }
 
 /** With these, the job would not be a child that only its step decides about. */
-const refused = ["key", "unique", "overlap", "detached", "outlive", "signal"] as const;
+const refused = [
+  "key",
+  "unique",
+  "uniqueScope",
+  "overlap",
+  "detached",
+  "outlive",
+  "signal",
+] as const;
 
 /** Returns the child's id. */
 export async function submitInvoked(skein: Skein, invocation: Invocation): Promise<string> {

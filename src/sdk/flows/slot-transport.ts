@@ -17,18 +17,22 @@ const transports = new Map<string | undefined, Promise<NodeTransport>>();
 
 /** The options of a caller that has an attempt's pass. */
 export async function callerOptionsOf(access: AttemptAccess): Promise<CallerOptions> {
-  const { url, token, over } = access;
+  const { token, over } = access;
   return {
-    masters: [url],
-    // The worker knows the way to the leader, which this process may not be able to dial.
-    accepts: () => false,
+    ...(await routeOf(access)),
     token,
-    transport: (await transportFor(token)).transport,
     onRefused: (error) => {
       if (over.aborted) return;
       if (error.code === "attempt_over" || error.details.ended) access.onGivenUp(error);
     },
   };
+}
+
+/** The way to the leader that comes with a pass. */
+export async function routeOf({ url, token }: Pick<Parent, "url" | "token">) {
+  const { transport } = await transportFor(token);
+  // The worker knows the way to the leader, which this process may not be able to dial.
+  return { masters: [url], accepts: () => false, transport };
 }
 
 function transportFor(token: string): Promise<NodeTransport> {

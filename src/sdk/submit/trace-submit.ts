@@ -28,7 +28,7 @@ export function traced<T>(
     .finally(() => span.end());
 }
 
-function inherited(): string | undefined {
+export function inherited(): string | undefined {
   const parent = parseTraceparent(process.env["TRACEPARENT"]);
   return parent && formatTraceparent(parent);
 }

@@ -98,6 +98,7 @@ export class Agent {
         hasLeader: this.#leader !== undefined,
         hasReplicas: this.#attempts.replicas.count > 0,
         owesFollowUps: ports.stepping?.owesFollowUps ?? false,
+        isAppStopping: ports.stepping?.isAppStopping ?? false,
       }),
       handOver: (on) => ports.stepping?.handOver(on),
       giveBack: (on) => this.#attempts.giveBack(on),

@@ -9,6 +9,7 @@
 // Every start message describes its jobs, so a job is forgotten with its last known attempt. Memory use is
 // therefore bounded by the attempts that the leader has sent but not recorded.
 
+import { mayMix } from "../../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash } from "../../protocol/ids.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Code } from "../../protocol/model.ts";
@@ -18,7 +19,7 @@ import { Profile } from "./profile.ts";
 
 const profilesMax = 4_096;
 
-type Derived = Pick<WorkerJob, "needs" | "slotKey" | "profile">;
+type Derived = Pick<WorkerJob, "needs" | "slotKey" | "shareKey" | "profile">;
 
 export class WorkerJob {
   readonly number: JobNumber;
@@ -26,17 +27,20 @@ export class WorkerJob {
   readonly needs: NeedList;
   /** Slots with the same key can serve each other's jobs. */
   readonly slotKey: string;
+  /** Attempts with the same key share a process. Unlike `slotKey`, it may cover several values of `perSlot`. */
+  readonly shareKey: string;
   readonly profile: Profile;
   /** Attempts that wait in the agent's queue. */
   queued = 0;
   /** The same job before its memory was raised. Attempts that the leader has given up may still belong to it. */
   before: WorkerJob | undefined;
 
-  constructor(descriptor: JobDescriptor, { needs, slotKey, profile }: Derived) {
+  constructor(descriptor: JobDescriptor, { needs, slotKey, shareKey, profile }: Derived) {
     this.number = descriptor.number;
     this.descriptor = descriptor;
     this.needs = needs;
     this.slotKey = slotKey;
+    this.shareKey = shareKey;
     this.profile = profile;
   }
 }
@@ -106,7 +110,9 @@ export class Jobs {
   #derive(descriptor: JobDescriptor): Derived {
     const slotKey = slotKeyOf(descriptor);
     const profile = this.#profile(`${slotKey} ${descriptor.task}`);
-    return { needs: needList(descriptor.needs.amounts), slotKey, profile };
+    const mixes = descriptor.perSlot !== undefined && mayMix(descriptor);
+    const shareKey = mixes ? slotKeyOf({ ...descriptor, perSlot: 0 }) : slotKey;
+    return { needs: needList(descriptor.needs.amounts), slotKey, shareKey, profile };
   }
 
   /** Jobs of the same bundle and task share measurements, so a new job starts at the right depth. */

@@ -5,7 +5,8 @@
 // - A lane whose attempt sleeps lends its cpu and memory, and does not count for `slotsMax`. It takes them
 //   back before it releases them, so nothing is freed twice.
 // - An idle slot stays warm until it times out or a new slot needs its place. Small ones keep no cpu from it,
-//   so tasks of several files can alternate without a new process for each job.
+//   so tasks of several files can alternate without a new process for each job. Neither do those of the app.
+// - The app's last idle slot never times out, so the app's timers and connections outlast a quiet period.
 // - After a slot exits without running anything, further starts are delayed with exponential backoff.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
@@ -35,6 +36,9 @@ const startRetryMs = 100;
 /** An idle slot with less memory of its own is small. Small ones may take an eighth of the worker's memory. */
 const smallMiB = 64;
 const smallShare = 1 / 8;
+/** The share of the worker's memory that the app's idle slots may take, and the assumed size of an unmeasured one. */
+const appShare = 1 / 4;
+const appBytesGuess = 256 * 2 ** 20;
 
 export class LanePool {
   /** The slots that are booked for shared attempts. Their lanes are in the pool only while they are idle. */
@@ -164,12 +168,25 @@ export class LanePool {
     const small = [...this.#idle].filter(
       ({ slot }) => (slot?.ownBytes ?? Infinity) < smallMiB * 2 ** 20,
     );
-    const kept = new Set(small.toReversed().slice(0, smallMax));
+    const kept = new Set([...small.toReversed().slice(0, smallMax), ...this.#keptForApp()]);
     // The cpu of those that are kept counts as free, or they would push out every larger one.
     const cpu = [...kept].reduce((left, { job }) => left - cpuOf(job.needs), cpuOf(needs));
     for (const lane of this.#idle) {
       if (!kept.has(lane) && !room.fitsBesideWarm([["cpu", cpu]])) this.#stop(lane);
     }
+  }
+
+  /** An app can take seconds to load, so one idle slot of each kind stays, as far as memory allows. */
+  #keptForApp(): Iterable<Lane> {
+    const kept = new Map<string, Lane>();
+    let bytesLeft = (this.#o.room.capacityOf("memory") / 1_000) * 2 ** 20 * appShare;
+    for (const lane of [...this.#idle].filter(isOfApp).toReversed()) {
+      const bytes = lane.slot?.ownBytes ?? appBytesGuess;
+      if (kept.has(lane.job.shareKey) || bytes > bytesLeft) continue;
+      kept.set(lane.job.shareKey, lane);
+      bytesLeft -= bytes;
+    }
+    return kept.values();
   }
 
   /** A timer may fire slightly early. In that case this is simply called again. */
@@ -238,13 +255,15 @@ export class LanePool {
   #stopIdle(): void {
     this.#idleTimer = undefined;
     const { clock } = this.#o;
+    const resident = [...this.#idle].findLast(isOfApp);
     for (const lane of this.#idle) {
+      if (lane === resident) continue;
       const leftMs = lane.movedAt + idleStopMs - clock.now();
       if (leftMs > 0) {
         this.#idleTimer = clock.after(leftMs, () => this.#stopIdle());
         return;
       }
-      this.#stopLongestIdle();
+      this.#stop(lane);
     }
   }
 
@@ -290,6 +309,11 @@ export class LanePool {
     this.#startTimer?.();
     for (const lane of this.#lanes.values()) lane.slot?.stop(true);
   }
+}
+
+/** A slot that holds a device does not count, because the device should become free. */
+function isOfApp({ job, lease }: Lane): boolean {
+  return job.descriptor.code.kind === "app" && !lease;
 }
 
 function cpuOf(needs: NeedList): number {

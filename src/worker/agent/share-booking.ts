@@ -1,6 +1,7 @@
 // Books amounts for the attempts that can share slots (H2). It counts attempts and not processes, exactly as the
 // leader does. So whatever the leader has booked also fits here, however the attempts are spread.
 
+import { type AwakeCounts, countAwake } from "../../protocol/compute/mixing.ts";
 import type { NeedList, WorkerResources } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 
@@ -12,13 +13,13 @@ export interface BookingOptions {
 
 interface Booking {
   readonly needs: NeedList;
-  readonly perSlot: number;
-  awake: number;
+  readonly awake: AwakeCounts;
+  slots: number;
 }
 
 export class ShareBookings {
   readonly #o: BookingOptions;
-  /** By `slotKey`. */
+  /** By `shareKey`. */
   readonly #bookings = new Map<string, Booking>();
 
   constructor(options: BookingOptions) {
@@ -26,9 +27,9 @@ export class ShareBookings {
   }
 
   /** The places that are free in the booked slots. */
-  openPlaces({ slotKey }: WorkerJob): number {
-    const booking = this.#bookings.get(slotKey);
-    return booking ? slotsOf(booking) * booking.perSlot - booking.awake : 0;
+  openPlaces({ shareKey, descriptor: { perSlot = 1 } }: WorkerJob): number {
+    const booking = this.#bookings.get(shareKey);
+    return booking ? booking.slots * perSlot - (booking.awake.get(perSlot) ?? 0) : 0;
   }
 
   /** How many attempts like the job's can start now: the open places, or else those of one more slot. */
@@ -42,23 +43,19 @@ export class ShareBookings {
   /** Counts an attempt that starts or wakes, or with -1 one that ends or falls asleep. One that wakes may overdraw. */
   count(job: WorkerJob, change: 1 | -1): void {
     const { room, pool } = this.#o;
-    const booking = this.#bookings.get(job.slotKey) ?? this.#add(job);
-    const before = slotsOf(booking);
-    booking.awake += change;
-    if (slotsOf(booking) === before) return;
+    const booking = this.#bookings.get(job.shareKey) ?? this.#add(job);
+    const before = booking.slots;
+    booking.slots = countAwake(booking.awake, job.descriptor.perSlot ?? 1, change);
+    if (booking.slots === before) return;
     pool.sharedSlots += change;
     if (change > 0) room.takeBack(booking.needs);
     else room.lend(booking.needs);
-    if (booking.awake === 0) this.#bookings.delete(job.slotKey);
+    if (booking.slots === 0) this.#bookings.delete(job.shareKey);
   }
 
-  #add({ slotKey, needs, descriptor: { perSlot = 1 } }: WorkerJob): Booking {
-    const booking = { needs, perSlot, awake: 0 };
-    this.#bookings.set(slotKey, booking);
+  #add({ shareKey, needs }: WorkerJob): Booking {
+    const booking: Booking = { needs, awake: new Map(), slots: 0 };
+    this.#bookings.set(shareKey, booking);
     return booking;
   }
-}
-
-function slotsOf({ awake, perSlot }: Booking): number {
-  return Math.ceil(awake / perSlot);
 }

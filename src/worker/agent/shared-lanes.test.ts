@@ -134,6 +134,49 @@ describe("attempts with perSlot", () => {
   });
 });
 
+describe("the tasks of an app", () => {
+  const code = { kind: "app", app: "shop" } as const;
+
+  test("share one process although their perSlot differs, and each value has its own places", () => {
+    const world = new Sharing();
+    world.send(shared(1, { code, perSlot: 2 }), 3);
+    world.send(shared(2, { code, perSlot: 3 }), 4);
+    expect([world.jobs, world.cpu]).toEqual([["11222"], 1_000]);
+    world.finish(0, 1);
+    expect(world.jobs).toEqual(["12221"]);
+    world.finish(0, 5);
+    expect([world.jobs, world.slots.length]).toEqual([["2"], 1]);
+  });
+
+  test.each([
+    { workerMiB: 2_048, started: 2 },
+    { workerMiB: 512, started: 4 },
+  ])("alternate between large processes without new ones, as memory allows: %j", (given) => {
+    const world = new Sharing({ amounts: { cpu: 1_000, memory: given.workerMiB * 1_000 } });
+    for (const number of [1, 2, 3, 4]) {
+      world.send(number % 2 === 0 ? shared(number, { code }) : { ...jobOf(number), code }, 1);
+      for (const slot of world.alive) {
+        slot.ownBytes = 200 * 2 ** 20;
+        slot.finish(slot.queue.length);
+      }
+      world.turn();
+    }
+    expect(world.slots).toHaveLength(given.started);
+  });
+
+  test("keep their last idle process, however long no job comes", () => {
+    const world = new Sharing({ amounts: { cpu: 3_000 } });
+    world.send(shared(1, { code }), 5);
+    world.send(shared(2), 1);
+    for (const slot of world.alive) slot.finish(slot.queue.length);
+    world.turn();
+    expect(world.alive).toHaveLength(3);
+    world.clock.pass(3_600_000);
+    world.turn();
+    expect(world.alive.map(({ job }) => job.code)).toEqual([code]);
+  });
+});
+
 describe("suspects", () => {
   test("run only with each other, beyond the booking, and their slots exit when they are done", () => {
     const world = new Sharing();

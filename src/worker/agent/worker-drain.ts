@@ -25,6 +25,8 @@ export interface UnfinishedWork {
   readonly hasReplicas: boolean;
   /** A slot has yet to say what became of a suspended function. */
   readonly owesFollowUps: boolean;
+  /** A process of the app is cleaning up. It may still enqueue jobs, so the worker must stay registered. */
+  readonly isAppStopping: boolean;
 }
 
 export interface LeavingOptions {
@@ -56,6 +58,8 @@ const leaveMs = 5_000;
 const waitsMax = 6;
 /** A slot answers at once unless a task blocks it. Without its answer, the leader wakes the suspended tasks later. */
 const followUpsMs = 3_000;
+/** The agent has already let go of some slots that are stopping, so it does not hear of their exit. */
+const appCheckMs = 20;
 
 export class WorkerDrain {
   readonly #o: LeavingOptions;
@@ -65,6 +69,7 @@ export class WorkerDrain {
   #waiting: CancelTimer | undefined;
   #alone: CancelTimer | undefined;
   #followUpTimer: CancelTimer | undefined;
+  #appTimer: CancelTimer | undefined;
   #waits = 0;
   #ended = false;
   #ails = false;
@@ -143,12 +148,21 @@ export class WorkerDrain {
   check(): void {
     if (this.#wish?.own === true) this.#watchLeader();
     if (!this.#done) return;
-    if (this.#o.leftovers().unrecorded === 0) return this.end();
+    const { unrecorded, isAppStopping } = this.#o.leftovers();
+    if (isAppStopping) return this.#checkSoon();
+    if (unrecorded === 0) return this.end();
     this.#waiting ??= this.#o.clock.after(leaveMs, () => {
       this.#waiting = undefined;
       if (!this.#done) return;
       if (this.#mayWait) this.check();
       else this.end();
+    });
+  }
+
+  #checkSoon(): void {
+    this.#appTimer ??= this.#o.clock.after(appCheckMs, () => {
+      this.#appTimer = undefined;
+      this.check();
     });
   }
 
@@ -193,6 +207,7 @@ export class WorkerDrain {
     this.#waiting?.();
     this.#alone?.();
     this.#followUpTimer?.();
+    this.#appTimer?.();
     const { unrecorded } = this.#o.leftovers();
     const left = unrecorded === 0 ? "" : `; ${unrecorded} reports remain in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);

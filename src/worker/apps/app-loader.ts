@@ -28,6 +28,7 @@ export interface FailedApp {
 
 /** A build writes its files one by one, so a load may see some of each version. */
 const triesMax = 5;
+const graceMsDefault = 10_000;
 const versionChars = 12;
 const loadHint = "Fix the module. Its top-level code runs in every slot.";
 
@@ -35,7 +36,7 @@ export class AppLoader {
   readonly #place: AppPlace;
   readonly #slots: SlotPlace;
   readonly #stopsEsbuild: boolean;
-  readonly #givenVersion: string | undefined;
+  readonly #app: WorkerApp;
   /** The hash of the code for which the given version stands. */
   #firstHash: string | undefined;
 
@@ -43,7 +44,7 @@ export class AppLoader {
     this.#place = placeOf(app);
     this.#slots = slots;
     this.#stopsEsbuild = slots.ownsProcess === true;
-    this.#givenVersion = app.version;
+    this.#app = app;
   }
 
   /** Never rejects. */
@@ -99,17 +100,20 @@ export class AppLoader {
     checkSize(manifest);
     this.#warn(files, described.exports.commands);
     const announced = { app, namesHash: hashOfNames(tasks), codeHash };
-    return {
-      kind: "loaded",
-      manifest,
-      files,
-      launch: { ...launch, order: { ...order, announced } },
-    };
+    const serving = this.#serving({ ...launch, order: { ...order, announced } });
+    return { kind: "loaded", manifest, files, launch: serving };
+  }
+
+  /** Adds what does not apply to the process that only describes the module. */
+  #serving(launch: AppLaunch): AppLaunch {
+    const { graceMs = graceMsDefault, inspectPort, onOutput } = this.#app;
+    const inspect = inspectPort === undefined ? [] : [`--inspect=127.0.0.1:${inspectPort}`];
+    return { ...launch, nodeFlags: [...launch.nodeFlags, ...inspect], graceMs, onOutput };
   }
 
   /** New code never runs under the name of the old, even if that name was given. */
   #versionOf(hash: string): string {
-    const given = this.#givenVersion;
+    const given = this.#app.version;
     if (given === undefined) return hash;
     return (this.#firstHash ?? hash) === hash ? given : `${given}-${hash}`;
   }

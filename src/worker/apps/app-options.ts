@@ -18,8 +18,15 @@ export interface WorkerApp {
   readonly envFiles?: readonly string[] | undefined;
   /** Reloads as soon as a file changes. Otherwise the worker notices a change when it starts a slot. */
   readonly watch?: boolean | undefined;
-  /** How long attempts may keep running after a change, before they restart with the new code. The default is 10,000. */
+  /**
+   * How long attempts may keep running after a change, before they restart with the new code, and how long a process
+   * may take to clean up. The default is 10,000.
+   */
   readonly graceMs?: number | undefined;
+  /** Opens the inspector of the app's processes on this port of 127.0.0.1. With 0, each picks a free port. */
+  readonly inspectPort?: number | undefined;
+  /** Receives what the app's processes print, in complete lines. */
+  readonly onOutput?: ((stream: "stdout" | "stderr", lines: Uint8Array) => void) | undefined;
 }
 
 /** The same with absolute paths and defaults. */

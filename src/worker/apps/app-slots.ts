@@ -14,7 +14,10 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
-import type { AppOffer, Executor, Slot, SlotHandlers } from "../slots/executor.ts";
+import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
+import { storedBit } from "../../protocol/outcome-block.ts";
+import type { AppOffer, Executor, Slot, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
+import { PausingClock } from "../slots/parent/pausing-clock.ts";
 import { deadSlot } from "../slots/parent/process-executor.ts";
 import type { AppLaunch } from "../slots/common/app-launch.ts";
 import type { AppLoader, FailedApp, LoadedApp } from "./app-loader.ts";
@@ -92,11 +95,14 @@ export class AppSlots implements Executor, AppOffer {
       handlers.onExit(reason);
       if (this.#slots.size === 0) this.#wake?.();
     };
+    const onOutcomes: SlotHandlers["onOutcomes"] = (outcomes) => {
+      for (const outcome of outcomes) logFailure(this.#o.log, outcome);
+      handlers.onOutcomes(outcomes);
+    };
+    const own = { ...handlers, onExit, onOutcomes };
     const tooSmall = this.#takeTooSmall(job);
     const slot =
-      tooSmall === undefined
-        ? this.#startChecked(job, id, { ...handlers, onExit })
-        : failingSlot(id, { ...handlers, onExit }, tooSmall);
+      tooSmall === undefined ? this.#startChecked(job, id, own) : failingSlot(id, own, tooSmall);
     this.#slots.add(slot);
     return slot;
   }
@@ -105,9 +111,11 @@ export class AppSlots implements Executor, AppOffer {
     const { files } = this.#app;
     const { writes } = files;
     const memory = job.needs.amounts["memory"];
+    const clock = new PausingClock(this.#o.clock);
     let isReady = false;
     const slot = this.#o.executor.start(job, id, {
       ...handlers,
+      onInspector: clock.heard,
       onReady: () => {
         cancelTimeout();
         isReady = true;
@@ -124,7 +132,7 @@ export class AppSlots implements Executor, AppOffer {
         this.#renewSoon();
       },
     });
-    const cancelTimeout = this.#o.clock.after(limits.appLoadMs, () => slot.stop(true));
+    const cancelTimeout = clock.after(limits.appLoadMs, () => slot.stop(true));
     return slot;
   }
 
@@ -231,6 +239,25 @@ export class AppSlots implements Executor, AppOffer {
       });
       cancel?.();
     }
+  }
+}
+
+/** A team watches the output of its app's workers for errors, as it does with its servers. */
+function logFailure(log: Log, { given, code, value }: SlotOutcome): void {
+  const reason = endReason(code & ~storedBit);
+  if (!reason.charged && reason !== endReasons.slotDied) return;
+  const { job, attempt } = given;
+  const fields = { task: job.task, job: job.id, attempt, reason: reason.name };
+  log.warn("attempt failed", { ...fields, error: errorText(Buffer.from(value).toString("utf8")) });
+}
+
+function errorText(json: string): string {
+  try {
+    const { name, message, stack }: TaskError = JSON.parse(json);
+    return stack?.includes(message) ? stack : `${name}: ${message}\n${stack ?? ""}`.trimEnd();
+  } catch {
+    // A task can write to the pipe of its slot.
+    return json;
   }
 }
 

@@ -2,11 +2,13 @@
 
 import { randomBytes } from "node:crypto";
 import { realpathSync } from "node:fs";
+import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Devices } from "../../protocol/model/workers.ts";
 import { duration } from "../../protocol/text.ts";
 import { exitText } from "../slots/parent/exit-cause.ts";
+import { PausingClock } from "../slots/parent/pausing-clock.ts";
 import { sandboxCommand, type SandboxOptions } from "../slots/parent/sandbox.ts";
 import { SlotChild, type SlotChildOptions } from "../slots/parent/slot-child.ts";
 import { makeSlotFolder, recordGroup, removeFiles } from "../slots/parent/slot-folder.ts";
@@ -55,6 +57,7 @@ function run(options: SlotChildOptions, signal: AbortSignal | undefined): Promis
   return new Promise((resolve) => {
     signal?.throwIfAborted();
     const output = new OutputTail(outputBytes);
+    const clock = new PausingClock(systemClock);
     let found: Description | undefined;
     const end = (description: Description): void => {
       found ??= description;
@@ -62,6 +65,7 @@ function run(options: SlotChildOptions, signal: AbortSignal | undefined): Promis
     };
     const take = (message: FromSlot | SlotDescribed): void => {
       if (message.kind === "log") output.push(message.bytes);
+      if (message.kind === "inspector") clock.heard(message.isOpen);
       if (message.kind === "leaving") end({ kind: "failed", why: message.reason });
       if (message.kind !== "described") return;
       // The slot wrote this text. manifest.ts checks the values that a user has chosen.
@@ -72,14 +76,14 @@ function run(options: SlotChildOptions, signal: AbortSignal | undefined): Promis
       onMessages: (messages) => messages.forEach(take),
       onRaw: (_, bytes) => output.push(bytes),
       onExit: (exit) => {
-        clearTimeout(timer);
+        cancelTimeout();
         signal?.removeEventListener("abort", stop);
         const why = `its process ${exitText(exit)}\n${output.toString()}`.trimEnd();
         resolve(found ?? { kind: "failed", why });
       },
     });
     const late = `its top-level code did not finish within ${duration(limits.appLoadMs)}`;
-    const timer = setTimeout(() => end({ kind: "failed", why: late }), limits.appLoadMs);
+    const cancelTimeout = clock.after(limits.appLoadMs, () => end({ kind: "failed", why: late }));
     signal?.addEventListener("abort", stop);
     if (child.pid !== undefined) recordGroup(options.folder, child.pid, options.cookie);
   });

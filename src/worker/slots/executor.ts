@@ -56,6 +56,8 @@ export interface SlotHandlers {
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
   /** A shared slot stops accepting attempts because it is retiring or blocked, or resumes once it is unblocked. */
   readonly onTaking?: (isTaking: boolean) => void;
+  /** Repeated while the inspector of the slot's process is open and its event loop responds. */
+  readonly onInspector?: (isOpen: boolean) => void;
   /** The slot begins or ends its wait for the job's environment. */
   readonly onPreparing?: (on: boolean) => void;
   /** The attempt has done something that keeps its result out of the cache. This comes before its outcome. */
@@ -92,7 +94,7 @@ export interface Slot {
    * `limits.retireMs`. `onExit` follows.
    */
   stop(force: boolean): void;
-  /** Kills the slot as soon as all of its finished steps have been recorded. */
+  /** Ends the slot as soon as all of its finished steps have been recorded. An app may still clean up. */
   stopAfterRecording?(): void;
 }
 
@@ -117,9 +119,14 @@ export interface Executor {
 
 /** The operations that a drain needs on all slots whose attempts may have steps. */
 export interface SteppingSlots {
-  /** Starts or stops handing attempts over between two steps. A start also settles all provisional suspensions. */
+  /**
+   * Starts or stops handing attempts over between two steps. A start also settles all provisional suspensions, and
+   * stops each process of the app once it is idle.
+   */
   handOver(on: boolean): void;
   readonly owesFollowUps: boolean;
+  /** A process of the app has yet to exit. */
+  readonly isAppStopping?: boolean;
 }
 
 /** The version of an app that the slots run now. */

@@ -10,10 +10,11 @@
 import { Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
-import { silentLog } from "../../lib/log.ts";
-import { startExport } from "../../lib/tracing.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
+import { AppProducer } from "./child/app-producer.ts";
+import { reportInspector } from "./child/inspector-beats.ts";
 import { killSlot } from "./child/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
 import { loadApp, takeAppOrder } from "./child/slot-app.ts";
@@ -22,11 +23,12 @@ import { CommandPerformer } from "./child/slot-command.ts";
 import { slotEnd } from "./child/slot-context.ts";
 import { Unanswered } from "./child/slot-files.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
-import { offerConnect } from "./child/slot-module.ts";
+import { offerConnect, offerToApp, slotApp } from "./child/slot-module.ts";
 import { SlotOutbox } from "./child/slot-outbox.ts";
-import { captureOutput, createPrint } from "./child/slot-print.ts";
+import { captureOutput, createPrint, makeBlocking } from "./child/slot-print.ts";
 import { type AttemptPerformer, Runner } from "./child/slot-runner.ts";
 import { SharedRunner } from "./child/slot-sharing.ts";
+import { exportTraces, flushTraces } from "./child/slot-trace.ts";
 import { assignedVariables } from "./common/device-variables.ts";
 import { SlotFrameReader } from "./common/frames.ts";
 import { cookieName, markProcess } from "./common/process-tree.ts";
@@ -50,11 +52,11 @@ const thread = new Worker(threadFile, {
 });
 thread.unref();
 // Without its watchdog a slot must not run anything.
-thread.on("error", (error) => leave(`its watchdog failed: ${error.message}`));
+thread.on("error", (error) => exit(`its watchdog failed: ${error.message}`));
 
 markProcess(process.env[cookieName] ?? "0");
-// The worker has already logged any tracing problem.
-const exporting = startExport("skein-slot", silentLog);
+const app = takeAppOrder();
+if (!app) exportTraces();
 const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new SlotOutbox(socket, rows);
 const wake = () => thread.postMessage("look");
@@ -68,9 +70,14 @@ const print = runner instanceof Runner ? createPrint(runner) : runner.print;
 const prepared: PreparedTasks = new Map();
 const pipes = new RealPipes();
 const reader = new SlotFrameReader();
+const producer = new AppProducer(runner);
+const checkInspector = reportInspector(outbox);
+let isLeaving = false;
 
 captureOutput(print);
-offerConnect(runningSkein);
+// A worker that has been running since before 0.8.0 sends no `codeHash`, and has no pass for the app.
+if (app?.announced?.codeHash) offerToApp(producer, runningSkein);
+else offerConnect(() => runningSkein() ?? outsideRun());
 socket.on("data", (chunk) => {
   for (const message of reader.push(chunk)) take(message as ToSlot);
 });
@@ -80,8 +87,8 @@ socket.on("error", () => {});
 process.on("uncaughtException", (error, origin) => broken(error, origin));
 process.on("exit", () => outbox.flush());
 // `systemctl stop` signals every process of a service. The worker drains, so the slot must keep running.
+if (app) withholdSignals(interrupted);
 for (const signal of ["SIGTERM", "SIGINT"]) process.on(signal, interrupted);
-const app = takeAppOrder();
 if (!app) outbox.send({ kind: "ready" });
 else {
   void loadApp(app).then((said) =>
@@ -96,6 +103,7 @@ function take(message: ToSlot): void {
         Object.assign(process.env, message.variables, assignedVariables);
       return runner.serve(message);
     case "give":
+      checkInspector();
       return runner.give(message);
     case "drop":
       return runner instanceof Runner ? runner.drop(message.count) : undefined;
@@ -127,7 +135,10 @@ function performerOf(job: SlotJob, of: Runner): AttemptPerformer {
 
 function runningSkein(): unknown {
   const { running } = runner;
-  if (running && !runner.isInSetup) return skeinOf(runner, running).skein;
+  return running && !runner.isInSetup ? skeinOf(runner, running).skein : undefined;
+}
+
+function outsideRun(): never {
   throw new SkeinError("inside_task", "connect() was called outside a task's `run`.", {
     hint: "A connection belongs to one attempt. Use ctx.skein inside `run`.",
   });
@@ -143,6 +154,9 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   const suspension = suspensionBehind(error);
   if (suspension) return suspension.wasUncaught();
   if (origin === "unhandledRejection" && takeForAbortedRead(error)) return;
+  // Node would print it too, and an app's operators look for it in the worker's output.
+  if (slotApp()) console.error(error);
+  if (isLeaving) return;
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);
   const message = `${what}: ${problem.message}`;
@@ -171,10 +185,34 @@ function interrupted(): void {
 }
 
 function leave(reason: string, { confirms = true } = {}): void {
+  if (isLeaving) return;
+  isLeaving = true;
   runner.close();
   if (confirms && runner.abandoned.size > 0) runner.abandoned.settle();
+  if (slotApp() && (hasCleanUp(interrupted) || producer.isBusy)) void leaveAfterCleanUp(reason);
+  else exit(reason);
+}
+
+async function leaveAfterCleanUp(reason: string): Promise<void> {
+  // The app may exit at any moment, and its last output must not be left in a buffer.
+  makeBlocking(socket);
+  outbox.send({ kind: "leaving", reason, cleansUp: true });
+  outbox.refuseOutcomes();
+  await Promise.all([producer.settled(), flushTraces()]);
+  const isDone = await cleanUp(exitError(reason), interrupted);
+  if (!isDone) return void socket.unref();
+  await producer.settled();
+  exit(reason);
+}
+
+function exit(reason: string): void {
+  runner.close();
   outbox.send({ kind: "leaving", reason });
-  slotEnd.abort(new Error(`the slot is exiting: ${reason}`));
+  slotEnd.abort(exitError(reason));
   socket.removeAllListeners("close");
-  outbox.end(() => void exporting.flush().finally(() => process.exit(0)));
+  outbox.end(() => void flushTraces().finally(() => process.exit(0)));
+}
+
+function exitError(reason: string): Error {
+  return new Error(`the slot is exiting: ${reason}`);
 }

@@ -21,7 +21,8 @@ export function isProxied(request: Marked): boolean {
 const ofMachines: ReadonlySet<Party> = new Set(["master", "worker", "invitation", "pass"]);
 
 /** Returns the refusal that the proxy port has for this bearer, if any. */
-export function checkForProxy(request: IncomingMessage, { party }: Bearer): SkeinError | undefined {
+export function checkForProxy(request: IncomingMessage, bearer: Bearer): SkeinError | undefined {
+  const party = bearer.appWorker === undefined ? bearer.party : "pass";
   if (ofMachines.has(party)) return notForProxy(partyWords[party]);
   const token = request.headers.authorization?.split(" ").at(-1) ?? "";
   return parseToken(token)?.pin === undefined ? undefined : notForProxy("a token with a pin");

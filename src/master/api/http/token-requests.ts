@@ -4,6 +4,7 @@
 import type { ServerResponse } from "node:http";
 import { checkToken } from "../../../core/tokens/token-table.ts";
 import type { State } from "../../../core/state.ts";
+import { isAway } from "../../../core/workers/worker.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Passes } from "../../access/passes.ts";
@@ -61,11 +62,12 @@ export class TokenRequests {
 
   #invalid(state: State): ServerResponse[] {
     const wall = this.#clock.wall();
-    const invalid = [...this.#open].filter(([, { hash = "", pass, isAborted }]) =>
-      pass
-        ? !this.#passes.isValid(state, pass, isAborted)
-        : checkToken(state.tokens.get(hash), wall),
-    );
+    const invalid = [...this.#open].filter(([, { hash = "", pass, isAborted, appWorker }]) => {
+      if (pass) return !this.#passes.isValid(state, pass, isAborted);
+      if (appWorker === undefined) return checkToken(state.tokens.get(hash), wall);
+      const worker = state.workers.get(appWorker);
+      return !worker || isAway(worker);
+    });
     return invalid.map(([response]) => response);
   }
 }

@@ -1,9 +1,9 @@
 // Keeps a submitter to the jobs of its own name (D7). A named job belongs to its task's name, whoever sent it (U6).
 // But a pass has that right only if an app's code holds it: a replica that is broken into must not delete an app's jobs.
 
+import { isOfApp } from "../../../core/flows/families.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { isAmong, requireAccess, type Bearer } from "../../access/bearer.ts";
-import { isOfApp } from "../../access/passes.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { findJob, seeJob } from "./lookup.ts";
 import { specOfRow } from "./view.ts";

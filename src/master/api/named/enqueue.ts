@@ -256,5 +256,7 @@ function answerOf({ master }: ApiContext, { id }: PendingEnqueue, submitted: Sub
   const job = master.loop.peek(({ jobs }) => jobs.get(submitted.job));
   if (!job) return new SkeinError("stalled", "The job was just removed. Retry the request.");
   const view = { id, jobId: job.id, created: submitted.isNew, state: jobStateOf(job) };
-  return submitted.skipped ? { ...view, skipped: true } : view;
+  if (!submitted.skipped) return view;
+  const earlier = job.callerId !== "" && { id: job.callerId, task: job.spec.task };
+  return { ...view, skipped: true, ...earlier };
 }

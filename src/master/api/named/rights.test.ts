@@ -2,9 +2,10 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { appPassOf } from "../../../payloads/transfer/passes.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { running, viewOf } from "../jobs/flow-world.fixture.ts";
-import { holder, replicaOf, submitAs, type Holder } from "../tokens/holders.fixture.ts";
+import { holder, passOf, replicaOf, submitAs, type Holder } from "../tokens/holders.fixture.ts";
 
 const named = "/v1/tasks/order/jobs/7";
 let world: ApiWorld;
@@ -61,6 +62,55 @@ test.each([
 ])("the pass of %s changes the named jobs of every name", async (_, get) => {
   const pass = await get(await running(world, await enqueue(ana, {})));
   expect(await tryAll(pass, named)).toEqual(all("done"));
+});
+
+async function enqueued(who: Holder, job: object) {
+  const { json } = await world.post("/v1/enqueue", { jobs: [{ delay: "1h", ...job }] }, who);
+  return (json["items"] as object[])[0];
+}
+
+test("a unique name belongs to the submitter, or on request to the task", async () => {
+  await world.register("w1", { cpu: 8_000 }, manifestOf(["order", "mail"], "v2"));
+  const bob = await holder(world, "producer", "bob");
+  const own = { unique: "cart", overlap: "skip" };
+  const ofTask = { ...own, uniqueScope: "task" };
+  expect([
+    await enqueued(ana, { task: "order", id: "a", ...own }),
+    await enqueued(ana, { task: "mail", id: "b", ...own }),
+    await enqueued(bob, { task: "order", id: "c", ...own }),
+    await enqueued(ana, { task: "order", id: "d", ...ofTask }),
+    await enqueued(ana, { task: "mail", id: "e", ...ofTask }),
+    await enqueued(bob, { task: "order", id: "f", ...ofTask }),
+    await enqueued(bob, { task: "order", uniqueScope: "task" }),
+  ]).toMatchObject([
+    { id: "a", created: true },
+    { id: "a", task: "order", skipped: true },
+    { id: "c", created: true },
+    { id: "d", created: true },
+    { id: "e", created: true },
+    { id: "d", task: "order", skipped: true },
+    { problem: { detail: "`uniqueScope` requires `unique`." } },
+  ]);
+});
+
+test("a pass that may not cancel the jobs of others cannot replace them by a unique name either", async () => {
+  const pass = await running(world, await submitAs(world, ana));
+  const job = { task: "order", unique: "cart", uniqueScope: "task" };
+  expect(await enqueued(pass, job)).toMatchObject({ problem: { code: "forbidden" } });
+});
+
+test("the pass of an app is a producer's, but only while its own worker is registered", async () => {
+  const pass = passOf(appPassOf("w1"));
+  expect(await viewOf(world, await enqueue(pass, { delay: "1h" }))).toMatchObject({
+    by: ":app:shop",
+  });
+  expect(await tryAll(pass, named)).toEqual(all("done"));
+  expect((await world.call("GET", "/v1/jobs", pass)).json["code"]).toBe("forbidden");
+  await world.register("w2", { cpu: 1_000 }, manifestOf(["order"]));
+  const ask = async (who: Holder) => (await world.call("GET", named, who)).json["code"];
+  expect(await ask(passOf(appPassOf("w2")))).toBe("unauthorized");
+  await world.register("w1");
+  expect(await ask(pass)).toBe("unauthorized");
 });
 
 test.each(["cancel", "delete"])(

@@ -1,7 +1,6 @@
 // Finds the workers of a pool in the state. A worker belongs to the pool by its name, such as gpu-3.
 
 import { fitCount } from "../../../core/accounting.ts";
-import { perSlotOf } from "../../../core/sharing.ts";
 import { isAway, isDraining } from "../../../core/workers/worker.ts";
 import { isSuitable } from "../../../core/placement/filters.ts";
 import type { State, Worker } from "../../../core/state.ts";
@@ -75,7 +74,8 @@ export function loadOf(state: State, worker: Worker): number {
     if (!job) continue;
     // A shared slot books its needs even for one attempt.
     const shared = worker.sharing.get(job.shareKey);
-    const places = shared ? (shared.slots * perSlotOf(job)) / shared.awake : 1;
+    const filled = [...(shared?.awake ?? [])].reduce((sum, [size, awake]) => sum + awake / size, 0);
+    const places = shared ? shared.slots / filled : 1;
     load += count * places * shareOf(job, worker);
   }
   return Math.min(load, 1);

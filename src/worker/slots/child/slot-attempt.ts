@@ -78,6 +78,8 @@ export interface AttemptHost {
   readonly files: SlotFiles;
   readonly abandoned: AbandonedFunctions;
   readonly drain: Drain | undefined;
+  /** The attempt whose code is being executed. */
+  readonly running: RunnerAttempt | undefined;
   isRunning(attempt: RunnerAttempt): boolean;
   /** Runs `act` so that what it prints belongs to the attempt. */
   within<T>(attempt: RunnerAttempt, act: () => T): T;
@@ -161,6 +163,15 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
     isStepRunning: () => attempt.steps?.isStepRunning === true,
     log: (line) => host.within(attempt, () => console.error(line)),
   }));
+}
+
+/** Returns a function that runs `act` in the attempt's context, even if a rate limiter calls it from another one. */
+export function boundTo(host: AttemptHost, attempt: RunnerAttempt, act: () => unknown) {
+  return (): unknown => {
+    // The task may have a span of its own active.
+    if (host.running === attempt) return act();
+    return host.within(attempt, () => (attempt.trace ? attempt.trace.run(act) : act()));
+  };
 }
 
 /** Whether a suspension has left behind the code that is being executed. A `wrap` continues until the attempt ends. */

@@ -14,6 +14,7 @@ import { SlotGang } from "../gang/gang.ts";
 import {
   abortError,
   type AttemptHost,
+  boundTo,
   isLastAttempt,
   isLeftBehind,
   type RunnerAttempt,
@@ -140,7 +141,12 @@ export class SlotTaskContext {
   }
 
   get step(): SlotStepCalls["step"] {
-    return (name, act) => this.#steps().step(name, act);
+    return (name, act) => {
+      // The steps reject any other value. The cast adds only that the function takes no arguments.
+      const bound =
+        typeof act === "function" && boundTo(this.#runner, this.#attempt, act as () => unknown);
+      return this.#steps().step(name, bound || act);
+    };
   }
 
   get stepKey(): (name: string) => string {
@@ -228,8 +234,8 @@ export class SlotSetupContext {
     this.worker = job.worker;
   }
 
-  /** Aborted when the slot stops; it exits a moment later. */
   get signal(): AbortSignal {
+    slotEnd.isWatched = true;
     return slotEnd.signal;
   }
 
@@ -238,8 +244,8 @@ export class SlotSetupContext {
   }
 }
 
-/** Aborted when the slot stops. */
-export const slotEnd = new AbortController();
+/** Aborted when the slot stops. `isWatched` says whether a `setup` has asked for the signal. */
+export const slotEnd = Object.assign(new AbortController(), { isWatched: false });
 
 // ── progress: at most one message every 50 ms, and the last one always ─────────────────────
 

@@ -54,6 +54,8 @@ interface Pending {
   readonly reject: (error: Error) => void;
 }
 
+const noAttempt: AskingAttempt = { seq: 0, abort: undefined };
+
 export class SlotFiles implements FileAccess, Asker {
   /** False if the package was upgraded under a worker that still runs, and that knows no questions. */
   isOffered = false;
@@ -126,11 +128,23 @@ export class SlotFiles implements FileAccess, Asker {
         throw this.#unanswered(by?.seq ?? 0, why);
       }
       if (by.abort && !outlastsAbort) throw this.#unanswered(by.seq, by.abort.reason);
-      const id = ++this.#lastId;
-      this.#host.outbox.send({ kind: "question", id, seq: by.seq, question });
       // The worker's answer has the type that belongs to the question.
-      this.#pending.set(id, { by, outlastsAbort, resolve: resolve as Pending["resolve"], reject });
+      this.#send(question, { by, outlastsAbort, resolve: resolve as Pending["resolve"], reject });
     });
+  }
+
+  /** Asks a question that belongs to no attempt. */
+  askForSlot<Q extends Question>(question: Q): Promise<Answers[Q["kind"]]> {
+    return new Promise((settle, reject) => {
+      const resolve = settle as Pending["resolve"]; // as in `ask`
+      this.#send(question, { by: noAttempt, outlastsAbort: true, resolve, reject });
+    });
+  }
+
+  #send(question: Question, pending: Pending): void {
+    const id = ++this.#lastId;
+    this.#host.outbox.send({ kind: "question", id, seq: pending.by.seq, question });
+    this.#pending.set(id, pending);
   }
 
   doneWith(path: string): void {
@@ -142,7 +156,8 @@ export class SlotFiles implements FileAccess, Asker {
     if (!pending) return;
     this.#pending.delete(answer.id);
     if ("value" in answer) pending.resolve(answer.value);
-    else if (this.#host.isRunning(pending.by)) pending.reject(errorOf(answer.refusal));
+    else if (pending.by === noAttempt || this.#host.isRunning(pending.by))
+      pending.reject(errorOf(answer.refusal));
     else if (pending.by.steps?.isHalted) pending.by.abandoned?.acted();
     else pending.reject(this.#unanswered(pending.by.seq, answer.refusal.message));
   }

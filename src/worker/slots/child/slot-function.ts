@@ -16,7 +16,7 @@ import {
   type Validated,
 } from "./slot-module.ts";
 import { asWrapOf, runWrapped } from "./slot-wrap.ts";
-import { traceAttempt } from "./slot-trace.ts";
+import { exportTraces, traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, type Failure, failureOf, serialise } from "./slot-result.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
@@ -52,7 +52,8 @@ export class FunctionPerformer implements AttemptPerformer {
   }
 
   perform(attempt: RunnerAttempt): void {
-    attempt.trace = traceAttempt(this.#job, attempt);
+    // The `setup` of an app may register the tracer provider.
+    if (this.#ready || !slotApp()) attempt.trace = traceAttempt(this.#job, attempt);
     if (this.#ready) this.#ready.run(attempt);
     else void this.#prepare(attempt);
   }
@@ -79,6 +80,8 @@ export class FunctionPerformer implements AttemptPerformer {
       return fail(failureOf(error, this.#job));
     }
     this.#prepared.set(this.#job.name, this.#ready);
+    exportTraces();
+    attempt.trace ??= traceAttempt(this.#job, attempt);
     if (runner.endsUnstarted(attempt)) return;
     runner.begin(attempt);
     this.#ready.run(attempt);

@@ -95,6 +95,28 @@ export function offerConnect(skein: () => unknown): void {
   };
 }
 
+/** Lets an app reach its cluster at any time. `inAttempt` returns the running attempt's `ctx.skein`, if there is one. */
+export function offerToApp(
+  producer: {
+    callsWith(token: string | undefined): unknown;
+    connect(token?: string): Promise<unknown>;
+  },
+  inAttempt: () => unknown,
+): void {
+  mark.producer = (token) => producer.callsWith(token);
+  mark.connect = async ({ url, token }) => {
+    const { SKEIN_URL, SKEIN_TOKEN } = process.env;
+    if (url && url !== SKEIN_URL) {
+      const message = "Inside an app, connect() needs a token for another cluster.";
+      throw new SkeinError("inside_task", message, {
+        hint: "Pass the token option, or omit the address to connect to the app's own cluster.",
+      });
+    }
+    const ofAttempt = (token ?? SKEIN_TOKEN) === SKEIN_TOKEN && inAttempt();
+    return ofAttempt || producer.connect(token?.trim() || undefined);
+  };
+}
+
 export function adoptApp(loaded: SlotApp | undefined): void {
   app = loaded;
   exportedTasks = loaded?.tasks ?? [];
@@ -196,9 +218,11 @@ export async function whileLoading<T>(load: () => Promise<T>, { isApp = false } 
   }
 }
 
-/** Says what to do if a task has failed because its code runs in a bundle. */
+/** Says what to do if a task has failed because its code runs in a bundle, or in several processes of an app. */
 export function hintForTask(error: unknown): string | undefined {
-  return app ? undefined : bundleHint(error, imported);
+  if (!app) return bundleHint(error, imported);
+  if (Reflect.get(Object(error), "code") !== "EADDRINUSE") return undefined;
+  return "A worker can run several processes of an app, and each runs `setup`. Listen on port 0, or handle this error.";
 }
 
 /** @throws ModuleProblem */

@@ -21,6 +21,7 @@ export class SlotOutbox {
   #hasPrinted = false;
   #keepsOrder = false;
   #printedRows = 0;
+  #takesOutcomes = true;
 
   constructor(socket: Socket, rows: RowBuffer) {
     this.#socket = socket;
@@ -28,6 +29,7 @@ export class SlotOutbox {
   }
 
   row(seq: number, code: number, micros: number, value: string, now: number): void {
+    if (!this.#takesOutcomes) return;
     const rows = this.#rows;
     if (!rows.fits(value.length)) this.flush();
     if (rows.count === 0) this.#firstAt = now;
@@ -78,10 +80,16 @@ export class SlotOutbox {
   }
 
   send(message: Message): void {
+    if (message.kind === "value" && !this.#takesOutcomes) return;
     this.#hasPrinted ||= message.kind === "log";
     const messages = [message];
     if (this.#rows.count > 0) messages.unshift({ kind: "rows", bytes: this.#rows.take() });
     this.#write(messages);
+  }
+
+  /** An attempt must not succeed during the app's clean-up, which may already have flushed its buffers. */
+  refuseOutcomes(): void {
+    this.#takesOutcomes = false;
   }
 
   /** No row may overtake this message, or its result would be cached. */

@@ -3,7 +3,9 @@
 // child processes write directly to fd 1 or 2. The worker attributes that output to the attempt it believes
 // is running.
 
+import type { Socket } from "node:net";
 import { limits } from "../../../protocol/limits.ts";
+import { slotApp } from "./slot-module.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 
 export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
@@ -26,6 +28,9 @@ export function createPrint(runner: Printer): Print {
   let left = 0;
   let saidAt = 0;
   return (stream, bytes) => {
+    // An app prints between its attempts for as long as it lives, and the worker passes that output on.
+    if (!runner.running && slotApp())
+      return runner.outbox.send({ kind: "log", seq: runner.printing, stream, bytes });
     if (runner.printing !== seq) {
       seq = runner.printing;
       left = limits.logBytesMax;
@@ -68,7 +73,7 @@ function patch(stream: NodeJS.WriteStream, print: (bytes: Uint8Array) => void): 
 }
 
 /** Makes writes to the descriptor block while the pipe is full. Node has no public API for this. */
-export function makeBlocking(stream: NodeJS.WriteStream): void {
+export function makeBlocking(stream: Socket): void {
   const { _handle } = stream as { _handle?: { setBlocking?: (on: boolean) => void } };
   _handle?.setBlocking?.(true);
 }

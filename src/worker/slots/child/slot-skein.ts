@@ -14,6 +14,7 @@ import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
+import type { AttemptPass } from "../common/file-questions.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { checkInBundle, foundByName, slotApp } from "./slot-module.ts";
 import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
@@ -39,6 +40,25 @@ export interface SlotSkeinOptions {
   readonly successor?: () => SlotSkein | undefined;
 }
 
+/** The calls that a producer makes. */
+export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany"> & {
+  job(task: string, id: string): NamedJob;
+};
+
+/** Returns a connection of an app that belongs to no attempt. Without `token`, it uses the app's pass. */
+export async function openForApp(pass: AttemptPass, token: string | undefined): Promise<Skein> {
+  return (await import("../../../sdk/flows/app-client.ts")).openForApp(pass, token);
+}
+
+/** Returns a handle that passes each call to the handle that `use` provides. */
+export function namedStandIn(
+  task: string,
+  id: string,
+  use: <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>,
+): NamedJob {
+  return standIn<NamedJob>({ task, id }, {}, (act) => use((jobs) => act(jobs.job(task, id))));
+}
+
 export class SlotSkein {
   readonly #o: SlotSkeinOptions;
   readonly #over = new AbortController();
@@ -47,6 +67,7 @@ export class SlotSkein {
   readonly #returned = new AbortController();
   #skein: Skein | undefined;
   #opening: Promise<Skein> | undefined;
+  #byToken: Map<string, Promise<NamedCalls>> | undefined;
   #linking: Promise<StepLink> | undefined;
   #stepLink: StepLink | undefined;
   #isSuspended = false;
@@ -73,6 +94,35 @@ export class SlotSkein {
   /** Returns a client that has the attempt's pass. Its calls wait for a leader for as long as the attempt runs. */
   client(): Promise<Skein["client"]> {
     return this.#use(({ client }) => client);
+  }
+
+  /** Makes a call of an app's producer. Resolves to undefined if the attempt is over before the call is. */
+  async produce<T>(
+    token: string | undefined,
+    act: (jobs: NamedCalls) => T,
+  ): Promise<{ readonly value: Awaited<T> } | undefined> {
+    if (this.#over.signal.aborted) return undefined;
+    try {
+      const jobs = await this.track(token === undefined ? this.#opened() : this.#withToken(token));
+      return { value: await act(jobs) };
+    } catch (error) {
+      if (this.#over.signal.aborted || this.#givenUp) return undefined;
+      throw error;
+    }
+  }
+
+  #withToken(token: string): Promise<NamedCalls> {
+    const open = async () => {
+      const [access, { namedJobsWith }] = await Promise.all([
+        this.#access(),
+        import("../../../sdk/flows/app-client.ts"),
+      ]);
+      const { traceparent } = this.#o;
+      return namedJobsWith(token, { ...access, track: this.track, traceparent });
+    };
+    const jobs = this.#byToken?.get(token) ?? open();
+    (this.#byToken ??= new Map()).set(token, jobs);
+    return jobs;
   }
 
   /** Saves are serialized, because the leader refuses a checkpoint that arrives after a later one. */
@@ -306,9 +356,7 @@ export class SlotSkein {
   }
 
   #named(task: string, id: string): NamedJob {
-    return standIn<NamedJob>({ task, id }, {}, (act) =>
-      this.#use((skein) => act(skein.job(task, id))),
-    );
+    return namedStandIn(task, id, (act) => this.#use(act));
   }
 
   #handle<Output>(id: string): JobHandle<Output> {

@@ -4,6 +4,8 @@
 // or the user's module), the attempt becomes a child span that is active while the task runs. Otherwise the
 // task gets the submit's context.
 
+import { silentLog } from "../../../lib/log.ts";
+import { startExport, type TraceExporter } from "../../../lib/tracing.ts";
 import { remoteContext, startSpan, parentOf, tracing } from "../../../lib/tracing.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { formatTraceparent, parseTraceparent } from "../../../protocol/headers/traceparent.ts";
@@ -15,6 +17,21 @@ export interface AttemptTrace {
   /** Runs `code` with the attempt's span active. */
   run<T>(code: () => T): T;
   end(reason: number): void;
+}
+
+let exporter: TraceExporter | undefined;
+
+/**
+ * Registers Skein's provider, if the environment asks for one. A process can have only one provider, so in an app this
+ * is called only after the first `setup`, when the app has had the chance to register its own.
+ */
+export function exportTraces(): void {
+  // The worker has already logged any tracing problem.
+  exporter ??= startExport("skein-slot", silentLog);
+}
+
+export async function flushTraces(): Promise<void> {
+  await exporter?.flush();
 }
 
 export function traceAttempt(

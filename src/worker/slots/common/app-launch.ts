@@ -13,7 +13,13 @@ export interface AppLaunch {
   readonly dir: string;
   readonly nodeFlags: readonly string[];
   readonly order: AppOrder;
+  /** How long a process may take to clean up. */
+  readonly graceMs?: number | undefined;
+  readonly onOutput?: OnAppOutput | undefined;
 }
+
+/** Receives what the app's processes print, in complete lines. */
+export type OnAppOutput = (stream: "stdout" | "stderr", lines: Uint8Array) => void;
 
 export interface AppOrder {
   /** The real path of the module. */

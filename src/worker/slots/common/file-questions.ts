@@ -20,6 +20,8 @@ export interface Questions {
   readonly put: { readonly path: string };
   readonly kept: { readonly name: string };
   readonly pass: object;
+  /** The pass of the app. This question belongs to no attempt. */
+  readonly appPass: object;
   /** Keeps the result out of the cache. Nobody waits for the answer. */
   readonly uncacheable: { readonly why: UnstoredReason };
   /**
@@ -50,6 +52,7 @@ export interface Answers {
   /** JSON with tags, or null if nothing has that name. */
   readonly kept: Uint8Array | null;
   readonly pass: AttemptPass;
+  readonly appPass: AttemptPass;
   readonly wait: null;
   readonly uncacheable: null;
 }

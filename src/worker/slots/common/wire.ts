@@ -274,7 +274,17 @@ export interface SlotInterrupted {
 export interface SlotLeaving {
   readonly kind: "leaving";
   readonly reason: string;
+  /** Its app cleans up first. No attempt starts or ends meanwhile. */
+  readonly cleansUp?: boolean;
 }
+
+/** A slot repeats this while its inspector is open, and sends it once more when that closes. */
+export interface SlotInspector {
+  readonly kind: "inspector";
+  readonly isOpen: boolean;
+}
+
+export const inspectorBeatMs = 250;
 
 /** What became of the functions that provisional suspensions have abandoned, by the numbers of their attempts. */
 export interface SlotFollowUps {
@@ -312,6 +322,7 @@ export type FromSlot =
   | SlotGroup
   | SlotInterrupted
   | SlotFollowUps
+  | SlotInspector
   | SlotLeaving;
 
 /** Results up to this size go through the pipe. Larger ones are passed as files. */

@@ -5,6 +5,7 @@
 
 import { rm, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
+import { appPassOf } from "../../../payloads/transfer/passes.ts";
 import { fileOf, type FileRef, isFileName } from "../../../protocol/data/values.ts";
 import { SkeinError, waitsRetryMs } from "../../../protocol/errors.ts";
 import { endReasons } from "../../../protocol/model.ts";
@@ -22,6 +23,7 @@ import { unstoredReasons } from "../../../protocol/compute/cache.ts";
 import type { SlotHandlers } from "../executor.ts";
 
 export interface AnswerHandlers {
+  readonly isApp?: boolean;
   readonly onUncacheable?: SlotHandlers["onUncacheable"];
   readonly send: (answer: SlotAnswer) => void;
   readonly abort: (entry: SentAttempt, verdict: Verdict) => void;
@@ -62,6 +64,8 @@ export class FileAnswers {
     if (typeof id !== "number") return;
     const { send, abort, onStall } = this.#handlers;
     try {
+      if (question.kind === "appPass")
+        return send({ kind: "answer", id, value: await this.#appPass() });
       if (!entry || entry.done) throw new Error("the attempt has ended");
       if (question.kind === "wait" && question.stall !== undefined)
         return onStall?.(entry, question.stall);
@@ -113,7 +117,10 @@ export class FileAnswers {
     releaseAll(held.inputs);
   }
 
-  async #whileWaiting(entry: SentAttempt, question: Question): Promise<Answers[keyof Answers]> {
+  async #whileWaiting(
+    entry: SentAttempt,
+    question: Exclude<Question, { kind: "appPass" }>,
+  ): Promise<Answers[keyof Answers]> {
     const held = this.#hold(entry);
     const { onUncacheable } = this.#handlers;
     if (held.questions++ === 0) this.#handlers.onWaiting(entry, true);
@@ -208,6 +215,15 @@ export class FileAnswers {
     throw new SkeinError("not_yet", "This cluster's masters do not support calls from tasks.", {
       hint: "Upgrade all masters to Skein 0.5.0 or later.",
     });
+  }
+
+  /** A bundle or a command is a submitter's code, and must not act as the app. */
+  async #appPass(): Promise<Answers["appPass"]> {
+    const { issuePass, workerId } = this.#support;
+    const issued = this.#handlers.isApp && (await issuePass(appPassOf(workerId)));
+    const { SKEIN_URL: url, SKEIN_TOKEN: token } = issued || {};
+    if (url !== undefined && token !== undefined) return { url, token };
+    throw new Error("this slot cannot have the pass of an app");
   }
 
   async #path(held: AttemptFileState, asked: Questions["path"]): Promise<string> {

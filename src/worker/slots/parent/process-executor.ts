@@ -15,6 +15,7 @@ import { LogRetention } from "../../logs/log-retention.ts";
 import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
+import { PausingClock } from "./pausing-clock.ts";
 import { ProcessSlot } from "./process-slot.ts";
 import { lowerPriority } from "../common/priority.ts";
 import { RealPipes } from "../common/real-pipes.ts";
@@ -186,9 +187,19 @@ class ProcessExecutor implements SlotExecutor {
       handlers.onExit(reason);
       if (this.#slots.size === 0) this.#onEmpty?.();
     };
+    const clock = new PausingClock(support.clock);
+    const onInspector = (isOpen: boolean) => {
+      clock.heard(isOpen);
+      handlers.onInspector?.(isOpen);
+    };
     try {
       const Kind = job.perSlot === undefined ? ProcessSlot : SharedSlot;
-      slot = new Kind(job, id, { ...handlers, onReady, onExit }, support);
+      slot = new Kind(
+        job,
+        id,
+        { ...handlers, onReady, onExit, onInspector },
+        { ...support, clock },
+      );
       this.#slots.add(slot);
       return slot;
     } catch (error) {
@@ -225,6 +236,10 @@ class ProcessExecutor implements SlotExecutor {
 
   get owesFollowUps(): boolean {
     return [...this.#slots].some(({ owesFollowUps }) => owesFollowUps);
+  }
+
+  get isAppStopping(): boolean {
+    return [...this.#slots].some(({ isAppStopping }) => isAppStopping);
   }
 
   async close(): Promise<void> {

@@ -21,7 +21,7 @@ import { giveMessage, jobMessage } from "./give-message.ts";
 import { rowItem, unstartedItem } from "./outcome-items.ts";
 import type { ChildExit } from "./slot-child.ts";
 import { SlotKiller } from "./slot-killer.ts";
-import { SlotProcess, stopMs, type Stream } from "./slot-process.ts";
+import { SlotProcess, type Stream } from "./slot-process.ts";
 import type { Passes, SlotSupport } from "./slot-support.ts";
 
 export class ProcessSlot implements Slot {
@@ -48,6 +48,7 @@ export class ProcessSlot implements Slot {
   /** The reason for a deliberate exit. If it is set, no attempt is blamed. */
   #leaving: string | undefined;
   #stopping = false;
+  #isDraining = false;
   #items: SlotOutcome[] = [];
 
   // ── 1. start ───────────────────────────────────────────────────────────────────────────
@@ -101,6 +102,12 @@ export class ProcessSlot implements Slot {
     return this.#process.followUps.areOwed;
   }
 
+  get isAppStopping(): boolean {
+    return (
+      this.#isDraining && this.#ready && this.#process.app !== undefined && !this.#process.isGone
+    );
+  }
+
   get ownBytes(): number | undefined {
     return this.#process.ownBytes;
   }
@@ -139,6 +146,8 @@ export class ProcessSlot implements Slot {
     const { recycleAfter, clock } = this.#support;
     if (this.#queue.endedCount >= recycleAfter && clock.now() >= this.#recycleFrom) this.#recycle();
     if (!this.#stopping) this.#sendNext();
+    if (this.isAppStopping && this.#queue.openCount + this.#queue.heldCount === 0)
+      this.#stopping = true;
     this.#leaveIfIdle();
   }
 
@@ -186,7 +195,7 @@ export class ProcessSlot implements Slot {
       case "read":
         return this.#process.files.read(message.path);
       case "log":
-        return this.#print(this.#queue.find(message.seq), message.stream, message.bytes);
+        return this.#process.printed(message);
       case "progress":
         return this.#onProgress(message.seq, message.percent, message.message);
       case "dropped":
@@ -205,7 +214,9 @@ export class ProcessSlot implements Slot {
       }
       case "leaving":
         this.#leaving ??= message.reason;
-        return;
+        return message.cleansUp ? this.#onCleanUp() : undefined;
+      case "inspector":
+        return this.#handlers.onInspector?.(message.isOpen);
       default:
         message satisfies never;
     }
@@ -249,7 +260,7 @@ export class ProcessSlot implements Slot {
       this.#printsRaw = true;
       if (this.#queue.isMixed) this.#handlers.onMixedOutput?.();
     }
-    if (entry) return this.#print(entry, stream, bytes);
+    if (entry || this.#process.app) return this.#print(entry, stream, bytes);
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
     this.#support.log.debug("output from an idle slot", { slot: this.id, text });
   }
@@ -317,13 +328,16 @@ export class ProcessSlot implements Slot {
     const entry = this.#queue.findSent(given);
     if (!entry) return this.#process.uploads.cancel(given, code);
     const verdict = cancelVerdict(code, graceMs);
+    this.#process.stopper.noteCancel(code, graceMs);
     this.#process.stalls.whenDue(entry, verdict, () => this.#killer.abort(entry, verdict));
   }
 
   // ── 5. stop ────────────────────────────────────────────────────────────────────────────
 
   handOver(on: boolean): void {
+    this.#isDraining = on;
     this.#process.handOver(on || this.#stopping);
+    if (this.isAppStopping) this.#feed();
   }
 
   stop(force: boolean): void {
@@ -341,7 +355,22 @@ export class ProcessSlot implements Slot {
   }
 
   stopAfterRecording(): void {
-    this.#process.stalls.afterRecording(0, () => this.stop(true));
+    const { stalls, stopper } = this.#process;
+    stalls.afterRecording(0, () => {
+      this.#process.isForced = true;
+      stopper.cutShort(() => this.stop(true));
+    });
+  }
+
+  /** The exit may take as long as the grace period, and other attempts need not wait for it. */
+  #onCleanUp(): void {
+    const { stopper } = this.#process;
+    stopper.cleansUp();
+    this.#stopping = true;
+    // A process that leaves by itself does so between two attempts.
+    const sent = stopper.isCuttingShort ? [] : this.#queue.takeOpen();
+    for (const entry of sent) this.#process.ended(entry);
+    this.#dropSoon([...sent.map(({ given }) => given), ...this.#queue.takeHeld()]);
   }
 
   /** Retires the slot. Held attempts are dropped, sent attempts finish, and then the process exits. */
@@ -355,8 +384,7 @@ export class ProcessSlot implements Slot {
     if (this.#queue.openCount > 0) return;
     if (this.#queue.heldCount > 0) return this.#sendNext();
     this.#leaving = "it was stopped";
-    this.#process.child.send({ kind: "stop" });
-    this.#killer.killAfter(stopMs);
+    this.#process.stopper.stop();
   }
 
   // ── 6. clean up ────────────────────────────────────────────────────────────────────────
@@ -382,7 +410,7 @@ export class ProcessSlot implements Slot {
     return exitItem(entry, {
       exit,
       killedForMemory: this.#killer.killedFor !== undefined,
-      forced: this.#process.isForced,
+      forced: this.#process.isForced || this.#process.stopper.isCuttingShort,
       deliberate: this.#leaving !== undefined,
       loading: this.#loading,
       stderr: this.#process.stderr,

@@ -21,7 +21,7 @@ import { memoryLimitMiB, type WatchedSlot } from "./memory-watch.ts";
 import { rowItem } from "./outcome-items.ts";
 import { SharedTimeouts } from "./shared-timeouts.ts";
 import type { ChildExit } from "./slot-child.ts";
-import { SlotProcess, stopMs, type Stream } from "./slot-process.ts";
+import { SlotProcess, type Stream } from "./slot-process.ts";
 import type { SlotSupport } from "./slot-support.ts";
 
 interface Entry extends SentAttempt {
@@ -55,6 +55,7 @@ export class SharedSlot implements Slot {
   /** Why the slot retires. */
   #retiring: string | undefined;
   #isBroken = false;
+  #isDraining = false;
   #deadline: CancelTimer | undefined;
   #stopTimer: CancelTimer | undefined;
   #killedFor: ExitCause | undefined;
@@ -109,6 +110,11 @@ export class SharedSlot implements Slot {
 
   get owesFollowUps(): boolean {
     return this.#process.followUps.areOwed;
+  }
+
+  get isAppStopping(): boolean {
+    const { app, isGone } = this.#process;
+    return this.#isDraining && this.#stepsToReady === 0 && app !== undefined && !isGone;
   }
 
   get ownBytes(): number | undefined {
@@ -211,7 +217,7 @@ export class SharedSlot implements Slot {
       case "read":
         return this.#process.files.read(message.path);
       case "log":
-        return this.#print(message.seq, message.stream, message.bytes);
+        return this.#process.printed(message);
       case "progress":
         return this.#onProgress(message.seq, message.percent, message.message);
       case "dropped":
@@ -227,8 +233,12 @@ export class SharedSlot implements Slot {
         // The time for which a module or a `setup` has blocked the loop does not count against the attempts.
         return this.#onResponsive();
       case "unfit":
-      case "leaving":
         return this.#retire(message.reason);
+      case "leaving":
+        if (message.cleansUp) this.#process.stopper.cleansUp();
+        return this.#retire(message.reason);
+      case "inspector":
+        return this.#handlers.onInspector?.(message.isOpen);
       case "broken":
         return this.#onBroken(message.seq, message.error);
       // These concern only slots that run one attempt at a time.
@@ -276,6 +286,7 @@ export class SharedSlot implements Slot {
       this.#timeouts.moved(entry);
       return this.#process.print(entry, stream, bytes);
     }
+    if (this.#process.app?.onOutput) return;
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
     this.#support.log.info("output from a shared slot outside any attempt", {
       slot: this.id,
@@ -312,6 +323,7 @@ export class SharedSlot implements Slot {
     const entry = this.#entries.get(given);
     if (!entry) return this.#process.uploads.cancel(given, code);
     const verdict = cancelVerdict(code, graceMs);
+    this.#process.stopper.noteCancel(code, graceMs);
     this.#process.stalls.whenDue(entry, verdict, () => this.#abort(entry, verdict));
   }
 
@@ -386,7 +398,9 @@ export class SharedSlot implements Slot {
   // ── retiring ───────────────────────────────────────────────────────────────────────────
 
   handOver(on: boolean): void {
+    this.#isDraining = on;
     this.#process.handOver(on || this.#deadline !== undefined);
+    this.#leaveIfDone();
   }
 
   /** Without `force`, the attempts have `retireMs` to end. */
@@ -397,7 +411,10 @@ export class SharedSlot implements Slot {
   }
 
   stopAfterRecording(): void {
-    this.#process.stalls.afterRecording(0, () => this.stop(true));
+    this.#process.stalls.afterRecording(0, () => {
+      this.#process.isForced = true;
+      this.#cutShort(forcedCause);
+    });
   }
 
   #break(why: string): void {
@@ -409,7 +426,7 @@ export class SharedSlot implements Slot {
     if (this.#process.isGone) return;
     const message = `its process was replaced, and it did not finish in time. Cause: ${why}`;
     this.#deadline ??= this.#process.stalls.afterRecording(limits.retireMs, () =>
-      this.#kill({ reason: endReasons.slotDied, message }),
+      this.#cutShort({ reason: endReasons.slotDied, message }),
     );
     if (this.#open.size > 0) this.#process.handOver(true);
     this.#retire(why);
@@ -430,12 +447,16 @@ export class SharedSlot implements Slot {
   }
 
   #leaveIfDone(): void {
-    const { child, isGone, stalls } = this.#process;
+    const { child, isGone, stalls, stopper } = this.#process;
+    if (this.isAppStopping && this.#open.size === 0) this.#retire("its worker is draining");
     if (this.#retiring === undefined || isGone || this.#open.size > this.#overdue.size) return;
-    if (this.#stopTimer) return;
-    const isEmpty = this.#open.size === 0;
-    if (isEmpty) child.send({ kind: "stop" });
-    this.#stopTimer = stalls.afterRecording(isEmpty ? stopMs : 0, () => child.kill());
+    if (this.#open.size === 0) return stopper.stop();
+    this.#stopTimer ??= stalls.afterRecording(0, () => stopper.cutShort(() => child.kill()));
+  }
+
+  #cutShort(cause: ExitCause): void {
+    this.#killedFor ??= cause;
+    this.#process.stopper.cutShort(() => this.#kill(cause));
   }
 
   #kill(cause: ExitCause): void {

@@ -9,6 +9,7 @@ import { killGroup } from "../common/process-tree.ts";
 import type { AttemptQueue, SentAttempt, Verdict } from "./attempt-queue.ts";
 import type { WatchedSlot } from "./memory-watch.ts";
 import type { SlotChild } from "./slot-child.ts";
+import type { SlotStopper } from "./slot-stopper.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import type { SlotStalls } from "./stalls.ts";
 
@@ -18,6 +19,7 @@ const commandGraceMs = 2_000;
 export class SlotKiller {
   readonly #child: SlotChild;
   readonly #stalls: SlotStalls;
+  readonly #stopper: SlotStopper;
   readonly #queue: AttemptQueue;
   readonly #support: SlotSupport;
   readonly #runsCommands: boolean;
@@ -32,13 +34,14 @@ export class SlotKiller {
   #foundGroup: number | undefined;
 
   constructor(
-    { child, stalls }: { child: SlotChild; stalls: SlotStalls },
+    { child, stalls, stopper }: { child: SlotChild; stalls: SlotStalls; stopper: SlotStopper },
     queue: AttemptQueue,
     job: JobDescriptor,
     support: SlotSupport,
   ) {
     this.#child = child;
     this.#stalls = stalls;
+    this.#stopper = stopper;
     this.#queue = queue;
     this.#support = support;
     this.#runsCommands = job.code.kind === "command";
@@ -78,12 +81,13 @@ export class SlotKiller {
     this.#cancelKill?.();
     if (!aborting?.verdict) return;
     const more = this.#runsCommands ? commandGraceMs : 0;
-    this.killAfter(aborting.verdict.graceMs + more);
+    const graceMs = aborting.verdict.graceMs + more;
+    this.#cancelKill = this.#stalls.afterRecording(graceMs, () => this.cutShort());
   }
 
-  killAfter(ms: number): void {
-    this.#cancelKill?.();
-    this.#cancelKill = this.#stalls.afterRecording(ms, () => this.kill());
+  /** Like `kill`, but an app may clean up first. */
+  cutShort(): void {
+    this.#stopper.cutShort(() => this.kill());
   }
 
   kill(): void {
