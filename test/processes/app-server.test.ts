@@ -17,7 +17,7 @@ import { newToken, parseToken } from "../../src/protocol/access/token.ts";
 import { startTestCluster } from "../../src/testing/index.ts";
 import type { WorkerApp } from "../../src/worker/apps/app-options.ts";
 import { Project } from "../../src/worker/apps/project.fixture.ts";
-import { isRelease } from "../tools/run-mode.ts";
+import { isRelease, variants } from "../tools/run-mode.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const head = `import { appendFileSync } from "node:fs";
@@ -134,12 +134,18 @@ async function buffered(listener: keyof typeof listeners, perSlot: number) {
   return world;
 }
 
-test.each([
-  ["an async listener", "shutdown", 50],
-  ["a plain listener", "drain", 1],
-  ["a handler that exits", "reload", 1],
-  ["a handler that raises the signal again", "drain", 50],
-] as const)("%s keeps 600 of 600 rows at a %s, with perSlot %i", async (listener, end, perSlot) => {
+const ends = variants<[keyof typeof listeners, "shutdown" | "drain" | "reload", number]>({
+  always: [
+    ["an async listener", "shutdown", 50],
+    ["a handler that exits", "reload", 1],
+  ],
+  release: [
+    ["a plain listener", "drain", 1],
+    ["a handler that raises the signal again", "drain", 50],
+  ],
+});
+
+test.each(ends)("%s keeps 600 of 600 rows at a %s, with perSlot %i", async (listener, end, perSlot) => {
   const { cluster, skein, project, rows, output } = await buffered(listener, perSlot);
   const [worker] = cluster.workers;
   if (end === "shutdown") worker?.drain(600_000);
@@ -216,7 +222,9 @@ test("a trace crosses the enqueue, and its spans go to the provider that `setup`
   }
 });
 
-test.each([1, 8])("a breakpoint outlasts the run timeout, with perSlot %i", async (perSlot) => {
+const sizes = variants({ always: [8], release: [1] });
+
+test.each(sizes)("a breakpoint outlasts the run timeout, with perSlot %i", async (perSlot) => {
   const { run, output } = await start(
     `export const halt = defineTask({
       name: "halt",

@@ -136,9 +136,10 @@ describe("attempts with perSlot", () => {
 
 describe("the tasks of an app", () => {
   const code = { kind: "app", app: "shop" } as const;
+  const app = { manifest: { app: "shop", version: "v1", tasks: [] }, offers: () => true };
 
   test("share one process although their perSlot differs, and each value has its own places", () => {
-    const world = new Sharing();
+    const world = new Sharing({ app });
     world.send(shared(1, { code, perSlot: 2 }), 3);
     world.send(shared(2, { code, perSlot: 3 }), 4);
     expect([world.jobs, world.cpu]).toEqual([["11222"], 1_000]);
@@ -152,7 +153,7 @@ describe("the tasks of an app", () => {
     { workerMiB: 2_048, started: 2 },
     { workerMiB: 512, started: 4 },
   ])("alternate between large processes without new ones, as memory allows: %j", (given) => {
-    const world = new Sharing({ amounts: { cpu: 1_000, memory: given.workerMiB * 1_000 } });
+    const world = new Sharing({ app, amounts: { cpu: 1_000, memory: given.workerMiB * 1_000 } });
     for (const number of [1, 2, 3, 4]) {
       world.send(number % 2 === 0 ? shared(number, { code }) : { ...jobOf(number), code }, 1);
       for (const slot of world.alive) {
@@ -165,7 +166,7 @@ describe("the tasks of an app", () => {
   });
 
   test("keep their last idle process, however long no job comes", () => {
-    const world = new Sharing({ amounts: { cpu: 3_000 } });
+    const world = new Sharing({ app, amounts: { cpu: 3_000 } });
     world.send(shared(1, { code }), 5);
     world.send(shared(2), 1);
     for (const slot of world.alive) slot.finish(slot.queue.length);
