@@ -76,7 +76,7 @@ let isLeaving = false;
 
 captureOutput(print);
 // A worker that has been running since before 0.8.0 sends no `codeHash`, and has no pass for the app.
-if (app?.announced?.codeHash) offerToApp(producer, runningSkein);
+if (app?.announced?.codeHash) offerToApp(producer, () => !isLeaving && runningSkein());
 else offerConnect(() => runningSkein() ?? outsideRun());
 socket.on("data", (chunk) => {
   for (const message of reader.push(chunk)) take(message as ToSlot);
