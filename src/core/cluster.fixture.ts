@@ -2,6 +2,7 @@
 // placed as in the master's loop.
 
 import { encodeOutcomes } from "../protocol/outcome-block.ts";
+import type { Building } from "./environments/verdict.ts";
 import type { JobSpec } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { QueueChange } from "./jobs/queue.ts";
@@ -143,7 +144,7 @@ export class Cluster {
   }
 
   /** Reports finished attempts. By default, they are the current attempts and succeeded. */
-  report(worker: number, job: Job, ends: readonly Ended[]): void {
+  report(worker: number, job: Job, ends: readonly Ended[], building?: Building): void {
     const items = ends.map(({ task, attempt, code = 0, micros = 1_000_000 }) => ({
       task,
       attempt: attempt ?? job.tasks.run?.attempt[task] ?? 1,
@@ -160,6 +161,7 @@ export class Cluster {
       n: reports + 1,
       blocks: [{ job: job.number, bytes: encodeOutcomes(items) }],
       returned: [],
+      building,
     });
   }
 

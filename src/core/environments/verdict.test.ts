@@ -4,6 +4,7 @@ import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import { workerOf } from "../columns.ts";
 import { digestOf } from "../digest.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
+import type { Building } from "./verdict.ts";
 
 const environmentOf = (hash: string) => ({ layers: [{ name: "conda", files: [], hash }] });
 
@@ -19,11 +20,12 @@ function start(platforms: string[], tasks: number, spec: Partial<JobSpec> = {}, 
     Array.from({ length: tasks }, (_, task) => task).filter(
       (task) => letters()[task] === "a" && workerOf(job().tasks, task) === worker,
     );
-  const end = (worker: number, code: number, micros = 0) =>
+  const end = (worker: number, code: number, micros = 0, building?: Building) =>
     cluster.report(
       worker,
       job(),
       on(worker).map((task) => ({ task, code, micros })),
+      building,
     );
   const fail = (worker = workerOf(job().tasks, letters().indexOf("a"))) =>
     end(worker, endReasons.noEnvironment.code);
@@ -113,6 +115,81 @@ test("three broken workers do not stop a job whose first task still runs on a fo
   fail(4);
   expect(job().ended).toBe("failed");
 });
+
+/** Both workers have failed three times, and each has a task again. */
+function afterAnOutage() {
+  const started = start(["x", "x"], 9, { retry: { ...plainSpec.retry, attempts: 4 } });
+  for (let i = 0; i < 3; i++) {
+    for (const worker of [1, 2]) started.fail(worker);
+    started.cluster.wait(30_000 << i);
+  }
+  expect([started.on(1), started.on(2)].flat()).toHaveLength(2);
+  return started;
+}
+
+test("a worker that has recovered keeps the job alive during its first task", () => {
+  const { cluster, job, fail, succeed } = afterAnOutage();
+  for (let i = 0; i < 40; i++) {
+    fail(2);
+    cluster.wait(600_000);
+  }
+  expect(job().stopping).toBeNull();
+  succeed(1);
+  expect(job().runCount).toBe(1);
+});
+
+test("workers whose slow builds overlap do not keep a job alive forever", () => {
+  const { cluster, job, end } = afterAnOutage();
+  for (let i = 0; i < 40 && !job().stopping; i++) {
+    end(2, endReasons.noEnvironment.code, 0, new Map([[1, ["a"]]]));
+    cluster.wait(600_000);
+  }
+  expect(job().stopping).not.toBeNull();
+});
+
+test("waiting jobs fail with the first that has their environment, unless they have more retries or hold their tasks", () => {
+  const { cluster, job, fail } = start(["x"], 1);
+  const submit = (spec: Partial<JobSpec> = {}, tasks = 1) =>
+    cluster.submit({ tasks, spec: { environment: environmentOf("a"), ...spec } });
+  const alike = [...Array.from({ length: 50 }, () => submit()), submit({}, 3)];
+  const others = [
+    submit({ retry: { ...plainSpec.retry, attempts: 2 } }),
+    submit({ onFailure: "ask" }),
+    submit({ environment: environmentOf("b") }),
+  ];
+  fail();
+  expect(new Set([job(), ...alike].map(({ ended }) => ended))).toEqual(new Set(["failed"]));
+  expect(others.map(({ ended }) => ended)).toEqual(["", "", ""]);
+});
+
+test("waiting jobs outlast three broken workers while a fourth runs their environment", () => {
+  const { cluster, job } = start(["x", "x", "x", "x"], 1);
+  const more = Array.from({ length: 6 }, () =>
+    cluster.submit({ spec: { environment: environmentOf("a") } }),
+  );
+  for (const one of [job(), ...more.slice(0, 2)])
+    cluster.report(workerOf(one.tasks, 0), one, [{ task: 0, code: endReasons.noEnvironment.code }]);
+  expect(more.map(({ ended }) => ended)).toEqual(["", "failed", "", "", "", ""]);
+});
+
+test.each([
+  ["x", "b", "failed"],
+  ["y", "b", ""],
+  ["x", "a", ""],
+])(
+  "beside a full worker on %s that runs the environment %s, a job whose builds keep failing ends as %j",
+  (platform, hash, ended) => {
+    const { cluster } = start([platform], 1, { environment: environmentOf(hash) });
+    cluster.worker("w2", { cpu: 1_000 }, { platform: "x", protocol: 99 });
+    const job = cluster.submit({ spec: { environment: environmentOf("a") } });
+    for (let i = 0; i < 6; i++) {
+      expect(job.ended).toBe("");
+      cluster.report(2, job, [{ task: 0, code: endReasons.noEnvironment.code }]);
+      if (i < 5) cluster.wait(30_000 << i);
+    }
+    expect(job.ended).toBe(ended);
+  },
+);
 
 test("a late report of a failed build pauses nobody", () => {
   const { cluster, job, fail } = start(["x", "x"], 1);

@@ -1,9 +1,13 @@
 // Decides whether a failed build is the fault of its worker (S13) or of its job (S14).
 
 import { limits } from "../../protocol/limits.ts";
-import { endReasons, environmentHash } from "../../protocol/model.ts";
+import { endReasons, environmentHash, taskState } from "../../protocol/model.ts";
+import { asciiJson } from "../ascii-json.ts";
+import { stateOf } from "../columns.ts";
 import type { CheckedItem } from "../data/absent.ts";
 import { roomEver } from "../explain/gangs.ts";
+import { mayAsk } from "../flows/asking.ts";
+import { stopJob, sweep } from "../jobs/stop.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import { lastWords } from "../services/replica-ends.ts";
 import type { Job, State, Worker } from "../state.ts";
@@ -11,12 +15,19 @@ import { isCurrent } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { failedBuildOf, isPausedFor } from "./failed-builds.ts";
 
+/** The hashes of the layers that each worker says it is building. The journal does not record this. */
+export type Building = ReadonlyMap<number, readonly string[]>;
+
+/** Bounds the batch in which waiting jobs fail together. The next failed build takes the rest. */
+const batchEntriesMax = 2_048;
+
 /** Pauses the worker after a `no_environment`, and returns the end that the attempt gets. */
 export function heedFailedBuild(
   turn: Turn,
   job: Job,
   worker: Worker,
   said: CheckedItem,
+  building?: Building,
 ): CheckedItem {
   const hash = environmentHash(job.spec);
   if (hash === undefined || !isCurrent(job, said.task, said.attempt, worker.number)) return said;
@@ -30,17 +41,62 @@ export function heedFailedBuild(
     emit(turn, { kind: "environmentFailed", v: 1, ...pause });
   }
   const item = { ...said, micros: 0 };
-  // The environment has worked for this job before. A gang shows that by a save.
-  if (job.runMicros > 0 || job.saves) return item;
-  if (isUnrecoverable(turn.state, job, worker))
+  if (hasRun(job)) return item;
+  if (isUnrecoverable(turn.state, job, worker, building))
     return { ...item, code: endReasons.environmentFailed.code };
   if (isNews) makeWayForUntried(turn, job);
   return item;
 }
 
-function isUnrecoverable(state: State, job: Job, reporter: Worker): boolean {
+/**
+ * Call this when a job has failed permanently for its environment. The waiting jobs with the same environment fail with
+ * it, as the tasks of one job would. Otherwise only a few of them would get their turn after each pause.
+ */
+export function failJobsAlike(
+  turn: Turn,
+  failed: Job,
+  reporter: Worker,
+  error: Uint8Array,
+  building?: Building,
+): void {
+  const { state } = turn;
+  const mayWork = (worker: Worker) =>
+    !failedBuildOf(failed, worker) && usesEnvironment(state, worker, failed);
+  if ([...state.workers.values()].some(mayWork)) return;
+  const message = `job ${failed.id} has the same environment, and no worker could build it: ${lastWords(endReasons.noEnvironment, error)}`;
+  const value = asciiJson({ name: endReasons.environmentFailed.name, message });
+  for (const job of state.jobs.values()) {
+    if (turn.entries.length >= batchEntriesMax) return;
+    if (environmentHash(job.spec) !== environmentHash(failed.spec)) continue;
+    if (!awaitsFirstRun(state, job) || !hasHadItsRetries(state, job, failed)) continue;
+    if (!isUnrecoverable(state, job, reporter, building)) continue;
+    sweep(turn, job, 0, 1, endReasons.environmentFailed.code, value);
+    stopJob(turn, job.number, "stopped");
+  }
+}
+
+/** Gangs, services and jobs that hold their failed tasks have their own rules for a failure. */
+function awaitsFirstRun(state: State, job: Job): boolean {
+  if (job.ended !== "" || job.stopping || hasRun(job) || job.tasks.count === 0) return false;
+  if (job.gang || job.spec.serves || mayAsk(job)) return false;
+  return stateOf(job.tasks, 0) === taskState.ready && !state.queues.get(job.spec.queue)?.paused;
+}
+
+/** Retries are meant to outlast an outage, so a job that has more of them, or is much younger, keeps waiting. */
+function hasHadItsRetries({ time }: State, job: Job, failed: Job): boolean {
+  const { attempts } = job.spec.retry;
+  const isAsOld = 2 * (time - job.createdTime) >= time - failed.createdTime;
+  return attempts === 1 || (attempts <= failed.spec.retry.attempts && isAsOld);
+}
+
+/** The environment has worked for this job before. A gang shows that by a save. */
+function hasRun(job: Job): boolean {
+  return job.runMicros > 0 || job.saves !== undefined;
+}
+
+function isUnrecoverable(state: State, job: Job, reporter: Worker, building?: Building): boolean {
   const all = [...state.workers.values()];
-  if (!job.gang && all.some((worker) => mayBeRunning(job, worker))) return false;
+  if (!job.gang && all.some((worker) => mayBeRunning(job, worker, building))) return false;
   const able = all.filter(
     (one) => ["active", "suspect"].includes(one.state) && couldEverRun(state, job, one),
   );
@@ -49,15 +105,39 @@ function isUnrecoverable(state: State, job: Job, reporter: Worker): boolean {
   // The first failure ends a gang's round, so the slower workers may never report theirs.
   if (job.gang && keepsFailing(job, reporter) && roomEver(state, job, untried) < job.tasks.count)
     return true;
-  return [...new Set(untried.map(({ info }) => info.platform))].every((platform) => {
+  const awaited = untried.filter((worker) => !isOutOfReach(state, job, reporter, worker));
+  return [...new Set(awaited.map(({ info }) => info.platform))].every((platform) => {
     const failed = able.filter((one) => one.info.platform === platform && failedBuildOf(job, one));
     return failed.length >= limits.failedBuildsMax;
   });
 }
 
-/** The journal does not say whether an attempt has begun, and the first ones may run for hours. */
-function mayBeRunning(job: Job, worker: Worker): boolean {
-  return worker.active.has(job.number) && !isPausedFor(job, worker) && !keepsFailing(job, worker);
+/**
+ * The journal does not say whether an attempt has begun, and the first ones may run for hours. Only a worker that
+ * keeps failing and is building again does not count, or workers with slow builds would wait for each other forever.
+ */
+function mayBeRunning(job: Job, worker: Worker, building?: Building): boolean {
+  if (!worker.active.has(job.number) || isPausedFor(job, worker)) return false;
+  const hashes = building?.get(worker.number);
+  const isBuilding = job.spec.environment?.layers.some(({ hash }) => hashes?.includes(hash));
+  return !(isBuilding && keepsFailing(job, worker));
+}
+
+/**
+ * A worker that is filled by replicas or very long tasks may never get to try. The job stops waiting for it after a
+ * while, unless it could do better than the reporter: it has another platform, or is using the environment.
+ */
+function isOutOfReach(state: State, job: Job, reporter: Worker, untried: Worker): boolean {
+  const hasWaited = state.time - job.createdTime >= limits.buildPauseMaxMs;
+  if (!hasWaited || !keepsFailing(job, reporter) || job.gang) return false;
+  if (untried.info.platform !== reporter.info.platform) return false;
+  const hasTurnover = untried.ends.period * limits.aheadMs > job.createdTime;
+  return !hasTurnover && untried.active.size > 0 && !usesEnvironment(state, untried, job);
+}
+
+function usesEnvironment({ jobs }: State, { active }: Worker, { spec }: Job): boolean {
+  const hash = environmentHash(spec);
+  return [...active.keys()].some((one) => environmentHash(jobs.get(one)?.spec ?? {}) === hash);
 }
 
 function keepsFailing(job: Job, worker: Worker): boolean {

@@ -29,7 +29,7 @@ import { dataOf, noteLack, timesLacked } from "../data/job-data.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { AttemptFailed, Outcomes, Released, Reported } from "../entry.ts";
 import { noteBuilt } from "../environments/pauses.ts";
-import { heedFailedBuild } from "../environments/verdict.ts";
+import { failJobsAlike, heedFailedBuild, type Building } from "../environments/verdict.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { mustStartOver } from "../flows/families.ts";
 import { isSuccess } from "../gangs/ends.ts";
@@ -88,6 +88,7 @@ export interface ReportRequest extends NamesBlobs {
   readonly followUps?: readonly FollowUp[] | undefined;
   /** Stored payloads that the blocks reference but nobody has. Those results are lost. */
   readonly gone?: readonly string[];
+  readonly building?: Building | undefined;
 }
 
 export function report(turn: Turn, request: ReportRequest): Answer {
@@ -112,19 +113,19 @@ export function reportBlocks(
   turn: Turn,
   worker: Worker,
   blocks: readonly ReportedBlock[],
-  admitted: Pick<ReportRequest, "gone" | "blobs">,
+  admitted: Pick<ReportRequest, "gone" | "blobs" | "building">,
 ): void {
   const gone = admitted.gone ? new Set(admitted.gone) : noHashes;
   const blobs = admitted.blobs ? new Set(admitted.blobs) : noHashes;
-  for (const block of blocks) reportBlock(turn, worker, block, gone, blobs);
+  const known = { gone, blobs, building: admitted.building };
+  for (const block of blocks) reportBlock(turn, worker, block, known);
 }
 
 function reportBlock(
   turn: Turn,
   worker: Worker,
   { job: number, bytes, payloads = [], facts, suspensions }: ReportedBlock,
-  gone: ReadonlySet<string>,
-  blobs: ReadonlySet<string>,
+  { gone, blobs, building }: Pick<Judged, "blobs" | "building"> & { gone: ReadonlySet<string> },
 ): void {
   const job = turn.state.jobs.get(number);
   if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
@@ -144,7 +145,7 @@ function reportBlock(
     return suspension ? { ...item, suspension } : item;
   });
   const stored = payloads.filter((hash) => !gone.has(hash));
-  judgeItems(turn, worker, job, { items, payloads: stored, blobs });
+  judgeItems(turn, worker, job, { items, payloads: stored, blobs, building });
 }
 
 /** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */
@@ -208,6 +209,7 @@ interface Judged {
   /** It is not known which item references which payload, so all are kept if any item is recorded. */
   readonly payloads: readonly string[];
   readonly blobs: ReadonlySet<string>;
+  readonly building?: Building | undefined;
 }
 
 function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: Judged): void {
@@ -231,7 +233,7 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
             backoff(job, task, attempt, retries, policyOf(turn.state, job.spec).retry),
           )
         : code === endReasons.noEnvironment.code
-          ? heedFailedBuild(turn, job, worker, said)
+          ? heedFailedBuild(turn, job, worker, said, named.building)
           : said;
     const verdict = judge(turn, job, worker, item);
     if (verdict === "nothing") continue;
@@ -264,6 +266,8 @@ function judgeItems(turn: Turn, worker: Worker, job: Job, { items, ...named }: J
     recordOutcomes(turn, worker, job, { bytes: block, columns, facts, ...named });
   }
   if (stop) stopJob(turn, job.number, "stopped");
+  const unbuilt = final.find(({ code }) => code === endReasons.environmentFailed.code);
+  if (unbuilt) failJobsAlike(turn, job, worker, unbuilt.value, named.building);
   if (second.length > 0) judgeItems(turn, worker, job, { items: second, ...named });
 }
 

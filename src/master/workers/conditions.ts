@@ -5,6 +5,7 @@
 //   long outlive its worker, its session or the term.
 // - A worker that cannot start tasks gets none, because it would return them at once.
 
+import type { Building } from "../../core/environments/verdict.ts";
 import type { State, Job, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { copyingMax, type UnstoredResult, type WorkerLoad } from "../../protocol/messages.ts";
@@ -83,6 +84,16 @@ export class Conditions {
       if (build && ageMs <= wordMs) return { name, number: i + 1, ms: build.ms + ageMs };
     }
     return undefined;
+  }
+
+  /** The layers that each worker has lately said it is building. */
+  building(): Building | undefined {
+    if (this.#all.size === 0) return undefined;
+    const since = this.#clock.now() - wordMs;
+    const fresh = [...this.#all].filter(([, { saidAt }]) => saidAt >= since);
+    return new Map(
+      fresh.map(([worker, { preparing = [] }]) => [worker, preparing.map(({ hash }) => hash)]),
+    );
   }
 
   /** The fresh reports from each worker's current incarnation. */

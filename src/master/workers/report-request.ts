@@ -15,12 +15,13 @@ import { suspensionIn } from "../../protocol/apps/suspension.ts";
 export function reportRequest(
   { worker, incarnation }: Pick<ReportRequest, "worker" | "incarnation">,
   { n, returned, followUps, ...report }: WorkerReport,
+  building?: ReportRequest["building"],
 ): { readonly request: ReportRequest; readonly bytes: number } {
   const blocks = report.blocks.map(withSuspensions);
   const own = (followUps ?? []).reduce((sum, { name }) => sum + 128 + name.length, 64);
   const bytes = blocks.reduce((sum, block) => sum + journalBytes(block), own);
   return {
-    request: { kind: "report", worker, incarnation, n, blocks, returned, followUps },
+    request: { kind: "report", worker, incarnation, n, blocks, returned, followUps, building },
     bytes,
   };
 }

@@ -456,7 +456,7 @@ export class WorkerSessions {
   }
 
   #report(session: WorkerSession, report: WorkerReport): void {
-    const { request, bytes } = reportRequest(session, report);
+    const { request, bytes } = reportRequest(session, report, this.conditions.building());
     const { worker, n, returned } = request;
     // Work that is returned with a registration may have been recalled by an earlier leader.
     if (returned.length > 0 && session.phase === "active") this.recalls.returned(worker);
