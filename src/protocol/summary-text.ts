@@ -31,9 +31,17 @@ export function errorOf(job: JobView): string | undefined {
   return isSingle(job) ? failureText(error) : `task ${count(error.task)}: ${failureText(error)}`;
 }
 
-/** The attempt was given back, or it ended without reporting any output. */
-export function hasNoLog({ state, ended, log }: TaskDetailView["attempts"][number]): boolean {
-  return state === "given_back" || (ended !== null && log === null);
+type Attempt = TaskDetailView["attempts"][number];
+
+/** The attempt was given back, or its worker has reported that it printed nothing. */
+export function hasNoLog(attempt: Attempt): boolean {
+  const { state, ended, log } = attempt;
+  return state === "given_back" || (ended !== null && log === null && !lostItsWorker(attempt));
+}
+
+/** Such an attempt has no report, so it is unknown whether it printed anything. */
+export function lostItsWorker({ state, reason }: Attempt): boolean {
+  return state === "lost" || reason === "worker_lost" || reason === "poison";
 }
 
 export type QueueActivity = QueueActivityView["items"][number];

@@ -64,8 +64,7 @@ export function LogView(props: {
   const { job, task } = props;
   const { attempt, state } = props.attempt;
   const read = useLog(job, task, attempt, state === "running" || state === "assigned");
-  // A lost worker has not said whether the attempt printed.
-  const log = state !== "lost" && hasNoLog(props.attempt) && foundNothing(read) ? silent : read;
+  const log = hasNoLog(props.attempt) && foundNothing(read) ? silent : read;
   const [find, setFind] = useState("");
   const shown = useMemo(() => {
     if (find === "") return log.lines;

@@ -7,8 +7,9 @@ import type { ClusterOptions } from "../connection/connection.ts";
 import { parseServiceName, versionNumber } from "../services/service-name.ts";
 import { parseSince } from "../past/moment-flag.ts";
 import { usageError } from "../text/errors.ts";
-import { followTask, isMissing, printedNothing, writeRecord } from "../task-output/follow-task.ts";
+import { attemptOf, followTask, isMissing, writeRecord } from "../task-output/follow-task.ts";
 import type { TaskAddress } from "../task-output/follow-task.ts";
+import { hasNoLog, lostItsWorker } from "../../protocol/summary-text.ts";
 import { shortId } from "../../protocol/text.ts";
 import { showJobLines } from "../task-output/job-lines.ts";
 import { clusterOptions, described, wholeNumber } from "../invocation/options.ts";
@@ -116,9 +117,8 @@ async function show(
       await writeRecord(asData ? { ...record, stream: "stdout" } : record, cli);
     }
   } catch (error) {
-    if (!isMissing(error) || !(await printedNothing(client, { job, task }, attempt, signal))) {
-      throw error;
-    }
+    const one = isMissing(error) && (await attemptOf(client, { job, task }, attempt, signal));
+    if (!one || !(hasNoLog(one) || lostItsWorker(one))) throw error;
   }
   return some;
 }
@@ -133,6 +133,13 @@ async function showOne(
   const { grep, tail, since } = options;
   const searches = grep !== undefined || tail !== undefined || since !== undefined;
   const name = `${shortId(address.job)}/${address.task}`;
-  if (searches) return cli.say(cli.err.dim(`${name}: no line matches.`));
-  cli.say(cli.err.dim(`${name} printed nothing.`));
+  const say = (text: string) => cli.say(cli.err.dim(text));
+  const one = await attemptOf(client, address, options.attempt, cli.io.signal);
+  if (one && lostItsWorker(one)) {
+    const found = searches ? "no stored line matches" : "no output is stored";
+    return say(
+      `${name}: ${found}. Attempt ${one.attempt} lost its worker, and may have printed more.`,
+    );
+  }
+  say(searches ? `${name}: no line matches.` : `${name} printed nothing.`);
 }

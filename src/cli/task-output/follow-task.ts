@@ -107,7 +107,7 @@ export function isMissing(error: unknown): error is SkeinError {
 }
 
 /** Whether the attempt was given back or ended without a log. */
-export async function printedNothing(
+async function printedNothing(
   client: Client,
   { job, task }: TaskAddress,
   attempt: number | undefined,
@@ -119,7 +119,7 @@ export async function printedNothing(
 
 type AttemptView = TaskDetailView["attempts"][number];
 
-async function attemptOf(
+export async function attemptOf(
   client: Client,
   { job, task }: TaskAddress,
   attempt: number | undefined,

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { fakeCluster, fakeJob, fakeTask, problem, run } from "../fakes.fixture.ts";
+
+test.each([
+  ["failed", "exit", "printed nothing"],
+  ["lost", "worker_lost", "Attempt 1 lost its worker"],
+  ["failed", "poison", "Attempt 1 lost its worker"],
+])("an attempt without a log that is %s by %s: %s", async (state, reason, words) => {
+  const { id } = fakeJob({});
+  const at = "2026-01-01T00:00:00.000Z";
+  const times = { started: at, ended: at, runMs: null };
+  const attempt = {
+    attempt: 1,
+    worker: "w1",
+    state,
+    reason,
+    charged: false,
+    log: null,
+    error: null,
+  };
+  const task = { ...fakeTask({ job: id, task: 0 }), attempts: [{ ...attempt, ...times }] };
+  await using cluster = await fakeCluster({
+    [`GET /v1/jobs/${id}/tasks/0`]: () => task,
+    [`GET /v1/jobs/${id}/tasks/0/logs`]: () => problem("not_found", "There is no log."),
+  });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  const { code, stderr } = await run(`logs ${id}/0`, { env });
+  expect([code, stderr]).toEqual([0, expect.stringContaining(words)]);
+});
