@@ -44,14 +44,14 @@ test("a named task has its devices before the import, and frees them when it is 
 });
 
 test("a command finds its devices or empty variables, whatever its job sets", async () => {
-  const env = { CUDA_VISIBLE_DEVICES: "7" };
+  const env = { CUDA_VISIBLE_DEVICES: "7", HIP_VISIBLE_DEVICES: "7" };
   const echo = shell(
-    "echo ${CUDA_VISIBLE_DEVICES?}/${SKEIN_DEVICES_GPU?}/${SKEIN_DEVICES_USB_KEY?}",
+    "echo ${CUDA_VISIBLE_DEVICES?}/${SKEIN_DEVICES_GPU?}/${SKEIN_DEVICES_USB_KEY?}/${HIP_VISIBLE_DEVICES?}",
     env,
   );
-  expect((await skein.run(echo, null)).stdout).toBe("//\n");
+  expect((await skein.run(echo, null)).stdout).toBe("///-1\n");
   const needs = { gpu: 2, custom: { "usb-key": 1 } };
-  expect((await skein.run(echo, null, { needs })).stdout).toBe("a,b/a,b/k\n");
+  expect((await skein.run(echo, null, { needs })).stdout).toBe("a,b/a,b/k/a,b\n");
 });
 
 test("the worker and each attempt show their devices, while it runs and after any end", async () => {
