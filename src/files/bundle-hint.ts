@@ -28,7 +28,7 @@ export function bundleHint(error: unknown, bundle: string): string | undefined {
     return `The package ${name} appears to need native code or data files, which cannot be bundled. ${installHint(name)}`;
   }
   if (isModule) {
-    return 'Workers receive only what a module imports with `import`. List other packages in package.json as "skein": { "install": […] }, or under "external" if each worker has them.';
+    return 'Workers receive only what a module imports with `import`. List other packages in package.json as "skein": { "install": […] }, or under "external" if each worker has them. If a listed package needs its install script, approve that in "allowScripts".';
   }
   return isBeside ? filesHint : undefined;
 }

@@ -19,6 +19,8 @@ export interface PackageImport {
   readonly from: string;
   /** The file that it named at the submit. Without one, the bundle has the specifier. */
   readonly path?: string;
+  /** Identifies what was installed at the submit, so that an update changes the bundle's hash. */
+  readonly digest?: string;
 }
 
 /** A string is a path that the bundle needs from its layers. */

@@ -16,7 +16,12 @@ export interface Manifest {
   readonly optionalDependencies?: Labels;
   readonly peerDependencies?: Labels;
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>;
+  readonly scripts?: Labels;
+  /** Each installer has its own field for the install scripts that may run. */
   readonly allowScripts?: unknown;
+  readonly pnpm?: { readonly onlyBuiltDependencies?: unknown; readonly allowBuilds?: object };
+  readonly trustedDependencies?: unknown;
+  readonly dependenciesMeta?: Readonly<Record<string, { readonly built?: boolean }>>;
   readonly skein?: Readonly<Record<string, unknown>>;
 }
 

@@ -20,13 +20,15 @@ export type PutSource =
   | Blob
   | AsyncIterable<Uint8Array | string>;
 
-export interface SourceOptions extends Pick<PackOptions, "onListed"> {
+export interface SourceOptions extends Pick<PackOptions, "onListed" | "ignoreMtimes"> {
   /** The file's name. Defaults to the last part of the path, or to "file". */
   readonly name?: string | undefined;
   /** The names of entries to exclude from a directory, at any depth. */
   readonly without?: readonly string[] | undefined;
   /** Leaves out the folders inside a folder for which it returns true. It gets absolute paths. */
   readonly skipFolder?: ((folder: string) => boolean) | undefined;
+  /** Called with each chunk, every time that the source is read. */
+  readonly onRead?: ((chunk: Uint8Array) => void) | undefined;
 }
 
 export interface Source {
@@ -53,7 +55,7 @@ const chunkBytes = 256 * 1024;
 export async function openSource(given: PutSource, options: SourceOptions = {}): Promise<Source> {
   const found = await find(given, options);
   const name = checkFileName(options.name ?? found.name);
-  return { ...found, name, read: () => checked(found.read, name) };
+  return { ...found, name, read: () => checked(found.read, name, options) };
 }
 
 /** The file that a source has become. */
@@ -109,7 +111,7 @@ function holdErrors(stream: object): void {
 }
 
 async function findAt(given: string, options: SourceOptions): Promise<OpenedSource> {
-  const { without = [], skipFolder, onListed } = options;
+  const { without = [], skipFolder, onListed, ignoreMtimes } = options;
   const path = resolve(given);
   const name = basename(path) || "root";
   const stats = await stat(path, { bigint: true }).catch((cause: NodeJS.ErrnoException) => {
@@ -125,6 +127,7 @@ async function findAt(given: string, options: SourceOptions): Promise<OpenedSour
         skip: (entry) => without.includes(basename(entry)),
         skipFolder: skipFolder && ((entry) => skipFolder(join(path, entry))),
         onListed,
+        ignoreMtimes,
       });
     return { name, encoding: "tar", isRepeatable: true, read };
   }
@@ -170,7 +173,7 @@ export function sourceChanged(name: string): SkeinError {
 }
 
 /** Cuts large chunks, so that hashing one does not block the process. */
-async function* checked(read: () => Chunks, name: string) {
+async function* checked(read: () => Chunks, name: string, { onRead }: SourceOptions) {
   let size = 0;
   try {
     for await (const chunk of read()) {
@@ -178,6 +181,7 @@ async function* checked(read: () => Chunks, name: string) {
       if (!bytes)
         throw new TypeError(`it yielded a value of type ${typeof chunk} instead of bytes`);
       size += bytes.length;
+      onRead?.(bytes);
       for (let at = 0; at < bytes.length; at += chunkBytes)
         yield bytes.subarray(at, at + chunkBytes);
     }

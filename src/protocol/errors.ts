@@ -1,6 +1,6 @@
 // Every error that crosses a boundary, with its HTTP status, CLI exit code, retryability, title, and hint.
 
-import type { CommandFile } from "./model.ts";
+import type { CommandFile, Layer } from "./model.ts";
 
 export interface ErrorKind {
   readonly status: number;
@@ -381,6 +381,8 @@ export interface ErrorDetails {
   readonly job?: string;
   readonly bundle?: string;
   readonly files?: readonly CommandFile[];
+  /** With `key_reused`: the layers of that job's environment. */
+  readonly layers?: readonly Layer[];
   /** With `unauthorized`: the token was revoked or has expired, so retrying will not help. */
   readonly ended?: true;
   /** The request came from a running task, and an operator can fix the cause, so the call waits and retries. */
@@ -496,6 +498,7 @@ export interface Problem {
   readonly job?: string;
   readonly bundle?: string;
   readonly files?: readonly CommandFile[];
+  readonly layers?: readonly Layer[];
   readonly ended?: true;
   readonly waits?: true;
   readonly thrown?: Thrown;
@@ -518,6 +521,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.job === undefined ? {} : { job: error.details.job }),
     ...(error.details.bundle === undefined ? {} : { bundle: error.details.bundle }),
     ...(error.details.files && { files: error.details.files }),
+    ...(error.details.layers && { layers: error.details.layers }),
     ...(error.details.thrown && { thrown: error.details.thrown }),
     ...(error.details.ended ? { ended: true } : {}),
     ...(error.details.waits && { waits: true }),
@@ -537,6 +541,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(typeof problem.job === "string" ? { job: problem.job } : {}),
     ...(typeof problem.bundle === "string" ? { bundle: problem.bundle } : {}),
     ...(Array.isArray(problem.files) && { files: problem.files }),
+    ...(Array.isArray(problem.layers) && { layers: problem.layers }),
     ...(problem.thrown && { cause: errorOf(problem.thrown) }),
     ...(problem.ended === true ? { ended: true } : {}),
     ...(problem.waits === true && { waits: true }),

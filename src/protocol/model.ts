@@ -460,6 +460,8 @@ export interface CommandResult {
   readonly stdout: string;
   /** Files left in $SKEIN_OUT: name → stored payload. */
   readonly outputs: Readonly<Record<string, StoredPayload>>;
+  /** With the cache: up to three files that the command wrote to its working directory, which is not saved. */
+  readonly discarded?: readonly string[] | undefined;
 }
 
 export interface StoredPayload {

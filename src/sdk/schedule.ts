@@ -9,6 +9,7 @@ import { checkNames, checkObject, ms, type PolicySpec } from "../protocol/policy
 import type { SubmitOptions } from "./spec.ts";
 import type { InputPart } from "./submit/inputs.ts";
 import type { Payloads, Uploads } from "./submit/uploads.ts";
+import { warnOfUntrackedPaths } from "./submit/untracked-paths.ts";
 import type { Cores, Duration } from "../protocol/policy/units.ts";
 
 /** When a schedule runs: by a cron expression, or at an interval. */
@@ -95,6 +96,7 @@ export async function setSchedule(
       },
     );
   }
+  if ("code" in whole) warnOfUntrackedPaths(whole, part);
   const { signal } = options;
   const { cron, timezone, every, missed } = timing;
   const { overlap: ofJob, ...spec } = whole;

@@ -21,7 +21,7 @@ import { filesOf } from "./data/files.ts";
 import type { KeepOptions } from "./data/names.ts";
 import type { CommandOutputs, SaveOutputsOptions } from "./data/save-files.ts";
 import type { PutOptions } from "./data/put.ts";
-import { codeOf, type TaskCode } from "./submit/task-code.ts";
+import { codeOf, warnOfUntrackedPackages, type TaskCode } from "./submit/task-code.ts";
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
@@ -459,12 +459,13 @@ export class Skein implements AsyncDisposable {
   }
 
   #planWith(
-    { code, bundle, layers }: TaskCode,
+    { code, bundle, layers, untracked }: TaskCode,
     task: AnyTask,
     options: SubmitOptions<Cores>,
     more: MorePlan,
   ): JobPlan | Promise<JobPlan> {
     const spec = toSpec(task, code, options);
+    if (spec.cache) warnOfUntrackedPackages(untracked);
     if (spec.delayMs) this.#onLater?.("A job has a delay");
     const { dependencies = [], onJob, traceparent } = more;
     const mayBeClaimed = this.#mayBeClaimed(options);

@@ -6,7 +6,13 @@ import type { Command } from "commander";
 import type { Task } from "../../sdk/task.ts";
 import { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import {
+  commandFiles,
+  commandFlags,
+  commandTask,
+  olderMaster,
+  withFiles,
+} from "../submit/command-options.ts";
 import { checkEnvironment } from "../submit/environment-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
@@ -111,8 +117,7 @@ export function defineMap(map: Command, cli: Cli): void {
         ? undefined
         : new (await import("../data/job-files.ts")).JobFiles(cli, skein.client, options.out);
     const flags = { ...options, cache, ...(out && { out: out.root }) };
-    const files = await commandFiles(cli, skein.client, flags, { shared: true });
-    const sent = files && task.command ? { ...task, command: { ...task.command, files } } : task;
+    const sent = withFiles(task, await commandFiles(cli, skein.client, flags, { shared: true }));
     await new MapRun(cli, skein, options, { shows, out }).run(sent, sending).catch(olderMaster);
   });
 }

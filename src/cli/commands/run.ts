@@ -13,7 +13,13 @@ import { noInputFor, Skein } from "../../sdk/skein.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { commandFiles, commandFlags, commandTask, olderMaster } from "../submit/command-options.ts";
+import {
+  commandFiles,
+  commandFlags,
+  commandTask,
+  olderMaster,
+  withFiles,
+} from "../submit/command-options.ts";
 import { checkEnvironment } from "../submit/environment-options.ts";
 import { checkAmountNames } from "../submit/amount-names.ts";
 import type { CommandFlags } from "../submit/command-options.ts";
@@ -26,6 +32,7 @@ import { onInterrupts } from "../process/interrupts.ts";
 import { detachedOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
 import { jobOptions, toSubmitOptions, type JobOptions } from "../submit/job-options.ts";
 import { clusterOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
+import { discardedAdvice } from "../submit/out-advice.ts";
 import { sendStdin } from "../submit/send-stdin.ts";
 import { describeTaskError, isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
@@ -34,7 +41,8 @@ import { stepsText, type Suggestion } from "../text/wrap.ts";
 import { withLocalTimes } from "../../protocol/past/local-times.ts";
 
 type Lost = Exclude<Outcome<unknown>, { state: "succeeded" }>;
-type Succeeded = LaidOut<StoredPayload> & { readonly job: string };
+type Succeeded = LaidOut<StoredPayload> &
+  Pick<CommandResult, "discarded"> & { readonly job: string };
 
 interface RunOptions extends ClusterOptions, JobOptions, CommandFlags {
   readonly detach?: boolean;
@@ -92,6 +100,7 @@ export function defineRun(run: Command, cli: Cli): void {
     await checkAmountNames(options, skein.client);
     const result = await runCommand(skein, argv, options, cli);
     if (!result) return;
+    if (result.discarded) cli.say(`${cli.err.symbols.warn} ${discardedAdvice(result.discarded)}`);
     if (out === undefined) return mentionOutputs(result, cli);
     await (await import("../data/command-files.ts")).saveOutputs(cli, skein.client, result, out);
   });
@@ -104,7 +113,7 @@ async function runCommand(
   cli: Cli,
 ): Promise<Succeeded | undefined> {
   const wanted = { ...toSubmitOptions(options), ...detachedOption(options, skein.client) };
-  const files = await commandFiles(cli, skein.client, options, { shared: false });
+  const sent = await commandFiles(cli, skein.client, options, { shared: false });
   const stop = new AbortController();
   const leave = new AbortController();
   let isSkipped = false;
@@ -117,7 +126,7 @@ async function runCommand(
   const starting = AbortSignal.any([stop.signal, cli.io.signal]);
   const { stdin } = options;
   const pieces = await sendStdin(cli, skein.client, { stdin, signal: starting });
-  const task = commandTask([program, ...args], options, { pieces, files });
+  const task = withFiles(commandTask([program, ...args], options, { pieces }), sent);
   const submitted = { ...wanted, signal: starting };
   const handle = await submit(skein, task, options.gang, submitted).catch(olderMaster);
   isSkipped = wasSkipped(handle, options);

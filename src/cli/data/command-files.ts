@@ -4,6 +4,7 @@ import { access, constants, stat } from "node:fs/promises";
 import type { Client } from "../../client/index.ts";
 import { ageOn, timeline } from "../../lib/tar/ages.ts";
 import type { Listing } from "../../lib/tar/pack.ts";
+import { varyingVariables } from "../../protocol/compute/cache.ts";
 import { type LaidOut, type SentFile, sentLayout } from "../../protocol/data/layout.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { CommandFile, StoredPayload } from "../../protocol/model.ts";
@@ -13,22 +14,32 @@ import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
 import { shortId } from "../../protocol/text.ts";
 import { isFolder, makeFolder, saySaved } from "./save-files.ts";
+import { warnOfStaleFiles } from "./stale-files.ts";
 import { Transfer } from "./transfer.ts";
+import { WordSearch } from "./word-search.ts";
 
 export interface FileFlags {
   readonly in?: readonly string[];
   readonly dir?: string;
   readonly exclude?: readonly string[];
   readonly out?: string;
+  readonly ignoreMtimes?: boolean;
+  readonly cache?: boolean;
+}
+
+export interface SentFiles {
+  readonly files: readonly CommandFile[];
+  /** With the cache: the variables that the files mention, and that the key must therefore cover. */
+  readonly mentioned: readonly string[];
 }
 
 /** With `shared`, the tasks on a worker read one copy of each --in. */
 export async function sendFiles(
   cli: Cli,
   client: Client,
-  { in: paths = [], dir, exclude = [], out }: FileFlags,
+  { in: paths = [], dir, exclude = [], out, ignoreMtimes, cache }: FileFlags,
   shared: boolean,
-): Promise<CommandFile[]> {
+): Promise<SentFiles> {
   // A mistyped path should be noticed before a long upload or a long run.
   if (dir !== undefined && !(await isFolder(dir)))
     throw usageError(
@@ -49,19 +60,22 @@ export async function sendFiles(
   const sent: Sent[] = [];
   let times: readonly number[] = [];
   const onListed = (listing: Listing) => void (times = listing.times);
+  const search = new WordSearch(cache ? varyingVariables : []);
+  const reading = { onListed, ignoreMtimes, onRead: (bytes: Uint8Array) => search.push(bytes) };
   if (dir !== undefined) {
-    const options = { without: [".git", ...exclude], skipFolder: holdsTokens, onListed };
+    const options = { ...reading, without: [".git", ...exclude], skipFolder: holdsTokens };
     const { hash, size } = await transfer.put({ path: dir }, options);
     sent.push({ file: { hash, size, encoding: "tar", name: "." }, times });
   }
   for (const { path, stats } of inputs) {
-    times = [stats.mtimeMs];
-    const { mode, ...stored } = await transfer.put({ path }, { without: exclude, onListed });
+    times = [ignoreMtimes ? 0 : stats.mtimeMs];
+    const { mode, ...stored } = await transfer.put({ path }, { ...reading, without: exclude });
     const executable = ((mode ?? 0) & constants.S_IXUSR) !== 0;
     const file = { ...stored, ...(executable && { executable }), ...(shared && { shared }) };
     sent.push({ file, times, mode: mode === 0o755 ? undefined : mode });
   }
-  return [...sent.map(({ file }) => file), ...(await sendLayout(sent, transfer, cli))];
+  const files = [...sent.map(({ file }) => file), ...(await sendLayout(sent, transfer, cli))];
+  return { files, mentioned: search.found };
 }
 
 interface Sent {
@@ -111,12 +125,15 @@ export async function saveOutputs(
 ): Promise<void> {
   const files = new FilesToSave(folder);
   files.addOutputs(result);
-  if (files.isEmpty)
-    return cli.say("Nothing was saved, because the command wrote no files to $SKEIN_OUT.");
+  if (files.isEmpty) {
+    cli.say("Nothing was saved, because the command wrote no files to $SKEIN_OUT.");
+    return warnOfStaleFiles(cli, folder, []);
+  }
   using transfer = new Transfer(cli, client);
   try {
     const saved = await transfer.save(files);
     if (cli.io.stderr.isTTY) saySaved(saved, folder, cli);
+    warnOfStaleFiles(cli, folder, files.paths);
   } catch (error) {
     const again = `skein data get ${shortId(job)}/0`;
     cli.sayNext("The command succeeded, but not all of its files were saved.", [

@@ -21,6 +21,7 @@ import { exitCodes } from "../process/exit-codes.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { NameClaims } from "./name-claims.ts";
 import { addValue, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
+import { warnOfStaleFiles } from "./stale-files.ts";
 import { oneLine } from "./transfer.ts";
 
 interface Reading {
@@ -44,6 +45,7 @@ export class JobFiles {
   readonly #client: Client;
   readonly #folder: string;
   readonly #fetched = new WeakMap<FileRef, number>();
+  readonly #written: string[] = [];
   #fetchedBytes = 0;
   #kept = 0;
   #moved = 0;
@@ -78,6 +80,7 @@ export class JobFiles {
       for (let next = await tasks.next(); !next.done; next = await tasks.next()) {
         signal.throwIfAborted();
         const { name, files } = next.value;
+        for (const path of files.paths) this.#written.push(path);
         await files.save(this.#client, options).then(
           (saved) => saved.forEach((file) => this.saved.push(file)),
           (error: unknown) => this.#problem(name, error),
@@ -111,6 +114,10 @@ export class JobFiles {
         this.step(job),
       );
     if (this.#moved + this.#unsaved > 0) cli.exitCode = exitCodes.failed;
+  }
+
+  warnOfOthers(): void {
+    warnOfStaleFiles(this.#cli, this.root, this.#written);
   }
 
   async *#tasks(job: string, reading: Reading) {

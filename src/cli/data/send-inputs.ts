@@ -32,7 +32,9 @@ export function sendInputs(
     using transfer = new Transfer(cli, client);
     const put = async (file: InputFile) => {
       // The job's own progress takes the line once its first input is there.
-      const options = { name: file.name, without: flags.exclude, isQuiet: file !== files[0] };
+      const isQuiet = file !== files[0];
+      const { exclude: without, ignoreMtimes } = flags;
+      const options = { name: file.name, without, ignoreMtimes, isQuiet };
       return transfer.file(await transfer.put({ path: file.path }, options));
     };
     const ahead: Promise<unknown>[] = [];

@@ -136,7 +136,7 @@ async function* filled(
     number++;
     const order = orderOf(item, columns);
     const file = item instanceof InputFile ? item : undefined;
-    // A worker links a sent folder, and tar, find and cp would stop at the link.
+    // A worker links a very large folder, and tar, find and cp would stop at the link.
     const inside = file?.isFolder ? "/." : "";
     const fields = known.map((mark) => {
       if (mark === "#") return [mark, number];

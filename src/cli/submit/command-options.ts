@@ -9,14 +9,14 @@ import type { CommandCode, CommandResult } from "../../protocol/model.ts";
 import { unknownField } from "../../protocol/old-messages.ts";
 import { defineCommand } from "../../sdk/define-task.ts";
 import type { Task } from "../../sdk/task.ts";
-import type { FileFlags } from "../data/command-files.ts";
+import type { FileFlags, SentFiles } from "../data/command-files.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, excludeOption, variable } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
 import { environmentOptions } from "./environment-options.ts";
 import { checkMemoryMax, defined, ms, policySpec } from "../../protocol/policy/policy-spec.ts";
 import { cacheOptions, toSubmitOptions, type JobOptions } from "./job-options.ts";
-import { checkCache } from "../../protocol/compute/cache.ts";
+import { checkCache, keyedVariablesName } from "../../protocol/compute/cache.ts";
 
 export interface CommandFlags extends FileFlags {
   readonly name?: string;
@@ -29,6 +29,10 @@ export function commandFlags(command: Command): Command {
     .option("--in <path>", "send a file or directory to the worker; may be repeated", collected)
     .option("--dir <dir>", "run in a copy of this directory, without .git and Skein's data");
   for (const option of cacheOptions()) command.addOption(option);
+  command.option(
+    "--ignore-mtimes",
+    "send all files with equal modification times, so that a fresh checkout hits the cache",
+  );
   return environmentOptions(excludeOption(command))
     .option("--cwd <dir>", "working directory on the worker (default: a new, empty one)")
     .option(
@@ -46,7 +50,7 @@ export async function commandFiles(
   flags: CommandFlags &
     Pick<JobOptions, "needs" | "memoryMax" | "cache" | "cacheAge"> & { readonly gang?: unknown },
   { shared }: { readonly shared: boolean },
-): Promise<CommandCode["files"]> {
+): Promise<SentFiles | undefined> {
   checkCache({ ...flags, code: { kind: "command", cwd: flags.cwd } });
   ms(flags.cacheAge, "--cache-age");
   const sends = flags.in !== undefined || flags.dir !== undefined;
@@ -62,21 +66,33 @@ export async function commandFiles(
     ...defined({ memoryMax: flags.memoryMax }),
   });
   checkMemoryMax(policySpec({ needs, retry, gang: Boolean(flags.gang) }));
-  const files = await (
+  const sent = await (
     await import("../data/command-files.ts")
   ).sendFiles(cli, client, flags, shared);
-  return sends ? files : undefined;
+  return sends ? sent : undefined;
+}
+
+export function withFiles<T extends Pick<Task<never, unknown>, "command">>(
+  task: T,
+  sent: SentFiles | undefined,
+): T {
+  const { command } = task;
+  if (!command || !sent) return task;
+  const { files, mentioned } = sent;
+  const all = [command.env[keyedVariablesName] ?? [], mentioned].flat();
+  const env = { ...command.env, ...(mentioned.length > 0 && { [keyedVariablesName]: all.join() }) };
+  return { ...task, command: { ...command, files, env } };
 }
 
 /** Resolves --cwd locally. The path is valid on workers that share this machine or its disk. */
 export function commandTask(
   argv: readonly [string, ...string[]],
   { name, env, cwd }: CommandFlags,
-  { fill, pieces, files }: Pick<CommandCode, "fill" | "pieces" | "files"> = {},
+  { fill, pieces }: Pick<CommandCode, "fill" | "pieces"> = {},
 ): Task<unknown, CommandResult> {
   const folder = cwd === undefined ? undefined : resolve(cwd);
   const task = defineCommand({ name: name ?? programName(argv[0]), argv, env, fill, cwd: folder });
-  return task.command ? { ...task, command: { ...task.command, pieces, files } } : task;
+  return task.command ? { ...task, command: { ...task.command, pieces } } : task;
 }
 
 /** The fields whose flag has another name. */

@@ -16,6 +16,7 @@ export interface EnvironmentFlags {
   readonly prepareIn?: readonly string[];
   readonly prepareTimeout?: string;
   readonly revision?: string;
+  readonly ignoreMtimes?: boolean;
 }
 
 export function environmentOptions(command: Command): Command {
@@ -57,9 +58,9 @@ function once(flag: string, hint: string) {
 }
 
 export function environmentOf(flags: EnvironmentFlags): EnvironmentOptions | undefined {
-  const { conda, python, prepare, prepareIn, revision } = flags;
+  const { conda, python, prepare, prepareIn, revision, ignoreMtimes } = flags;
   const timeout = ms(flags.prepareTimeout, "--prepare-timeout");
-  const given = defined({ conda, python, prepare, prepareIn, revision, timeout });
+  const given = defined({ conda, python, prepare, prepareIn, revision, timeout, ignoreMtimes });
   return Object.keys(given).length === 0 ? undefined : given;
 }
 

@@ -21,6 +21,7 @@ import type { CommandFlags } from "./command-options.ts";
 import { detachedOption, replacedText, skippedText, wasSkipped } from "./flow-submit.ts";
 import { toSubmitOptions, type JobOptions } from "./job-options.ts";
 import { MapWatch } from "./map-watch.ts";
+import { discardedAdvice } from "./out-advice.ts";
 import { isOwnExit } from "../text/task-error.ts";
 import { failedSteps } from "../text/job-text.ts";
 import { sayRaised } from "./say-raised.ts";
@@ -58,6 +59,8 @@ export class MapRun {
   #job: JobHandle<unknown> | undefined;
   /** The first command that failed by itself. */
   #failedTask: number | undefined;
+  /** The first files that a cached command wrote outside $SKEIN_OUT. */
+  #discarded: readonly string[] | undefined;
   #hasBuildFailed = false;
   #fed = false;
   #isSkipped = false;
@@ -106,6 +109,8 @@ export class MapRun {
       }
       await watched.promise;
       this.#out?.conclude(job.id, { isQuiet: !cli.io.stderr.isTTY });
+      this.#out?.warnOfOthers();
+      if (this.#discarded) cli.say(`${cli.err.symbols.warn} ${discardedAdvice(this.#discarded)}`);
       if (this.#options.cache ?? task.policy.cache) await this.#sayCached(job, signal);
       if (this.#options.memoryMax ?? task.policy.retry?.memoryMax)
         await sayRaised(job, cli, signal);
@@ -170,10 +175,12 @@ export class MapRun {
       outcome.state === "failed" && String(outcome.reason) === "environment_failed";
     // The error has shown the build's last lines, and the logs of the tasks that waited for it would repeat them.
     if (this.#hasBuildFailed && outcome.state !== "succeeded") return "";
+    const isOwnResult = outcome.state === "succeeded" && !this.#isSkipped;
+    // A task that an operator has marked as succeeded may have any value.
+    const { stdout, discarded } = (isOwnResult && (outcome.value as CommandResult | null)) || {};
+    this.#discarded ??= discarded;
     if (attempt === 0 || logBytes === 0) return "";
     // The result includes the tail of stdout. That is often the whole output, which saves fetching the log.
-    const isOwnResult = outcome.state === "succeeded" && !this.#isSkipped;
-    const { stdout } = isOwnResult ? (outcome.value as CommandResult) : {};
     const isWhole =
       stdout !== undefined && Buffer.byteLength(stdout) === logBytes && !stdout.includes("\ufffd");
     if (isWhole)

@@ -1,7 +1,8 @@
-// Explains the usual mistakes in naming a command's output folder, once the command has failed.
+// Explains the usual mistakes in naming a command's output folder.
 
 import { join, normalize } from "node:path";
 import { shellWord } from "../../protocol/command-line.ts";
+import { quoted } from "../../lib/tar/format.ts";
 import { outFolder } from "../inputs/placeholders.ts";
 
 const inShell = `sh -c 'PROGRAM "$SKEIN_OUT/FILE"'`;
@@ -20,4 +21,8 @@ export function outAdvice(argv: readonly string[], out: string | undefined): str
   if (words.some((word) => normalize(word).startsWith(join(out, "/"))))
     return `To save files to ${shellWord(out)}, write them to $SKEIN_OUT, which is {out} in \`skein map\`.`;
   return undefined;
+}
+
+export function discardedAdvice(names: readonly string[]): string {
+  return `The command wrote ${names.map((name) => quoted(name)).join(", ")} to its working directory on a worker, which was discarded. To keep a file, write it to $SKEIN_OUT, which is {out} in \`skein map\`, and use --out DIR.`;
 }

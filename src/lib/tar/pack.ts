@@ -38,6 +38,8 @@ export interface PackOptions {
   readonly skip?: ((path: string) => boolean) | undefined;
   /** Like `skip`, but it is asked only about folders, so it may take longer. */
   readonly skipFolder?: ((path: string) => boolean) | undefined;
+  /** Gives all entries the same time, so that the archive does not depend on the order of their times. */
+  readonly ignoreMtimes?: boolean | undefined;
   /** Called before the first chunk. */
   readonly onListed?: ((listing: Listing) => void) | undefined;
 }
@@ -98,7 +100,8 @@ async function* entriesOf(folder: string, options: PackOptions): AsyncGenerator<
   }
 }
 
-async function list(root: string, folder: string, { skip, skipFolder }: PackOptions) {
+async function list(root: string, folder: string, options: PackOptions) {
+  const { skip, skipFolder, ignoreMtimes } = options;
   const entries: PackEntry[] = [];
   const sockets: string[] = [];
   const stack = childrenOf(root, "");
@@ -108,7 +111,7 @@ async function list(root: string, folder: string, { skip, skipFolder }: PackOpti
     try {
       const found = lstatSync(join(root, path));
       const mode = keptMode(found.mode, found.isDirectory());
-      const bare = { path, mode, time: found.mtimeMs, target: "" };
+      const bare = { path, mode, time: ignoreMtimes ? 0 : found.mtimeMs, target: "" };
       if (found.isFile()) entries.push({ ...bare, type: entryType.file });
       else if (found.isDirectory()) {
         if (skipFolder?.(path)) continue;

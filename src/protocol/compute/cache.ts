@@ -24,13 +24,14 @@ export function checkCache({ cache, gang, code }: Cacheable): void {
 }
 
 /**
- * The variables that a cached command does not get. They differ between equal tasks, so they cannot always be in
- * the key. A script that read one unseen would be given the result of another task.
+ * The variables that differ between otherwise equal tasks. If they were always in the key, one inserted input would
+ * invalidate all later ones. So each is in the key only if the command, its variables or its input mention it.
  */
-export function withheldVariables(argv: readonly string[]): string[] {
-  const isNamed = (name: string) => argv.some((word) => word.includes(name));
-  return ["SKEIN_TASK", "SKEIN_SCHEDULED"].filter((name) => !isNamed(name));
-}
+export const varyingVariables = ["SKEIN_TASK", "SKEIN_SCHEDULED"] as const;
+export type VaryingVariable = (typeof varyingVariables)[number];
+
+/** A variable that exists only to mention those, on behalf of a program that reads them. */
+export const keyedVariablesName = "SKEIN_CACHE_KEY";
 
 /**
  * What keeps a result out of the cache: the members of `ctx` that no key covers, output that cannot be replayed, and a

@@ -69,6 +69,8 @@ export interface EnvironmentOptions {
   readonly prepare?: string | undefined;
   /** The files and directories to copy into the working directory of `prepare`. */
   readonly prepareIn?: string | readonly string[] | undefined;
+  /** Sends directories with equal modification times, so that a fresh checkout reuses the layers. */
+  readonly ignoreMtimes?: boolean | undefined;
   /** Any string. Change it to force a rebuild. */
   readonly revision?: string | undefined;
   /** The time limit for each build. Defaults to "30m". */

@@ -25,7 +25,7 @@ import type { Labels } from "../../protocol/model.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
 import { withClassNames } from "./class-names.ts";
 import { differencesIn, nearestConfig } from "./differences.ts";
-import { externals, settingsOf } from "./externals.ts";
+import { externals, settingsOf, withVersions } from "./externals.ts";
 import { type Importers, leaveOut, nativeAmong, packagesLayer } from "./native-packages.ts";
 import { filesLayer, metaMark, withOwnPlaces } from "./project-files.ts";
 import { warnOnce } from "../warn-once.ts";
@@ -40,6 +40,8 @@ export interface Bundle {
   readonly layers: readonly LayerPlan[];
   /** Where this machine has the same. */
   readonly links: Labels;
+  /** The packages outside the bundle whose changes its hash does not reflect. */
+  readonly untracked: readonly string[];
 }
 
 /**
@@ -181,31 +183,29 @@ async function build(
     ...packageLinks(packages?.local?.packages),
     ...(own && { [filesFolder]: project }),
   };
-  const listed = [...imports, ...required, ...Object.keys(links)];
+  const { folders, untracked, ...outside } = withVersions([...imports, ...required]);
+  const listed = [...outside.imports, ...Object.keys(links)];
   const bytes = Buffer.from(withPackages(withClassNames(code), listed));
   const [output] = Object.values(built.metafile.outputs);
-  if (bytes.length > limits.bundleBytesMax) {
-    const size = (bytes.length / 2 ** 20).toFixed(1);
-    throw new SkeinError(
-      "too_large",
-      `The bundle of ${file} is ${size} MiB; the limit is 64 MiB.`,
-      {
-        hint: "Reduce its imports, or read large data from files or stored payloads at run time.",
-      },
-    );
-  }
+  if (bytes.length > limits.bundleBytesMax) throw tooLarge(file, bytes.length);
   const hash = createHash("sha256").update(bytes).digest("hex");
   const sources = [
     ...Object.keys(built.metafile.inputs).map((input) => resolve(project, input)),
     ...imports.flatMap(({ path }) => path ?? []),
-    ...[project, ...Object.values(links)].map((folder) => join(folder, "package.json")),
+    ...[project, ...folders, ...Object.values(links)].map((folder) => join(folder, "package.json")),
     join(project, "package-lock.json"),
     nearestConfig(dirname(file)) ?? file,
   ];
   // The packages come first, so that an edited file does not install them again.
   const layers = [packages ?? [], own ?? []].flat();
-  const bundle = { hash, bytes, exports: output?.exports ?? [], layers, links };
+  const bundle = { hash, bytes, exports: output?.exports ?? [], layers, links, untracked };
   return { bundle, isCurrent: watch(sources, began) };
+}
+
+function tooLarge(file: string, bytes: number): SkeinError {
+  const message = `The bundle of ${file} is ${(bytes / 2 ** 20).toFixed(1)} MiB; the limit is 64 MiB.`;
+  const hint = "Reduce its imports, or read large data from files or stored payloads at run time.";
+  return new SkeinError("too_large", message, { hint });
 }
 
 function noteLoads(loaded: string[]): Plugin {

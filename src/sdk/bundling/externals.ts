@@ -1,10 +1,12 @@
 // Leaves the packages of `skein.external` out of a bundle. ../../files/bundle-packages.ts finds them again.
 
+import { hash } from "node:crypto";
+import { readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import type { Plugin } from "esbuild";
-import type { PackageImport } from "../../files/bundle-packages.ts";
-import { manifestIn } from "../../files/installed-packages.ts";
+import { findPackage, packageOf, type PackageImport } from "../../files/bundle-packages.ts";
+import { installedWith, manifestIn, versionsDigest } from "../../files/installed-packages.ts";
 import { invalid } from "../environments/layer-plan.ts";
 
 export type Settings = Readonly<Record<"external" | "install" | "files", readonly string[]>>;
@@ -56,4 +58,33 @@ export function externals(names: readonly string[], imports: PackageImport[]): P
       });
     },
   };
+}
+
+interface Versioned {
+  readonly imports: PackageImport[];
+  /** Those of all packages that the digests cover. */
+  readonly folders: string[];
+  /** The packages whose version says nothing about their code, because they are linked or not installed here. */
+  readonly untracked: string[];
+}
+
+/** Adds a digest of the imported file, and of the versions of its package and that package's dependencies. */
+export function withVersions(all: readonly PackageImport[]): Versioned {
+  const versions = new Map<string, string>();
+  const roots: Record<string, string> = {};
+  const untracked = new Set<string>();
+  const imports = all.map((one) => {
+    const name = packageOf(one.specifier);
+    const found = findPackage(name, one.from);
+    const folder = found && realpathSync(found);
+    if (!folder?.includes("/node_modules/")) untracked.add(name);
+    if (!folder) return one;
+    roots[name] = folder;
+    const installed = versions.get(folder) ?? versionsDigest({ [name]: folder });
+    versions.set(folder, installed);
+    const code = one.path === undefined ? "" : hash("sha256", readFileSync(one.path));
+    return { ...one, digest: hash("sha256", installed + code) };
+  });
+  const folders = installedWith(roots).map(({ folder }) => folder);
+  return { imports, folders, untracked: [...untracked].sort() };
 }

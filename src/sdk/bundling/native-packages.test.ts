@@ -1,6 +1,6 @@
 // Which packages and files leave a bundle, and what their layers hold.
 
-import { symlinkSync } from "node:fs";
+import { symlinkSync, writeFileSync } from "node:fs";
 import { expect, test, vi } from "vitest";
 import { folderWith } from "../../files/folder.fixture.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
@@ -210,3 +210,74 @@ test("under pnpm, a package that only another one imports is pinned with all tha
     { dependencies: { deep: "npm:real@3.0.0" }, overrides: { pic: "1.0.0" } },
   ]);
 });
+
+test("an update of an external package, or of its dependency, changes the bundle's hash", async () => {
+  const at = await project({
+    ...setting({ external: ["pic"] }),
+    "node_modules/pic/package.json": { version: "1.0.0", dependencies: { zip: "*" } },
+    "node_modules/zip/package.json": { version: "1.0.0" },
+  });
+  const hashes = new Set<string>();
+  for (const [i, [file, text]] of [
+    ["unrelated", ""],
+    ["zip/package.json", '{"version": "1.0.1"}'],
+    ["pic/package.json", '{"version": "2.0.0"}'],
+    ["pic/index.js", "exports.a = 2;"],
+  ].entries()) {
+    writeFileSync(at(`node_modules/${file}`), text ?? "");
+    const bundle = await bundleFile(at("main.ts"));
+    expect(bundle.untracked).toEqual([]);
+    expect(hashes.add(bundle.hash).size).toBe(i + 1);
+  }
+});
+
+test("an external package that is linked or missing counts as untracked", async () => {
+  const at = await project({
+    ...setting({ external: ["own", "absent"] }),
+    "main.ts": 'import "own"; import "absent";',
+    "packages/own/index.js": "",
+  });
+  symlinkSync(at("packages/own"), at("node_modules/own"));
+  expect((await bundleFile(at("main.ts"))).untracked).toEqual(["absent", "own"]);
+});
+
+const settings = (more: object) => ({ "package.json": { dependencies, ...more } });
+test.each<[string, Files, object | undefined, boolean]>([
+  ["nothing", {}, { pic: true }, true],
+  ["npm", settings({ allowScripts: { zip: true } }), undefined, false],
+  ["pnpm", settings({ pnpm: { onlyBuiltDependencies: ["zip@1.0.0"] } }), { zip: true }, false],
+  ["Bun", settings({ trustedDependencies: ["zip"] }), { zip: true }, false],
+  ["Yarn", settings({ dependenciesMeta: { zip: { built: true } } }), { zip: true }, false],
+  [
+    "a list in YAML",
+    {
+      "pnpm-workspace.yaml":
+        "onlyBuiltDependencies:\r\n  # ours\r\n- 'zip'\r\npackages:\r\n  - pic",
+    },
+    { zip: true },
+    false,
+  ],
+  [
+    "a map in YAML",
+    { "pnpm-workspace.yaml": 'allowBuilds:\n  pic: false\n\n  "zip": true # ours\n' },
+    { zip: true },
+    false,
+  ],
+])(
+  "the install scripts that are approved by %s reach the worker's npm",
+  async (_, files, approved, isStrict) => {
+    const at = await project({
+      "node_modules/pic/package.json": {
+        version: "1.0.0",
+        dependencies: { zip: "1" },
+        scripts: { install: "make" },
+      },
+      "node_modules/zip/package.json": { version: "1.0.0" },
+      "node_modules/zip/binding.gyp": "",
+      ...files,
+    });
+    const layer = npmLayer(at(), ["pic"]);
+    expect(sent(layer)?.[1]).toEqual(approved);
+    expect(layer.prepare?.[2]?.includes("strict_allow_scripts")).toBe(isStrict);
+  },
+);

@@ -17,6 +17,8 @@ export interface PutOptions {
   readonly name?: string | undefined;
   /** The names of entries to exclude from a directory, at any depth, such as "node_modules". */
   readonly without?: readonly string[] | undefined;
+  /** Stores all files of a directory with equal modification times, so that every checkout has the same hash. */
+  readonly ignoreMtimes?: boolean | undefined;
   /** Aborts the upload. */
   readonly signal?: AbortSignal | undefined;
   /** Called repeatedly while the bytes are hashed and sent. */

@@ -82,6 +82,13 @@ export class FilesToSave {
     return this.#files.size + this.#results.length === 0;
   }
 
+  /** The paths of all files, links and empty folders. */
+  get paths(): string[] {
+    const laidOut = this.#results.flatMap(({ layout = [] }) => layout);
+    const made = laidOut.filter(({ kind }) => kind === "link" || kind === "folder");
+    return [...this.#files.values(), ...made].map(({ name }) => join(this.#folder, name));
+  }
+
   /** Returns the file's path. If another file has the name clip.mov already, this one becomes clip-2.mov. */
   add(file: FileRef): string {
     const { hash, size, encoding, mode } = file;

@@ -24,6 +24,7 @@ const printVariables = String.raw`BEGIN {
 
 // The layer has files already, which `create` refuses. An empty history makes it a prefix for `install`.
 // With --quiet, micromamba would not say why it fails. Its `run` continues after a failed activation.
+// A fresh Miniconda refuses its default channels until somebody accepts their terms, which Skein must not do.
 const script = `set -e
 export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" CONDA_REGISTER_ENVS=false MAMBA_REGISTER_ENVS=false
 install="install -y" settings="config list"
@@ -34,7 +35,18 @@ fi
 "$tool" $settings | grep -q '^pkgs_dirs' || export CONDA_PKGS_DIRS="\${CONDA_PKGS_DIRS:-$SKEIN_DOWNLOADS/pkgs}"
 mkdir conda-meta
 : > conda-meta/history
-"$tool" $install -p "$SKEIN_LAYER" "$@"
+errors="$SKEIN_DOWNLOADS/errors"
+if [ "$tool" != conda ]; then "$tool" $install -p "$SKEIN_LAYER" "$@"
+elif conda $install -p "$SKEIN_LAYER" "$@" 2> "$errors"; then cat "$errors" >&2
+elif ! grep -q CondaToS "$errors"; then cat "$errors" >&2; exit 1
+elif [ "$install" = "env update" ]; then
+  cat "$errors" >&2
+  echo "Accept these terms on the worker, or install micromamba there, or list only conda-forge and nodefaults as channels." >&2
+  exit 1
+else
+  echo "skein: This worker has not accepted the terms of conda's default channels, so it uses only conda-forge." >&2
+  conda $install -p "$SKEIN_LAYER" --override-channels -c conda-forge "$@"
+fi
 cd "$SKEIN_DOWNLOADS"
 printf %s '${printVariables}' > print.awk
 export _path="$PATH"

@@ -11,6 +11,7 @@ import { invalid } from "./layer-plan.ts";
 export interface Locked extends Manifest {
   readonly resolved?: string;
   readonly link?: boolean;
+  readonly hasInstallScript?: boolean;
 }
 
 /** The entries by their paths, such as "node_modules/sharp". */

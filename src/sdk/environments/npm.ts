@@ -5,6 +5,7 @@ import { existsSync, readdirSync, realpathSync, statSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { findPackage } from "../../files/bundle-packages.ts";
 import {
+  type Installed,
   installedWith,
   type Manifest,
   manifestIn,
@@ -13,6 +14,7 @@ import {
 } from "../../files/installed-packages.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
+import { approvalsOf } from "./npm-approvals.ts";
 import { cutLock, exactly, type Lock, pathIn } from "./npm-lock.ts";
 
 /** npm succeeds when the download of an optional package fails, although that may be all of the native code. */
@@ -28,6 +30,13 @@ const script = `export XDG_CACHE_HOME="$SKEIN_DOWNLOADS" npm_config_cache="\${np
 npm "$0" --prefix "$SKEIN_LAYER" --package-lock --include=optional --legacy-peer-deps --no-audit --no-fund --no-update-notifier
 node -e '${checkPlatform}
 fs.symlinkSync("node_modules/.bin", "bin")'`;
+
+const approvalsFile = "allow-scripts.json";
+const addApprovals = `node -e 'fs.writeFileSync("package.json", JSON.stringify({ ...require("./package.json"), allowScripts: require("./${approvalsFile}") }))'
+`;
+/** Fails with a message that names `allowScripts`. Older versions of npm run all scripts, and need no approval. */
+const requireApprovals = `[ "$(npm -v | sed 's/[.].*//')" -lt 12 ] || export npm_config_strict_allow_scripts=true
+`;
 
 /**
  * `names` defaults to all production packages. `folders` has the real paths of those that the project itself may
@@ -47,16 +56,49 @@ export function npmLayer(
   const lockfile = lockfileOf(project, project);
   const packages = lockfile && lockedPart(wanted, lockfile);
   const { allowScripts } = lockfile ? manifestIn(dirname(lockfile.file)) : manifest;
+  const scripts = allowScripts ? undefined : scriptPolicy(wanted, packages, names !== undefined);
   const contents = {
     "package.json": { ...(packages?.[""] ?? pinned(wanted)), allowScripts },
     ...(packages && { "package-lock.json": { lockfileVersion: 3, packages } }),
+    ...(scripts && { [approvalsFile]: scripts.approved }),
   };
   const files = Object.entries(contents).map(([name, value]) => ({
     name,
     source: JSON.stringify(value),
   }));
   for (const { name, source } of files) checkNoPassword(source, `The ${name} of ${project}`);
-  return { name: "npm", files, prepare: ["sh", "-ec", script, packages ? "ci" : "install"] };
+  const before = scripts ? addApprovals + (scripts.isStrict ? requireApprovals : "") : "";
+  return {
+    name: "npm",
+    files,
+    prepare: ["sh", "-ec", before + script, packages ? "ci" : "install"],
+  };
+}
+
+/**
+ * For a project without `allowScripts`. If it has no approvals of another installer either, the packages that the user
+ * has listed for installation count as approved, and the script of any other one must not be skipped in silence.
+ */
+function scriptPolicy(wanted: NpmRequest, lock: Lock | undefined, areListed: boolean) {
+  const scripted = lock ? scriptedIn(lock) : scriptedAmong(wanted);
+  if (scripted.length === 0) return undefined;
+  const own = approvalsOf(wanted.project);
+  if (!own && !areListed) return undefined;
+  const names = scripted.filter((name) => (own ?? wanted.names).includes(name)).sort();
+  return { approved: Object.fromEntries(names.map((name) => [name, true])), isStrict: !own };
+}
+
+function scriptedIn(lock: Lock): string[] {
+  const entries = Object.entries(lock).filter(([, { hasInstallScript }]) => hasInstallScript);
+  return entries.map(([path, { name }]) => name ?? path.replace(/.*node_modules\//, ""));
+}
+
+function scriptedAmong(wanted: NpmRequest): string[] {
+  const hasScript = ({ folder, manifest: { scripts } }: Installed) =>
+    ["preinstall", "install", "postinstall"].some((name) => scripts?.[name]) ||
+    existsSync(join(folder, "binding.gyp"));
+  const scripted = installedFor(wanted).filter(hasScript);
+  return scripted.map(({ name, manifest }) => manifest.name ?? name);
 }
 
 interface NpmRequest {
@@ -135,15 +177,20 @@ function fromLocalPath(name: string): Error {
   );
 }
 
-/** Without a lockfile of npm, the installed versions are the best record. */
-function pinned({ project, manifest: own, names, folders }: NpmRequest): object {
+function installedFor({ project, manifest: own, names, folders }: NpmRequest): Installed[] {
   const roots = names.flatMap((name) => {
     const folder = folders[name] ?? findPackage(name, project);
     if (folder !== undefined) return [[name, folder]];
     if (own.optionalDependencies?.[name] !== undefined) return [];
     throw invalid(`The package ${name} is not installed in ${project}.`, "Install it first.");
   });
-  const all = installedWith(Object.fromEntries(roots));
+  return installedWith(Object.fromEntries(roots));
+}
+
+/** Without a lockfile of npm, the installed versions are the best record. */
+function pinned(wanted: NpmRequest): object {
+  const { project, manifest: own } = wanted;
+  const all = installedFor(wanted);
   const patched = patchedIn(project);
   const dependencies: Record<string, string> = {};
   const optionalDependencies: Record<string, string> = {};

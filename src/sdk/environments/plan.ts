@@ -51,7 +51,7 @@ export function warnOfUnpinned(layers: readonly LayerPlan[], say?: (text: string
 
 export function checkEnvironmentNames(options: EnvironmentOptions | undefined): void {
   checkObject("environment", options, '{ conda: "ffmpeg" }');
-  const names = ["conda", "python", "prepare", "prepareIn", "revision", "timeout"];
+  const names = ["conda", "python", "prepare", "prepareIn", "ignoreMtimes", "revision", "timeout"];
   checkNames("environment.", options ?? {}, names);
 }
 

@@ -1,23 +1,13 @@
-// The recipe for Python packages, from a requirements file or from uv.lock. The layer is a virtual environment.
+// The recipe for Python packages from a requirements file. uv-project.ts has the one for uv.lock.
 
 import { existsSync } from "node:fs";
-import { basename, dirname, isAbsolute, join, posix, resolve } from "node:path";
+import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkExists, invalid, readText, type LayerPlan, type PlannedFile } from "./layer-plan.ts";
+import { uvProjectLayer } from "./uv-project.ts";
+import { neverSent, virtualEnvironment } from "./virtual-environment.ts";
 
-// uv's own settings for a cache win over XDG_CACHE_HOME. The packages of a conda layer stay visible.
-const script = `set -e
-export XDG_CACHE_HOME="\${XDG_CACHE_HOME:-$SKEIN_DOWNLOADS}" UV_PYTHON_DOWNLOADS=never UV_COMPILE_BYTECODE=1
-cd "$1"
-shift
-if [ -n "$CONDA_PREFIX" ] && [ -x "$CONDA_PREFIX/bin/python" ]
-then uv venv -q --allow-existing --system-site-packages --python "$CONDA_PREFIX/bin/python" "$SKEIN_LAYER"
-else uv venv -q --allow-existing "$SKEIN_LAYER"
-fi
-UV_PROJECT_ENVIRONMENT="$SKEIN_LAYER" uv "$@" --python "$SKEIN_LAYER/bin/python"`;
-
-const run = ["sh", "-c", script, "python"];
-const without = [".git", ".venv", ".env", ".npmrc", "__pycache__", "node_modules"];
+const install = `UV_PROJECT_ENVIRONMENT="$SKEIN_LAYER" uv "$@" --python "$SKEIN_LAYER/bin/python"`;
 
 export function pythonLayer(path: string): LayerPlan {
   const version = /^(?:python)?(\d+(?:\.\d+)*)$/.exec(path)?.[1];
@@ -25,42 +15,17 @@ export function pythonLayer(path: string): LayerPlan {
     const hint = `To choose the Python version, use --conda python=${version}.`;
     throw invalid("python expects a requirements file or uv.lock, not a version.", hint);
   }
-  if (basename(path) === "uv.lock") return fromLock(path);
+  if (["uv.lock", "pyproject.toml"].includes(basename(path))) return uvProjectLayer(path);
   if (/\.(toml|py|whl|ya?ml)$|(poetry|pdm|Pipfile)\.lock$|Pipfile$/.test(path)) {
     const hint = "List the packages or wheels in requirements.txt, or run `uv lock`.";
     throw invalid(`${path} is neither a requirements file nor uv.lock.`, hint);
   }
   const found: PythonRequirements = { files: [], unpinned: [], names: new Map() };
-  const prepare = [...run, "sent", "pip", "install", "-r", addRequirements(found, path)];
-  return { name: "python", files: found.files, prepare, unpinned: found.unpinned };
-}
-
-function fromLock(path: string): LayerPlan {
-  const lock = readText(path);
-  const sources = lock.matchAll(/^source = \{ \w+ = "(?![\w+]+:\/\/|\.")([^"]+)"/gm);
-  const all = [...new Set([...sources].map(([, local = ""]) => local))];
-  const locals = all.filter((local) => !all.some((outer) => local.startsWith(`${outer}/`)));
-  // The project lies so deep that each "../" stays inside the layer.
-  const depth = Math.max(0, ...locals.map((local) => local.split("..").length - 1));
-  const folder = `sent${"/project".repeat(depth)}`;
-  const files: PlannedFile[] = [
-    { name: `${folder}/uv.lock`, source: lock },
-    { name: `${folder}/pyproject.toml`, source: readText(join(path, "../pyproject.toml"), path) },
-  ];
-  for (const local of locals) {
-    if (isAbsolute(local)) {
-      const hint = "Use a relative path in pyproject.toml, and run `uv lock`.";
-      throw invalid(
-        `${path} references ${local}, which is an absolute path on this machine.`,
-        hint,
-      );
-    }
-    const source = { path: join(dirname(path), local) };
-    checkExists(source.path, path);
-    files.push({ name: posix.join(folder, local), source, without });
-  }
-  const sync = ["sync", "--locked", "--no-dev", "--no-install-project", "--no-editable"];
-  return { name: "python", files, prepare: [...run, folder, ...sync] };
+  const args = ["sent", "pip", "install", "-r", addRequirements(found, path)];
+  const isBelow = resolve(path).startsWith(join(process.cwd(), "/"));
+  const { script, files } = virtualEnvironment("sent", [dirname(path), ...(isBelow ? ["."] : [])]);
+  const prepare = ["sh", "-c", script + install, "python", ...args];
+  return { name: "python", files: [...found.files, ...files], prepare, unpinned: found.unpinned };
 }
 
 interface PythonRequirements {
@@ -113,7 +78,8 @@ function sentLine(found: PythonRequirements, line: string, file: string): string
 function addLocal(found: PythonRequirements, path: string): string {
   const plain = basename(path).replace(/[^\w.+!-]/g, "_");
   const name = found.names.get(path) ?? `${found.names.size}/${plain}`;
-  if (!found.names.has(path)) found.files.push({ name: `sent/${name}`, source: { path }, without });
+  if (!found.names.has(path))
+    found.files.push({ name: `sent/${name}`, source: { path }, without: neverSent });
   found.names.set(path, name);
   return name;
 }

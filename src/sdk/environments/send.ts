@@ -37,7 +37,7 @@ export async function sendEnvironment(
   { more, isCached, readsAgain, signal }: Sending = {},
 ): Promise<SentEnvironment | undefined> {
   const plans = planLayers(options, more);
-  const { revision } = options;
+  const { revision, ignoreMtimes = false } = options;
   const timeoutMs = ms(options.timeout, "environment.timeout");
   if (plans.length === 0) {
     if ((revision ?? timeoutMs) === undefined) return undefined;
@@ -49,7 +49,7 @@ export async function sendEnvironment(
   const layers = await Promise.all(
     plans.map(async ({ name, files, prepare, local }) => ({
       name,
-      files: await Promise.all(files.map((file) => send(client, file, signal))),
+      files: await Promise.all(files.map((file) => send(client, file, { ignoreMtimes, signal }))),
       ...(local && { local }),
       ...(prepare && { prepare: [...prepare], ...(timeoutMs !== undefined && { timeoutMs }) }),
     })),
@@ -60,22 +60,32 @@ export async function sendEnvironment(
 
 /** Much less than the hour for which the cluster keeps an unused upload. */
 const rememberMs = 60_000;
-const lately = new WeakMap<Client, { at: number; files: Map<unknown, Promise<CommandFile>> }>();
+const lately = new WeakMap<Client, RecentUploads>();
+
+interface RecentUploads {
+  readonly at: number;
+  /** It applies to all of `files`, because it changes the hash of a folder. */
+  readonly ignoreMtimes: boolean;
+  readonly files: Map<unknown, Promise<CommandFile>>;
+}
+
+type UploadOptions = Pick<RecentUploads, "ignoreMtimes"> & Pick<Sending, "signal">;
 
 /** Many small submits share the uploads of texts and of a bundle's files. Other paths are read each time. */
 async function send(
   client: Client,
   file: PlannedFile | CommandFile,
-  signal?: AbortSignal,
+  options: UploadOptions,
 ): Promise<CommandFile> {
   if ("hash" in file) return file;
+  const { ignoreMtimes } = options;
   let known = lately.get(client);
-  if (!known || Math.abs(Date.now() - known.at) > rememberMs)
-    lately.set(client, (known = { at: Date.now(), files: new Map() }));
+  if (known?.ignoreMtimes !== ignoreMtimes || Math.abs(Date.now() - known.at) > rememberMs)
+    lately.set(client, (known = { at: Date.now(), ignoreMtimes, files: new Map() }));
   const key = typeof file.source === "string" ? `${file.name}\n${file.source}` : file;
   const { files } = known;
   const own = () => {
-    const sending = upload(client, file, signal);
+    const sending = upload(client, file, options);
     files.set(key, sending);
     return sending;
   };
@@ -86,7 +96,7 @@ async function send(
 async function upload(
   client: Client,
   { name, source, without }: PlannedFile,
-  signal?: AbortSignal,
+  options: UploadOptions,
 ) {
   // A virtual environment works only where it was made, and can have any name.
   const skipFolder = (path: string) => holdsTokens(path) || existsSync(join(path, "pyvenv.cfg"));
@@ -95,7 +105,7 @@ async function upload(
     size,
     encoding,
     mode = 0,
-  } = await put(client, source, { without, skipFolder, signal });
+  } = await put(client, source, { ...options, without, skipFolder });
   return { hash, size, encoding, name, ...((mode & 0o100) !== 0 && { executable: true }) };
 }
 

@@ -23,6 +23,8 @@ import { packedBefore } from "../bundling/same-code.ts";
 import { multiplexed, type Receipt } from "../multiplexing/registry.ts";
 import { allDependencies, type SubmitOptions } from "../spec.ts";
 import type { InputPart } from "./inputs.ts";
+import { withEarlierRecipes } from "./same-environment.ts";
+import { warnOfUntrackedPaths } from "./untracked-paths.ts";
 import type { Payloads, Uploads } from "./uploads.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
 
@@ -84,8 +86,8 @@ export class JobWriter {
   /** Aborted with the first failure. A job in one request needs none. */
   #failing: AbortController | undefined;
   #stopLooking = () => {};
-  /** The code of the key's existing job, if it differs from ours only in how it was packed. */
-  #packedBefore: JobSpecInput["code"] | undefined;
+  /** The spec of the key's existing job, if it differs from ours only in how it was packed. */
+  #packedBefore: JobSpecInput | undefined;
 
   constructor(client: Client, uploads: Uploads, plan: JobPlan) {
     this.#client = client;
@@ -110,6 +112,7 @@ export class JobWriter {
   /** Sends a part, opening the job before the first one; resolves when there is room for the next. */
   async write(part: InputPart, jobs: ReadonlySet<string>): Promise<void> {
     this.failed.throwIfAborted();
+    warnOfUntrackedPaths(this.#plan.spec, part);
     const { code, environment } = this.#plan.spec;
     const hasFiles = code.kind === "command" && code.files !== undefined;
     // The first part keeps the files of a command or a layer from being freed, so the master wants it with the job.
@@ -152,6 +155,7 @@ export class JobWriter {
   async whole(part: InputPart, jobs: ReadonlySet<string>, waitMs?: number) {
     const { bundle, options, traceparent } = this.#plan;
     const { signal } = options;
+    warnOfUntrackedPaths(this.#plan.spec, part);
     if (part.payloads.size > 0) await this.#uploads.put(part.payloads, signal);
     const payloads = part.payloads.size === 0 ? bundle : new Map([...bundle, ...part.payloads]);
     const submitter = multiplexed(this.#client) ?? this.#client;
@@ -207,13 +211,16 @@ export class JobWriter {
     return job;
   }
 
-  /** If the key's job has the same code in another bundle or archive, resubmits with that one. */
+  /** If the key's job has the same code in another bundle, archive or recipe, resubmits with that one. */
   async #submitted<Job>(send: () => Promise<Job>): Promise<Job> {
     try {
       return await send();
     } catch (error) {
-      this.#packedBefore = await this.#sameCodeIn(error);
-      if (this.#packedBefore === undefined) throw error;
+      const { spec } = this.#plan;
+      const code = await this.#sameCodeIn(error);
+      const environment = withEarlierRecipes(spec.environment, error);
+      if (!code && !environment) throw error;
+      this.#packedBefore = { ...spec, ...(code && { code }), ...(environment && { environment }) };
       return send();
     }
   }
@@ -321,8 +328,7 @@ export class JobWriter {
   }
 
   #head(jobs: ReadonlySet<string>, more: { open?: boolean; payloads?: string[] }) {
-    let { spec } = this.#plan;
-    if (this.#packedBefore) spec = { ...spec, code: this.#packedBefore };
+    const spec = this.#packedBefore ?? this.#plan.spec;
     const after = this.#dependencies(jobs);
     // JSON omits the fields that are undefined.
     return {

@@ -1,8 +1,10 @@
 // Finds the `code` of a task's spec, and the bundle that a master may ask for.
 
 import type { JobSpecInput } from "../../client/index.ts";
+import { listed } from "../../protocol/text.ts";
 import { bundleTask } from "../bundling/bundle.ts";
 import type { LayerPlan } from "../environments/layer-plan.ts";
+import { warnOnce } from "../warn-once.ts";
 import type { Task } from "../task.ts";
 import type { Parent } from "./parent.ts";
 import type { Payloads } from "./uploads.ts";
@@ -13,6 +15,8 @@ export interface TaskCode {
   readonly bundle: Payloads;
   /** The layers that the bundle needs. */
   readonly layers?: readonly LayerPlan[] | undefined;
+  /** As in `Bundle`. */
+  readonly untracked?: readonly string[];
 }
 
 const noBundle: Payloads = new Map();
@@ -40,12 +44,21 @@ export function codeOf(
 }
 
 async function bundle(task: Task<never, unknown>): Promise<TaskCode> {
-  const { hash, bytes, layers } = await bundleTask(task);
+  const { hash, bytes, layers, untracked } = await bundleTask(task);
   const found: TaskCode = {
     code: { kind: "function", bundle: hash },
     bundle: new Map([[hash, bytes]]),
     ...(layers.length > 0 && { layers }),
+    untracked,
   };
   bundled.set(task, found);
   return found;
+}
+
+/** For a job that uses the cache. */
+export function warnOfUntrackedPackages(untracked: readonly string[] = []): void {
+  if (untracked.length === 0) return;
+  warnOnce(
+    `The cache cannot detect changes in external packages that are linked or not installed here: ${listed(untracked)}. After a change, use --cache-age 0.`,
+  );
 }

@@ -5,24 +5,40 @@
 // is newer, because tools such as make act on that. `skein map` puts the value of each placeholder into the input.
 
 import { createHash, hash } from "node:crypto";
-import { withheldVariables } from "../../protocol/compute/cache.ts";
+import { varyingVariables, type VaryingVariable } from "../../protocol/compute/cache.ts";
 import type { CacheKey } from "../../protocol/compute/facts.ts";
 import { environmentHash, type Labels } from "../../protocol/model.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 
-export function cacheKey({ job, task, input }: SlotAttempt): CacheKey {
+/** Raise this when a fix changes what tasks compute, so that the results of older workers are not reused. */
+const version = 2;
+
+export function cacheKey(given: SlotAttempt): CacheKey {
+  const { job, task, input } = given;
   const { code, needs, scratch } = job;
-  const isCommand = code.kind === "command";
-  const withheld = withheldVariables(isCommand ? code.argv : []);
-  const runs = isCommand ? { ...code, env: sorted(code.env, withheld) } : code;
+  const unkeyed = unkeyedVariables(given);
+  const runs = code.kind === "command" ? { ...code, env: sorted(code.env, unkeyed) } : code;
   // A scratch result has too few copies for a lasting job.
-  const settings = [runs, environmentHash(job), sorted(needs.required), scratch];
+  const settings = [version, runs, environmentHash(job), sorted(needs.required), scratch];
   // With the name here, a miss never points to the job of an unrelated task.
-  const whose = JSON.stringify([job.task, withheld.includes("SKEIN_TASK") ? null : task]);
+  const whose = JSON.stringify([job.task, unkeyed.includes("SKEIN_TASK") ? null : task]);
   return {
     code: hash("sha256", JSON.stringify(settings)),
     input: createHash("sha256").update(whose).update(input).digest("hex"),
   };
+}
+
+export function unkeyedVariables({ job, input }: SlotAttempt): readonly VaryingVariable[] {
+  const { code, environment } = job;
+  if (code.kind !== "command") return varyingVariables;
+  const builds = environment?.layers.flatMap(({ prepare = [] }) => prepare) ?? [];
+  const texts = [
+    ...code.argv,
+    ...Object.values(code.env),
+    ...builds,
+    Buffer.from(input).toString(),
+  ];
+  return varyingVariables.filter((name) => !texts.some((text) => text.includes(name)));
 }
 
 function sorted(values: Labels, without: readonly string[] = []) {

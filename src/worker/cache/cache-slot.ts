@@ -39,10 +39,12 @@ export class CacheSlot implements Slot {
       ...handlers,
       onOutcomes: (outcomes) => handlers.onOutcomes(outcomes.map((one) => this.#computed(one))),
       onUncacheable: (given, why) => {
-        const facts = this.#missed.get(given);
-        if (facts) facts.unstored = why;
-        if (why === "stdout" || why === "stopped") return;
-        this.#unstoredByName.set(why === "kept" ? "" : given.job.task, why);
+        this.#keepOut(given, why);
+        if (why !== "stdout") this.#unstoredByName.set(why === "kept" ? "" : given.job.task, why);
+      },
+      onInterrupted: (given) => {
+        this.#keepOut(given, "stopped");
+        handlers.onInterrupted?.(given);
       },
       onExit: (reason) => {
         const unstarted = [...this.#asking];
@@ -86,6 +88,11 @@ export class CacheSlot implements Slot {
     }
     if (misses.length > 0) this.#real.give(misses);
     if (hits.length > 0) this.#handlers.onOutcomes(hits);
+  }
+
+  #keepOut(given: SlotAttempt, why: UnstoredReason): void {
+    const facts = this.#missed.get(given);
+    if (facts) facts.unstored = why;
   }
 
   #computed(outcome: SlotOutcome): SlotOutcome {

@@ -57,7 +57,7 @@ function asking() {
   const slot = executor.start(job, 1, { ...others, onOutcomes, onDropped });
   slot.give([given]);
   const hit = () => {
-    const answers = [{ origin: {}, code: 0, value: btoa("{}"), payloads: [] }];
+    const answers = [{ origin: { task: 0 }, code: 0, value: btoa("{}"), payloads: [] }];
     answer({ kind: "ok", value: { answers } });
     return nextTurn();
   };

@@ -3,6 +3,8 @@
 
 import { unlessAborted } from "../../lib/abort.ts";
 import type { CacheAnswer, CacheQuestion } from "../../protocol/compute/cache-routes.ts";
+import { keyedVariablesName } from "../../protocol/compute/cache.ts";
+import type { CacheOrigin } from "../../protocol/compute/facts.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { CommandResult } from "../../protocol/model.ts";
@@ -11,6 +13,7 @@ import type { WorkerData } from "../data/worker-data.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Executor, SlotAttempt } from "../slots/executor.ts";
 import type { SlotSupport } from "../slots/parent/slot-support.ts";
+import { unkeyedVariables } from "./cache-key.ts";
 import { CacheSlot, type CacheLookup } from "./cache-slot.ts";
 
 export interface CacheParts {
@@ -66,14 +69,31 @@ async function prepare(
   const stored = code === storedBit ? decodeStored(value) : undefined;
   const json = kind === "command" && (stored ? await data.inputs.payload(stored, signal) : value);
   const result: Partial<CommandResult> = json ? JSON.parse(Buffer.from(json).toString()) : {};
-  const take = ({ job: { id: job }, task, attempt }: SlotAttempt) => {
+  const take = (given: SlotAttempt) => {
+    const { task, attempt } = given;
+    const job = given.job.id;
+    const print = (stream: "stdout" | "stderr", text = "") =>
+      text.length && logs.appendTo({ job, task, attempt }, { stream, bytes: Buffer.from(text) });
     for (const hash of payloads.concat(stored?.hash ?? [])) data.results.refer(hash);
-    const bytes = Buffer.from(result.stdout ?? "");
-    const logBytes =
-      bytes.length && logs.appendTo({ job, task, attempt }, { stream: "stdout", bytes });
+    const logBytes = print("stderr", warningFor(given, origin)) + print("stdout", result.stdout);
     logs.ended(job, task, attempt);
     const files = payloads.length > 0 && { payloads };
     return { task, attempt, code, value, micros: 0, logBytes, ...files };
   };
   return { origin, take };
+}
+
+const warnedJobs = new WeakSet<JobDescriptor>();
+
+/** Any program may read a variable unnoticed, so the first hit of a job that had another value says so. */
+function warningFor(given: SlotAttempt, origin: CacheOrigin): string | undefined {
+  const { job, task } = given;
+  const { code } = job;
+  if (code.kind !== "command" || warnedJobs.has(job)) return undefined;
+  const name = unkeyedVariables(given).find((one) =>
+    one === "SKEIN_TASK" ? origin.task !== task : one in code.env,
+  );
+  if (name === undefined) return undefined;
+  warnedJobs.add(job);
+  return `skein: Reusing results that were computed with a different $${name}. If the program reads this variable, add --env ${keyedVariablesName}=${name}.\n`;
 }

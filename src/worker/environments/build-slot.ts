@@ -6,7 +6,7 @@ import { endReasons, type Labels, type TaskError } from "../../protocol/model.ts
 import { trialJob } from "../health.ts";
 import type { SlotAttempt } from "../slots/executor.ts";
 import type { SlotExecutor } from "../slots/parent/process-executor.ts";
-import { activate } from "./layer-files.ts";
+import { activate, withoutUserSite } from "./layer-files.ts";
 import { downloadsOf, type StoredLayer } from "./layer-store.ts";
 import { SecretMask } from "./secret-mask.ts";
 
@@ -62,7 +62,7 @@ export function runBuild(order: BuildOrder, means: BuildMeans): Promise<BuildFai
           stop();
         },
         // A script may catch the signal, and exit with 0 in the middle of its work.
-        onUncacheable: (_, why) => void (isInterrupted ||= why === "stopped"),
+        onInterrupted: () => void (isInterrupted = true),
         onDropped: () => {},
         onStarted: () => {},
         onProgress: () => {},
@@ -90,7 +90,9 @@ function attemptOf(
 ) {
   const { prepare: argv = ["/bin/sh", "-c", ":"] } = layer;
   const files = layer.files.map((file) => ({ ...file, shared: false }));
-  const env = { ...secrets, SKEIN_LAYER: folder, SKEIN_DOWNLOADS: downloadsOf(folder) };
+  // Otherwise pip would skip a package that it finds in the worker's home, where tasks do not look.
+  const own = layer.name === "conda" && withoutUserSite;
+  const env = { ...secrets, ...own, SKEIN_LAYER: folder, SKEIN_DOWNLOADS: downloadsOf(folder) };
   const code = { kind: "command", argv, env, stdin: "none", cwd: folder, files } as const;
   const build = { ...trialJob, number: job.number, id: job.id, task: "prepare", code };
   return { job: build, task, attempt, fence: 0, input: Buffer.from("null") };

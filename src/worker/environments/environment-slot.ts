@@ -4,6 +4,7 @@
 // have not begun, and nothing is built for an attempt that ends before it reaches a slot.
 
 import type { CancelTimer } from "../../lib/clock.ts";
+import { limits } from "../../protocol/limits.ts";
 import { endReasons, unstartedCode } from "../../protocol/model.ts";
 import { endOutcome } from "../agent/lane.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
@@ -181,10 +182,13 @@ export class EnvironmentSlot implements Slot {
     queueMicrotask(() => this.#exit("it was stopped", unstarted));
   }
 
-  /** Stops an idle slot, and resolves when it has exited. */
+  /** Stops an idle slot. Resolves when it has exited, or when its killed processes must be stuck in a driver. */
   retire(): Promise<void> {
     this.stop(false);
-    return new Promise((resolve) => this.#onExit.push(resolve));
+    return new Promise((resolve) => {
+      const cancelTimer = this.#means.support.clock.after(limits.deviceExitMs, resolve);
+      this.#onExit.push(cancelTimer, resolve);
+    });
   }
 
   #exit(reason: string, unstarted: readonly SlotAttempt[]): void {

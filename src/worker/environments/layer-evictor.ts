@@ -54,9 +54,15 @@ export class LayerEvictor {
   async clear(isShort = () => true): Promise<void> {
     for (const layer of this.#leavesFirst()) {
       if (!isShort() || !this.#isSpare(layer)) continue;
-      await Promise.all(this.#holdersOf(layer).flatMap(({ slot }) => slot?.retire() ?? []));
+      await Promise.all(this.#holdersOf(layer).map((holder) => this.#retire(holder)));
       await this.#removeUnheld(layer);
     }
+  }
+
+  /** A process that outlives its kill never runs again, so it does not need its layers. */
+  async #retire(holder: LayerUser): Promise<void> {
+    await holder.slot?.retire();
+    this.#holders.delete(holder);
   }
 
   /** Removes the layers that are old, or whose room the disk needs. Never rejects. */

@@ -1,6 +1,7 @@
 // Reads what a build has left in its folder, and turns ready layers into variables.
 
 import { execFile } from "node:child_process";
+import { existsSync } from "node:fs";
 import { lstat, readdir, readFile } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 import { promisify } from "node:util";
@@ -14,6 +15,8 @@ import type { StoredLayer } from "./layer-store.ts";
 
 const variablesBytesMax = 64 * 1_024;
 
+export const withoutUserSite = { PYTHONNOUSERSITE: "1" } as const;
+
 export function activate(layers: readonly StoredLayer[]): PreparedEnvironment {
   const folders = layers.map(({ folder }) => folder);
   const variables = { PATH: process.env["PATH"] || defaultPath };
@@ -22,9 +25,19 @@ export function activate(layers: readonly StoredLayer[]): PreparedEnvironment {
     const own = (layer.variables["PATH"] ?? "$PATH").split(delimiter);
     const path = own.map((entry) => (entry === "$PATH" ? variables.PATH : entry));
     if (!path.includes(bin)) path.unshift(bin);
-    Object.assign(variables, layer.variables, { PATH: path.join(delimiter) });
+    Object.assign(variables, isolation(layer), layer.variables, { PATH: path.join(delimiter) });
   }
   return { folders, variables: { ...variables, SKEIN_LAYERS: folders.join(delimiter) } };
+}
+
+/** conda's Python and R would prefer the packages in the worker's home directory to those of their environment. */
+function isolation({ folder, variables }: StoredLayer): Labels {
+  const has = (program: string) =>
+    "CONDA_PREFIX" in variables && existsSync(join(folder, "bin", program));
+  return {
+    ...(has("python") && withoutUserSite),
+    ...(has("R") && { R_LIBS_USER: join(folder, "lib/R/library") }),
+  };
 }
 
 /** Call this when the build's processes are dead. `secretNames` are those of --prepare-env. */

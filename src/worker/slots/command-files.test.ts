@@ -2,6 +2,7 @@
 
 import { afterAll, beforeEach, expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { sentFileKey } from "../../protocol/data/command-input.ts";
 import { type CommandCode, endReasons } from "../../protocol/model.ts";
 import { FakeStore, filesTrial } from "./files-trial.fixture.ts";
 
@@ -54,6 +55,31 @@ test("a folder or a large file in the input is made once for all tasks", async (
     expect(await printed(script, input, { fill: "fields" })).toBe("cat cat 17000000\n");
   }
   expect(store.needs.toSorted()).toEqual(["big", "set"]);
+});
+
+test.each([
+  ["small", "two"],
+  ["large", "x".repeat(70e6)],
+])(
+  "a %s folder that all tasks share is a real folder, with its links and the order of its times",
+  async (_, text) => {
+    const entries = [
+      { path: "a", text: "one", age: 1 },
+      { path: "sub/b", text, age: 3 },
+      { path: "l", target: "a" },
+    ];
+    const files = [{ ...store.folder("refs", ...entries), shared: true }];
+    const script =
+      "find refs -type f | sort; readlink refs/l; test refs/a -nt refs/sub/b; rm refs/a";
+    for (let i = 0; i < 2; i++)
+      expect(await printed(script, null, { files })).toBe("refs/a\nrefs/sub/b\na\n");
+    expect(store.needs).toEqual(["refs"]);
+  },
+);
+
+test("the folder that skein map sends to a task is a real folder too", async () => {
+  const input = { [sentFileKey]: store.folder("sample", { path: "reads", text: "" }) };
+  expect(await printed("find sample -type f", input)).toBe("sample/reads\n");
 });
 
 test("each attempt has its own copy of the job's files, with links and executable bits", async () => {

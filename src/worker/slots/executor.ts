@@ -60,6 +60,8 @@ export interface SlotHandlers {
   readonly onPreparing?: (on: boolean) => void;
   /** The attempt has done something that keeps its result out of the cache. This comes before its outcome. */
   readonly onUncacheable?: (given: SlotAttempt, why: UnstoredReason) => void;
+  /** The attempt was told to stop while it ran, so a success may be incomplete. This comes before its outcome. */
+  readonly onInterrupted?: (given: SlotAttempt) => void;
   /** A replica has become ready, or its health has changed. */
   readonly onServing?: (serving: Serving) => void;
   /** A replica's recent CPU usage, in thousandths of a core. */

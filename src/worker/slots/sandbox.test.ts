@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test, vi } from "vitest";
-import { endReasons } from "../../protocol/model.ts";
+import { type CommandCode, endReasons } from "../../protocol/model.ts";
 import { evaluating, FakeStore, filesTrial } from "./files-trial.fixture.ts";
 import { checkSandbox } from "./parent/sandbox.ts";
 import { maySandbox } from "../../../test/tools/sandbox.ts";
@@ -62,6 +62,17 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
     const set = store.folder("set", { path: "b", text: "b " });
     const input = [store.file("a", "a "), set, store.file("big", Buffer.alloc(17e6))];
     expect((await trial.one(input)).value.stdout).toBe("a b 17000000\n");
+  });
+
+  test("the files that tasks share are real files in the working folder, although they cannot be linked", async () => {
+    const store = new FakeStore();
+    const executor = { sandbox: { hidden: [] } };
+    const sent = [store.folder("set", { path: "b" }), store.file("big", Buffer.alloc(17e6))];
+    await using trial = filesTrial(store, { ...shell("find . -type f | sort"), executor });
+    const files = sent.map((file) => ({ ...file, shared: true }));
+    const code = { ...trial.job.code, files } as CommandCode;
+    trial.job = { ...trial.job, id: "1".padStart(16, "0"), code };
+    expect((await trial.one(null)).value.stdout).toBe("./big\n./set/b\n");
   });
 
   test("hidden paths cannot be read, even if they are named by a link or made late", async () => {

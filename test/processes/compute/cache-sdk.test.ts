@@ -91,11 +91,28 @@ test("what functions and commands return when a drain stops them is not reused",
   expect((await again.view()).cache?.reused).toBe(1);
 });
 
-test("a command gets its task's number only if the key has it", async () => {
+test("the key has a task's number if the command mentions it, and otherwise a hit with another number says so", async () => {
   const inputs = ["a", "a", "a"];
   const { results } = await mapped(shell("printf $SKEIN_TASK"), inputs);
   expect(results).toMatchObject([{ stdout: "0" }, { stdout: "1" }, { stdout: "2" }]);
-  expect((await skein.run(shell("env"), "a")).stdout).not.toContain("SKEIN_TASK");
+  const unseen = shell("printenv SKEIN_T''ASK");
+  expect((await mapped(unseen, ["a", "b"])).results).toMatchObject([
+    { stdout: "0\n" },
+    { stdout: "1\n" },
+  ]);
+  const { id } = await mapped(unseen, ["b"]);
+  let said = "";
+  for await (const { bytes } of skein.client.logs(id, 0, { stream: "stderr", follow: true }))
+    said += Buffer.from(bytes).toString();
+  expect(said).toContain("add --env SKEIN_CACHE_KEY=SKEIN_TASK");
+  const keyed = defineCommand({
+    name: "sh",
+    argv: ["sh", "-c", "printenv SKEIN_T''ASK"],
+    env: { SKEIN_CACHE_KEY: "SKEIN_TASK" },
+    cache,
+  });
+  await mapped(keyed, ["a", "b"]);
+  expect((await mapped(keyed, ["b"])).results).toMatchObject([{ stdout: "0\n" }]);
 });
 
 test("4 KiB of stdout are printed again, also from a result with many files", async () => {

@@ -50,6 +50,48 @@ test("the cache sees stdin, {#}, and the content of an input without --out", asy
   expect(await printed(`echo z > a.txt; ${map}`)).toBe("1 z\n2 y\n");
 });
 
+test("a script that reads its task's number gets it, also when the inputs are equal or move", async () => {
+  await terminal.write("shard.sh", "echo $1$((SKEIN_TASK))");
+  const map = (lines: string) =>
+    `printf '${lines}' | skein map --input - --in shard.sh --cache -- sh shard.sh`;
+  expect(await printed(map("a\\na\\nb\\n"))).toBe("a0\na1\nb2\n");
+  expect(await typed(map("b\\na\\n"))).toMatchObject({
+    stdout: "b0\na1\n",
+    stderr: "1 reused, 1 computed.\n",
+  });
+});
+
+test("a map names the files that it discards, also after a hit, and the paths that it cannot track", async () => {
+  const copy = "skein map --input shard.in --cache -- cp {} {.}.out";
+  const { stderr } = await typed(`touch shard.in; ${copy}; ${copy}`);
+  expect(stderr).toMatch(/wrote "shard.out".*0 reused.*wrote "shard.out".*1 reused/s);
+  const rows = await typed(
+    `printf 'id,file\\n1,%s\\n' "$PWD/shard.in" | skein map --rows - --cache -- cat {file}`,
+  );
+  expect(rows.stderr).toContain('shard.in" only as text');
+});
+
+test("with --ignore-mtimes, another checkout reuses the result and the layer", async () => {
+  const checkout = (name: string, older: string) =>
+    `mkdir -p ${name}/src; cd ${name}; touch src/a src/b x; touch -t 202001010000 ${older}`;
+  const run = `skein run -n --ignore-mtimes --dir . --in src/b --prepare 'echo $$ > id' --prepare-in src`;
+  const ids = `${run} --cache -- sh -c 'echo $SKEIN_JOB $(cat $SKEIN_LAYERS/id)'`;
+  const first = await printed(`${checkout("one", "src/a")}; ${ids}`);
+  expect(await printed(`${checkout("two", "src/b src")}; ${ids}`)).toBe(first);
+});
+
+test("a second run with fewer outputs names the old ones, and leaves them", async () => {
+  const map = (last: number) =>
+    `skein map --input 1..${last} --out parts --cache -- touch {out}/{}.part`;
+  expect((await typed(map(2))).stderr).toBe("0 reused, 2 computed.\n");
+  expect((await typed(map(1))).stderr).toContain('did not write: "2.part".');
+  const { stdout, stderr } = await typed(
+    "skein run -n --out parts -- sh -c 'touch $SKEIN_OUT/2.part'; ls parts",
+  );
+  expect(stderr).toContain('did not write: "1.part".');
+  expect(stdout).toBe("1.part\n2.part\n");
+});
+
 test("the next leader has the same results", async () => {
   const run = "skein run -n --cache -- sh -c 'echo $SKEIN_JOB'";
   await using pair = await Terminal.open();

@@ -2,7 +2,7 @@
 
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { limits } from "../../../src/protocol/limits.ts";
 import { endReasons } from "../../../src/protocol/model.ts";
 import { readVariables } from "../../../src/worker/environments/layer-files.ts";
@@ -196,4 +196,28 @@ test.each([
   await using site = new Site();
   writeFileSync(join(site.dir, "variables.json"), text);
   await expect(readVariables(site.dir, ["NPM_TOKEN"])).rejects.toThrow(why);
+});
+
+test("conda's Python and R ignore the packages in the worker's home, and other programs are left alone", async () => {
+  await using site = new Site();
+  const seen = async (programs: string) => {
+    const build = `mkdir bin; cd bin; touch ${programs}; echo '{"CONDA_PREFIX": "/"}' > ../variables.json`;
+    const command = 'echo "$PYTHONNOUSERSITE ${R_LIBS_USER#$SKEIN_LAYERS}"';
+    return (await site.start([build], command).end).value.stdout;
+  };
+  expect(await seen("python R")).toBe("1 /lib/R/library\n");
+  expect(await seen("ffmpeg")).toBe(" \n");
+});
+
+test("a slot whose process does not exit gives up its layer to a new build", async () => {
+  await using site = new Site({ environmentsBytesMax: 1_500_000 });
+  const large = (name: string) => [`head -c 1000000 /dev/urandom > ${name}`];
+  const stuck = site.start(large("a"));
+  await stuck.end;
+  using stop = vi.spyOn(stuck.slot, "stop").mockImplementation(() => {});
+  const next = site.start(large("b"));
+  await expect.poll(() => stop.mock.calls).not.toEqual([]);
+  site.expire(limits.deviceExitMs);
+  expect(await next.end).toMatchObject({ reason: "succeeded" });
+  expect(site.has(...large("a"))).toBe(false);
 });

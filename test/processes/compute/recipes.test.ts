@@ -170,3 +170,39 @@ test("a named task takes no environment, and a revision needs something to build
     "nothing to build",
   );
 });
+
+test("a conda that has not accepted its channels' terms installs from conda-forge, and says so", async () => {
+  const at = await folderWith({
+    "layer/.keep": "",
+    conda: `#!/bin/sh
+case "$*" in
+  run*) shift 3; CONDA_PREFIX=/env "$@" ;;
+  *"--override-channels -c conda-forge ffmpeg") echo installed ;;
+  install*) echo "CondaToSNonInteractiveError: Terms of Service have not been accepted" >&2; exit 1 ;;
+esac`,
+  });
+  chmodSync(at("conda"), 0o755);
+  const [program = "", ...args] = condaLayer(["ffmpeg"]).prepare ?? [];
+  const env = { PATH: `${at()}:/usr/bin:/bin`, SKEIN_LAYER: at("layer"), SKEIN_DOWNLOADS: at() };
+  expect(await promisify(execFile)(program, args, { cwd: at("layer"), env })).toEqual({
+    stdout: "installed\n",
+    stderr: expect.stringContaining("uses only conda-forge"),
+  });
+});
+
+test("a key finds its job although an earlier version sent another recipe, but not with other packages", async () => {
+  const task = defineCommand({ name: "keyed", argv: ["true"] });
+  const submit = (conda: string) =>
+    skein.submit(task, null, { key: "recipe", environment: { conda } });
+  const send = skein.client.submit.bind(skein.client);
+  const earlier = vi.spyOn(skein.client, "submit").mockImplementation((body, options) => {
+    if (!("head" in body)) return send(body, options);
+    const head = JSON.parse(JSON.stringify(body.head).replace("set -e", "set -eu"));
+    return send({ ...body, head }, options);
+  });
+  const { id } = await submit("a");
+  expect(earlier).toHaveBeenCalled();
+  earlier.mockRestore();
+  expect((await submit("a")).id).toBe(id);
+  await expect(submit("b")).rejects.toThrow("a different environment");
+});

@@ -16,7 +16,12 @@ import {
   wholeNumber,
 } from "../../invocation/options.ts";
 import { parseDatedTime } from "../../past/moment-flag.ts";
-import { commandFiles, commandFlags, commandTask } from "../../submit/command-options.ts";
+import {
+  commandFiles,
+  commandFlags,
+  commandTask,
+  withFiles,
+} from "../../submit/command-options.ts";
 import { checkEnvironment } from "../../submit/environment-options.ts";
 import { checkAmountNames } from "../../submit/amount-names.ts";
 import type { CommandFlags } from "../../submit/command-options.ts";
@@ -101,9 +106,9 @@ export function defineSet(set: Command, cli: Cli): void {
       await checkEnvironment(options, cli, module?.policy.environment);
       const skein = new Skein(await cli.client(options), async () => {});
       await checkAmountNames(options, skein.client);
-      const files = await commandFiles(cli, skein.client, options, { shared: false });
-      const sent =
-        files && module?.command ? { ...module, command: { ...module.command, files } } : task;
+      const flags = { ...options, cache: Boolean(options.cache ?? module?.policy.cache) };
+      const files = await commandFiles(cli, skein.client, flags, { shared: false });
+      const sent = module ? withFiles(module, files) : task;
       const schedule = await skein.schedule(name, timing, sent, input, wanted);
       if (schedule.warning !== undefined) cli.say(`${cli.err.symbols.warn} ${schedule.warning}`);
       if (options.json) return cli.json(schedule);

@@ -238,6 +238,11 @@ const problemSchema: Json = {
       items: { type: "object" },
       description: "For key_reused: the files of that job's command",
     },
+    layers: {
+      type: "array",
+      items: { type: "object" },
+      description: "For key_reused: the layers of that job's environment",
+    },
     ended: {
       type: "boolean",
       description: "For unauthorized: the token was revoked or has expired",

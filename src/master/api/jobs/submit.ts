@@ -297,7 +297,7 @@ async function submitError(
     (row) => ({ id: row.id, spec: specOfRow(row), created: row.created }),
   ).catch(() => undefined); // The job has left the archive too, so there are no details.
   if (!known) return toError(refusal);
-  const { code } = known.spec;
+  const { code, environment } = withoutLocal(known.spec);
   const own = JSON.stringify(key.key.slice(key.key.indexOf("/") + 1));
   const since = ago(context.clock.wall() - known.created);
   const what = difference(known.spec, spec);
@@ -307,6 +307,7 @@ async function submitError(
     job: known.id,
     ...(code.kind === "function" && { bundle: code.bundle }),
     ...(code.kind === "command" && code.files && { files: code.files }),
+    ...(environment && { layers: environment.layers }),
   });
 }
 

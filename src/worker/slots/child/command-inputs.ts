@@ -2,10 +2,11 @@
 //
 // - The job's files (`--in`, `--dir`) are the attempt's own copies, which the command may change.
 // - The input's files are read-only. Folders and large files exist once per worker, and are linked.
+// - Those that the command finds by name, as under `skein map`, are mirrored (mirror-input.ts).
 // - The result of a command in the input also brings its links and empty folders.
 
 import { constants, lstatSync, mkdirSync } from "node:fs";
-import { chmod, copyFile, link, symlink } from "node:fs/promises";
+import { chmod, copyFile, symlink } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { text } from "node:stream/consumers";
 import { applyLayout, renamedText } from "../../../files/apply-layout.ts";
@@ -13,12 +14,14 @@ import { isNoSpace } from "../../../lib/files/no-space.ts";
 import { ageAmong, backFromNow, type MtimeOfAge, setAges } from "../../../lib/tar/ages.ts";
 import { keptMode, partsOf, quoted } from "../../../lib/tar/format.ts";
 import { unpackFolder } from "../../../lib/tar/unpack.ts";
+import { sentFileKey } from "../../../protocol/data/command-input.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { isSentLayout, layoutsIn, type SentFile } from "../../../protocol/data/layout.ts";
 import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { eachLimited } from "../common/each-limited.ts";
+import { mirrorInput, tryLink } from "./mirror-input.ts";
 import type { SlotFiles } from "./slot-files.ts";
 
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
@@ -27,6 +30,8 @@ const copyBytesMax = 16 * 1_024 * 1_024;
 interface RequestedFile extends FileRef, Pick<CommandFile, "shared"> {
   /** Puts the file in order with the job's other files. */
   readonly dating?: MtimeOfAge;
+  /** The command gets the file's path in its input, and so does not depend on the name in the working folder. */
+  readonly isPassedByPath?: boolean;
 }
 
 export type PlacedInput =
@@ -53,6 +58,8 @@ export async function placeFiles(
       const name = nameOf(file.name);
       const forCommand = await (isShared(file) ? share : copy)(files, file, join(work, name));
       paths.set(keyOf(file), { name, forCommand });
+      if (forCommand !== join(work, name) && !file.isPassedByPath)
+        names.notes.push(linkedText(name));
     } catch (error) {
       failed ??= file;
       throw error;
@@ -61,7 +68,8 @@ export async function placeFiles(
   try {
     const sent = await withLayout(files, ofJob);
     for (const file of sent) if (!isWorkFolder(file)) want(file);
-    toPlain(input, (file) => want({ ...file, shared: true }));
+    const isPassedByPath = !input.includes(JSON.stringify(sentFileKey));
+    toPlain(input, (file) => want({ ...file, shared: true, isPassedByPath }));
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
     await eachLimited([...wanted.values()], (file) => place(file, (name) => names.take(name)));
     for (const result of layoutsIn(input)) {
@@ -104,18 +112,18 @@ function isShared({ shared = false, encoding, size }: RequestedFile): boolean {
 /** Returns the path for the command. It is never a symbolic link, which `find` and `cp -r` do not follow. */
 async function share(files: SlotFiles, file: RequestedFile, path: string): Promise<string> {
   const shared = await files.path(file);
-  try {
-    await link(shared, path);
-    return path;
-  } catch {
-    // A folder cannot have a hard link, and neither can a file on a sandbox's read-only mount.
-    await symlink(shared, path);
-    return shared;
-  }
+  const isReal = file.isPassedByPath ? tryLink(shared, path) : mirrorInput(shared, path, file);
+  if (await isReal) return path;
+  await symlink(shared, path);
+  return shared;
+}
+
+function linkedText(name: string): string {
+  return `${quoted(name)} is a symbolic link, because it is too large to recreate for each task. Use find -L, tar -h or cp -L to follow it.`;
 }
 
 async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Promise<string> {
-  const { mode = usualFileMode, dating, shared, ...file } = wanted;
+  const { mode = usualFileMode, dating, shared, isPassedByPath: _, ...file } = wanted;
   if (file.encoding === "tar") {
     await unpackFolder(files.read(file, 0, file.size), path, { dating });
     return path;

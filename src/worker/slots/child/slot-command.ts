@@ -22,6 +22,7 @@ import { errorJson } from "../common/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
 import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
+import { watchForWrites } from "./discarded-files.ts";
 import { slotFolder } from "./own-folder.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
@@ -29,7 +30,6 @@ import { endWithText } from "./slot-result.ts";
 import type { RunnerAttempt } from "./slot-attempt.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { traceAttempt } from "./slot-trace.ts";
-import { withheldVariables } from "../../../protocol/compute/cache.ts";
 
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
@@ -123,6 +123,7 @@ class CommandRun {
   /** The job's working directory. If undefined, the command starts in an empty folder. */
   #cwd: string | undefined;
   #path: string | undefined;
+  #findWrites: (() => string[]) | undefined;
   #hasFiles = false;
   #isBuild = false;
   #ended = false;
@@ -153,7 +154,7 @@ class CommandRun {
     try {
       if (file !== undefined) stdin = openSync(file, "r");
       const variables = commandEnvironment(job.job, env, this.#attempt, this.#folder);
-      if (job.isCached) for (const name of withheldVariables(code.argv)) delete variables[name];
+      if (job.isCached) this.#findWrites = watchForWrites(join(this.#folder, "work"));
       piped = this.#options.pipes.spawn(program, args, {
         folder: this.#folder,
         cwd: code.cwd ?? join(this.#folder, "work"),
@@ -241,24 +242,27 @@ class CommandRun {
     } catch (error) {
       return this.fail(endReasons.badResult, (error as Error).message);
     }
-    if (left.files.length + left.layout.length > 0) return void this.#endWithOutputs(stdout, left);
+    const discarded = this.#findWrites?.() ?? [];
+    const more = discarded.length > 0 && { discarded };
+    if (left.files.length + left.layout.length > 0)
+      return void this.#endWithOutputs(stdout, { ...left, ...more });
     this.#ended = true;
     removeFolder(this.#folder);
-    const result: CommandResult = { exitCode: 0, stdout, outputs: {} };
+    const result: CommandResult = { exitCode: 0, stdout, outputs: {}, ...more };
     endWithText(this.#runner, this.#attempt, JSON.stringify(result));
   }
 
-  async #endWithOutputs(stdout: string, { files, layout }: Outputs): Promise<void> {
+  async #endWithOutputs(stdout: string, left: Outputs): Promise<void> {
     const runner = this.#runner;
     const attempt = this.#attempt;
     const micros = (performance.now() - attempt.startedAt) * 1_000;
-    const outputs = { stdout, micros, folder: this.#folder, files, layout };
+    const outputs = { stdout, micros, folder: this.#folder, ...left };
     // The command is gone, and its pid may be reused.
     attempt.onAbort = undefined;
     if (runner.files.isOffered) {
       runner.enter(phase.files);
       try {
-        outputs.files = handOver(files, attempt.seq);
+        outputs.files = handOver(left.files, attempt.seq);
       } catch (error) {
         return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
       }

@@ -227,6 +227,7 @@ export interface SlotOutputs {
     readonly size?: number;
   }[];
   readonly layout?: readonly LayoutEntry[];
+  readonly discarded?: readonly string[];
 }
 
 /** Precedes the outcome of a measured attempt. An unknown time is NaN, and an unknown peak is 0. */

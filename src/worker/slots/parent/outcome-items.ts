@@ -157,7 +157,7 @@ export async function outputsItem(
   said: SlotOutputs,
   context: StoreContext,
 ): Promise<SlotOutcome> {
-  const { files, layout = [], stdout, micros } = said;
+  const { files, layout = [], stdout, micros, discarded } = said;
   const payloads: string[] = [];
   try {
     const outputs: [name: string, file: FileRef][] = [];
@@ -187,6 +187,7 @@ export async function outputsItem(
       stdout,
       outputs: Object.fromEntries(outputs),
       ...(layout.length > 0 && { layout }),
+      ...(discarded && { discarded }),
     };
     const bytes = Buffer.from(JSON.stringify(result));
     return { ...(await valueItem(entry, { bytes }, micros, context)), payloads };

@@ -69,6 +69,7 @@ export class ProcessSlot implements Slot {
       onPrinted: (seq, stream, bytes) => this.#print(this.#queue.find(seq), stream, bytes),
       onRow: (row) => this.#onRow(row),
       onUncacheable: handlers.onUncacheable,
+      onInterrupted: handlers.onInterrupted,
       onCopying: handlers.onCopying,
       onStored: (item) => {
         handlers.onOutcomes([item]);

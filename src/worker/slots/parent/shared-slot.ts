@@ -83,6 +83,7 @@ export class SharedSlot implements Slot {
       onPrinted: (seq, stream, bytes) => this.#print(seq, stream, bytes),
       onRow: (row) => this.#onRow(row),
       onUncacheable: handlers.onUncacheable,
+      onInterrupted: handlers.onInterrupted,
       onCopying: handlers.onCopying,
       onStored: (item) => handlers.onOutcomes([item]),
       onExit: (exit) => void this.#onExit(exit),

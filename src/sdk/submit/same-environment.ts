@@ -1,0 +1,38 @@
+// Keeps idempotency keys valid across versions of Skein. A new version may install the same packages with another
+// script, or send more of the project's settings along. A program that is rerun with its old key must still find its
+// job, so it submits with the recipes of that job.
+
+import { isDeepStrictEqual } from "node:util";
+import type { JobSpecInput } from "../../client/index.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { Layer } from "../../protocol/model.ts";
+
+type SentEnvironment = NonNullable<JobSpecInput["environment"]>;
+type SentLayer = SentEnvironment["layers"][number];
+
+/** Skein writes the commands of these layers, in the form `sh -c SCRIPT NAME ARGUMENT…`. */
+const recipes = ["conda", "python", "npm"];
+
+/** After `key_reused`, returns the environment as the existing job's version of Skein sent it, if that differs. */
+export function withEarlierRecipes(
+  own: SentEnvironment | undefined,
+  refusal: unknown,
+): SentEnvironment | undefined {
+  const known = refusal instanceof SkeinError ? refusal.details.layers : undefined;
+  if (!own || !known) return undefined;
+  const layers = own.layers.map((layer, i) => asEarlier(layer, known[i]));
+  return layers.some((layer, i) => layer !== own.layers[i]) ? { ...own, layers } : undefined;
+}
+
+/** The user's files stay ours, so the master still refuses the submit if they have changed. */
+function asEarlier(own: SentLayer, known: Layer | undefined): SentLayer {
+  if (!known?.prepare || known.name !== own.name || !recipes.includes(own.name)) return own;
+  if (known.prepare[2] === own.prepare?.[2]) return own;
+  // Only conda has the user's packages among its arguments.
+  const areSame = isDeepStrictEqual(known.prepare.slice(3), own.prepare?.slice(3));
+  if (own.name === "conda" && !areSame) return own;
+  const files = (own.files ?? []).filter(({ name }) =>
+    known.files.some((one) => one.name === name),
+  );
+  return { ...own, files, prepare: [...known.prepare] };
+}
