@@ -1,8 +1,9 @@
+import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { onceAllRead, RealPipes, type Piped } from "./real-pipes.ts";
 
 let folder: string;
@@ -45,6 +46,18 @@ test("where no pipe can be made, a process prints all the same, and it is said",
     expect(await printed(piped)).toBe("hi\n");
   }
   expect(missing.length).toBe(1);
+});
+
+test("on macOS, which never reports the end of a named pipe, a process prints to sockets", async () => {
+  const { platform } = process;
+  Object.defineProperty(process, "platform", { value: "darwin" });
+  onTestFinished(() => void Object.defineProperty(process, "platform", { value: platform }));
+  const missing: Error[] = [];
+  const pipes = new RealPipes((error) => missing.push(error));
+  const script = "test -S /dev/stdout && test -S /dev/stderr && echo sockets";
+  const piped = pipes.spawn("/bin/sh", ["-c", script], { folder, stdin: "ignore" });
+  const [text] = await Promise.all([printed(piped), once(piped.stdout, "end")]);
+  expect([text, missing]).toEqual(["sockets\n", []]);
 });
 
 test("a program that is not there leaves no descriptor open", async () => {

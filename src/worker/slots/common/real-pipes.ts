@@ -4,6 +4,9 @@
 // cannot create real pipes, so `mkfifo` creates named ones in batches. Each is opened at both ends and
 // unlinked immediately. No other process can then open it, and a tool that copies the folder cannot block on
 // it.
+//
+// Only Linux needs them. On macOS and the BSDs, opening /dev/stdout duplicates the descriptor, which works for a
+// socket. Named pipes would also be slow on macOS, where kqueue does not report that the last writer has gone.
 
 import { type ChildProcess, execFileSync, spawn, type SpawnOptions } from "node:child_process";
 import { closeSync, constants, openSync, rmSync } from "node:fs";
@@ -38,7 +41,7 @@ export class RealPipes {
   readonly #onMissing: (error: Error) => void;
   #ready: Pipe[] = [];
   #made = 0;
-  #canMake = true;
+  #canMake = process.platform === "linux";
 
   /** `onMissing` is called with the error when processes fall back to sockets. */
   constructor(onMissing: (error: Error) => void = () => {}) {
