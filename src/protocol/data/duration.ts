@@ -58,10 +58,12 @@ export function msOfWords(given: string): number | undefined {
   return sum;
 }
 
-/** Slurm's H:MM:SS, D-H, D-H:MM and D-H:MM:SS. */
+/** Slurm's H:MM:SS, D-H, D-H:MM and D-H:MM:SS, and PostgreSQL's "D days HH:MM:SS". */
 function msOfClock(text: string): number | undefined {
   const [whole, days, hours = 0, minutes = 0, seconds] =
-    /^(?:(\d+)-)?(\d+)(?::([0-5]?\d)(?::([0-5]?\d(?:\.\d+)?))?)?$/.exec(text) ?? [];
+    /^(?:(\d+)(?:-| days? (?=.+:.+:)))?(\d+)(?::([0-5]?\d)(?::([0-5]?\d(?:\.\d+)?))?)?$/.exec(
+      text,
+    ) ?? [];
   if (!whole || (days === undefined ? seconds === undefined : +hours > 23)) return undefined;
   return Number(days ?? 0) * d + +hours * h + +minutes * m + Number(seconds ?? 0) * s;
 }

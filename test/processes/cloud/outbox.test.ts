@@ -150,6 +150,14 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     await expect(tokenFor("outbox")).resolves.toBeDefined();
   });
 
+  test("options may be built from integers and intervals", async () => {
+    await call(`'echo', id => 'typed', options => json_build_object('tenant', 7, 'delay', interval '1 day 2 hours',
+      'labels', json_build_object('order', 9007199254740993), 'timeouts', json_build_object('run', interval '1 day 1 second'))`);
+    await expect.poll(rows).toEqual([]);
+    const view = await jobOf("typed").view();
+    expect(view).toMatchObject({ tenant: "7", labels: { order: "9007199254740993" } });
+  });
+
   test("a trigger enqueues, and its jobs keep their order", async () => {
     await db.query(`create table things (n int);
       create function tell() returns trigger language plpgsql as

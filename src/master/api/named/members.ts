@@ -22,6 +22,7 @@ import { checkNames, checkFitsNamed, givenSpec } from "../../../protocol/policy/
 import { parseDuration, type Duration } from "../../../protocol/policy/units.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import { decodeJson, isDeeper, isObject, parseBody, refuseTags } from "../http/validation.ts";
+import { withSqlValues } from "./row-options.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -73,8 +74,10 @@ export function readRow(row: OutboxRow, reading: Reading): Member | SkeinError {
     const hint = "Pass those three as function arguments.";
     return invalid("The options must be an object without task, id or input.", hint);
   }
-  const member = { ...options, task: row.task, id: row.id, input: JSON.parse(row.input) };
   try {
+    const exact = losesDigits(row.options) ? (parseExact(row.options) as Fields) : options; // the same object
+    const given = withSqlValues(options, exact, reading.wall);
+    const member = { ...given, task: row.task, id: row.id, input: JSON.parse(row.input) };
     // PostgreSQL takes JSON that is too deep for the exact parser.
     const isPlain = !losesDigits(`[${row.input}`) || isDeeper(member, limits.nestingMax + 1);
     return readMember(

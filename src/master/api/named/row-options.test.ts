@@ -1,0 +1,39 @@
+import { expect, test } from "vitest";
+import { readRow } from "./members.ts";
+
+const wall = Date.parse("2027-01-31T12:00:00Z");
+
+function read(options: string) {
+  const row = { row: "1", task: "ship", id: "7", input: "null", options, ageMs: 0 };
+  return readRow(row, { wall, policies: new Map() });
+}
+
+test("numbers and booleans from SQL columns become names with all their digits", () => {
+  const labels = '{"order": 9007199254740993, "gift": true, "coupon": null}';
+  const member = read(
+    `{"tenant": 42, "unique": 7, "labels": ${labels}, "concurrency": {"key": 42, "limit": 2}}`,
+  );
+  const options = "own" in member ? { ...member.policy, ...member.own } : member;
+  expect(options).toMatchObject({ tenant: "42", unique: "7", concurrency: { key: "42" } });
+  expect(options).toHaveProperty("labels", { order: "9007199254740993", gift: "true" });
+});
+
+test.for([
+  ["3 days 04:05:06.5", "2027-02-03T16:05:06.500Z"],
+  ["1 day -02:00:00", "2027-02-01T10:00:00Z"],
+  ["100:00:00", "2027-02-04T16:00:00Z"],
+  ["1 mon", "2027-02-28T12:00:00Z"],
+  ["1 year 2 mons 1 day", "2028-04-01T12:00:00Z"],
+  ["5m", "2027-01-31T12:05:00Z"],
+] as const)("a delay of %s ends at %s", ([delay, end]) => {
+  expect(read(JSON.stringify({ delay }))).toMatchObject({ atWall: Date.parse(end) });
+});
+
+test.for(["-00:05:00", "-2 days +01:00:00"])("a delay of %s is over", (delay) => {
+  expect(read(JSON.stringify({ delay }))).toMatchObject({ task: "ship", atWall: undefined });
+});
+
+test.for(['{"tenant": [1]}', '{"labels": 7}', '{"delay": ""}', '{"delay": "6 years"}'])(
+  "the options %s are still rejected",
+  (options) => expect(read(options)).toMatchObject({ code: expect.any(String) }),
+);
