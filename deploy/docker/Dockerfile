@@ -13,7 +13,8 @@ COPY . .
 RUN if [ -f scripts/list-package.mjs ]; then rm -f skein*.tgz && npm ci --ignore-scripts && npm pack; fi
 RUN set -- skein*.tgz && [ $# = 1 ] && [ -f "$1" ] \
   || { echo "Build in a checkout of Skein, or in a directory with exactly one skein*.tgz." >&2; exit 1; }
-RUN npm install --global --prefix /opt/skein --ignore-scripts ./skein*.tgz
+WORKDIR /unpacked
+RUN tar -xzf /source/skein*.tgz && sh package/deploy/docker/install.sh /opt/skein
 
 FROM ${NODE}
 RUN apt-get update && apt-get install -y --no-install-recommends tini ca-certificates \
@@ -24,8 +25,8 @@ RUN ln -s /opt/skein/bin/skein /usr/local/bin/skein && install -d -o 1000 -g 100
 USER 1000:1000
 WORKDIR /app
 ENV SKEIN_DATA=/data/skein
-# The master, a worker's data, the proxy port, and the gateway.
-EXPOSE 7420 7421 7430 7480
+# The master, a worker's data and probes, the proxy port, and the gateway.
+EXPOSE 7420 7421 7422 7430 7480
 # Process 1 must reap the orphans of tasks, and Node cannot do that.
 ENTRYPOINT ["tini", "--"]
 CMD ["skein", "up"]
