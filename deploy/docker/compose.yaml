@@ -56,12 +56,20 @@ services:
   worker:
     <<: *skein
     # For your app, name your own image here, and add --app FILE.
-    command: [skein, worker]
+    command: [skein, worker, --health-port, "7422"]
     depends_on: [master]
     environment:
       SKEIN_URL: master:7420
       SKEIN_WORKER_TOKEN: ${SKEIN_WORKER_TOKEN}
       SKEIN_GRACE: 30s
+    healthcheck:
+      test:
+        - CMD
+        - node
+        - -e
+        - fetch("http://127.0.0.1:7422/readyz").then(({ ok }) => process.exit(ok ? 0:1))
+      interval: 5s
+      start_period: 10m
     # After its grace, a worker needs time to end its tasks and to report them.
     stop_grace_period: 45s
 

@@ -51,8 +51,8 @@ describe.skipIf(!mayRun || !helm.path)(
     let worker: Container | undefined;
 
     function pod(part: string): Promise<Container> {
-      const { command, args, env } = chart.container(part);
-      return platform.run(`skein-${part}`, [...command, ...args], (ip) => {
+      const { command, args, env, securityContext, volumeMounts } = chart.container(part);
+      const envAt = (ip: string) => {
         const journal = "postgres://test@database/postgres";
         const known: Env = { ...secrets, SKEIN_JOURNAL: journal, "status.podIP": ip };
         const pairs = env.map(({ name, value, valueFrom: from }) => [
@@ -60,7 +60,10 @@ describe.skipIf(!mayRun || !helm.path)(
           value ?? known[from?.secretKeyRef?.key ?? from?.fieldRef?.fieldPath ?? ""],
         ]);
         return Object.fromEntries(pairs);
-      });
+      };
+      const mounts = volumeMounts.map(({ mountPath }) => mountPath);
+      const writable = securityContext.readOnlyRootFilesystem ? mounts : undefined;
+      return platform.run(`skein-${part}`, [...command, ...args], envAt, writable);
     }
 
     const portOf = (part: string, name?: string) =>
@@ -104,7 +107,14 @@ describe.skipIf(!mayRun || !helm.path)(
       await linkSkein(folder);
       writeFileSync(join(folder, "jobs.mjs"), app);
       const own = [`app=${folder}/jobs.mjs`, "labels.zone=a", "amounts.gpu=1", "graceSeconds=200"];
-      chart = await renderChart([...own.map((value) => `workers.${value}`), ...withKeda]);
+      const readOnly = ["masters", "workers", "gateways"].map(
+        (part) => `${part}.securityContext.readOnlyRootFilesystem=true`,
+      );
+      chart = await renderChart([
+        ...own.map((value) => `workers.${value}`),
+        ...readOnly,
+        ...withKeda,
+      ]);
       const { ports } = chart.one("Service", "master").spec;
       expect(ports.flatMap((one) => [one.port, portOf("master", one.targetPort)])).toEqual([
         7420, 7420, 7430, 7430,
@@ -130,6 +140,15 @@ describe.skipIf(!mayRun || !helm.path)(
       expect(await skein(`job get ${id} --wait --json`)).toMatchObject({ state: "succeeded" });
     });
 
+    test("let tasks and builds write to their usual places on a read-only root", async () => {
+      worker ??= await pod("worker");
+      await ready(worker);
+      const file = join(platform.services.home, "writes");
+      const script = `set -e; touch ./a "$HOME/a" "$TMPDIR/a"; rm "$(mktemp -p /tmp)"; [ ! -w /var ]; echo written`;
+      writeFileSync(file, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+      expect(await masters[0]?.exec(`run --prepare ${file} -- ${file}`)).toBe("written\n");
+    });
+
     test(
       "stay alive and go on with their tasks while the database is away",
       { timeout: 300_000 + outageMs },
@@ -148,6 +167,7 @@ describe.skipIf(!mayRun || !helm.path)(
         await expect.poll(short.log).toBe("start\nend\n");
         expect(await passes(late, "readinessProbe")).toBe(false);
         expect(await passes(gateway, "readinessProbe")).toBe(true);
+        expect(worker && (await passes(worker, "readinessProbe"))).toBe(true);
 
         await postgres.restart();
         masters.push(late);
@@ -207,12 +227,19 @@ test.skipIf(!mayRun || !compose.path)(
     const start = (part: keyof typeof services) =>
       platform.run(part, services[part].command, () => services[part].environment);
     const [gateway, worker] = [await start("gateway"), await start("worker")];
+    const isWorkerReady = async () =>
+      (await outputOn(worker.host, services.worker.healthcheck.test.slice(1))) !== undefined;
+    await worker.process.says(/worker started/);
+    expect(await platform.get(`http://${worker.host.address}:7422/livez`)).toBe("ok\n");
+    expect(await isWorkerReady()).toBe(false);
+    expect(worker.process.stderr).not.toContain("worker ready");
     const master = await start("master");
     platform.route([master]);
     const check = services.master.healthcheck.test.slice(1);
     expect(await outputOn(worker.host, check)).toBeUndefined();
     await whileUp(master, async () => (await outputOn(master.host, check)) !== undefined);
     expect(await master.exec("run -- hostname")).toBe(`${worker.host.name}\n`);
+    expect(await isWorkerReady()).toBe(true);
     await expect(worker.exec("worker", { SKEIN_GRACE: "soon" })).rejects.toThrow("SKEIN_GRACE");
     await whileUp(gateway, () => platform.get(`http://${gateway.host.address}:7480/.skein/ready`));
   },

@@ -64,6 +64,44 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     });
   });
 
+  test("mounts a secret as a file in place of its variable", async () => {
+    const { one, container } = await renderChart(
+      [
+        "volumes[0].name=url,masters.volumes[0].secret.secretName=database",
+        "pod.volumes[0].name=shm,masters.pod.volumes[0].emptyDir.medium=Memory",
+        "volumeMounts[0].name=url,masters.volumeMounts[0].mountPath=/run/database",
+        "env[0].name=SKEIN_JOURNAL_FILE,masters.env[0].value=/run/database/url",
+      ].map((value) => `masters.${value}`),
+    );
+    expect(one("Deployment", "master").spec.template.spec).toMatchObject({
+      volumes: [{ name: "data" }, { name: "shm" }, { name: "url" }],
+    });
+    const { env, volumeMounts } = container("master");
+    expect(volumeMounts.map(({ mountPath }) => mountPath)).toEqual(["/data", "/run/database"]);
+    expect(env.filter(({ name }) => name === "SKEIN_JOURNAL")).toEqual([
+      { name: "SKEIN_JOURNAL", value: "" },
+    ]);
+  });
+
+  test("keeps its own security context beside a read-only root, and yields to a given /tmp and HOME", async () => {
+    const { container } = await renderChart([
+      "workers.securityContext.readOnlyRootFilesystem=true",
+      "workers.volumeMounts[0].name=fast,workers.volumeMounts[0].mountPath=/tmp",
+      "workers.env[0].name=HOME,workers.env[0].value=/tmp",
+    ]);
+    const { env, securityContext, volumeMounts } = container("worker");
+    expect(securityContext).toMatchObject({ capabilities: { drop: ["ALL"] } });
+    expect(volumeMounts.map(({ name }) => name)).toEqual(["data", "fast"]);
+    expect(env.filter(({ name }) => name === "HOME")).toEqual([{ name: "HOME", value: "/tmp" }]);
+  });
+
+  test("can leave out the workers' probe, which an older image lacks", async () => {
+    const { args, readinessProbe } = (await renderChart(["workers.healthPort=0"])).container(
+      "worker",
+    );
+    expect([args.includes("--health-port"), readinessProbe]).toEqual([false, undefined]);
+  });
+
   test("names the workers' devices, and counts them for KEDA", async () => {
     const text = JSON.stringify(
       (await renderChart(["workers.devices.gpu={0,1}", ...withKeda])).all,
@@ -89,6 +127,9 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
         "pod.nodeSelector.disk=ssd",
         "disk.sizeLimit=9Gi",
         "env[0].name=A",
+        "securityContext.readOnlyRootFilesystem=true",
+        "volumes[0].name=shm,workers.volumes[0].emptyDir.medium=Memory",
+        "volumeMounts[0].name=shm,workers.volumeMounts[0].mountPath=/dev/shm",
         "args={--slots-max,4}",
       ];
       for (const one of (await renderChart(own.map((value) => `workers.${value}`))).all) {

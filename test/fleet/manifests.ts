@@ -28,6 +28,8 @@ export interface PodContainer {
   }[];
   readonly envFrom?: readonly object[];
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];
+  readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
+  readonly securityContext: { readonly readOnlyRootFilesystem?: boolean };
   readonly livenessProbe?: Probe;
   readonly readinessProbe?: Probe;
 }

@@ -47,7 +47,13 @@ export class Platform implements AsyncDisposable {
     writeWholeSync(join(this.services.home, "endpoints"), JSON.stringify(endpoints));
   }
 
-  async run(name: string, argv: readonly string[], envAt: (ip: string) => Env): Promise<Container> {
+  /** With `writable`, the root is read-only except for these mounts. */
+  async run(
+    name: string,
+    argv: readonly string[],
+    envAt: (ip: string) => Env,
+    writable?: readonly string[],
+  ): Promise<Container> {
     if (argv[0] !== "skein") throw new Error(`the image has no program ${argv[0]}`);
     const host = await this.#network.add(`${name}-${this.#network.hosts.length}x`);
     this.#teachNames(host);
@@ -55,7 +61,12 @@ export class Platform implements AsyncDisposable {
     mkdirSync(join(host.home, "data"));
     chmodSync(join(host.home, "data"), 0o777);
     const given = envAt(host.address);
-    const env = { ...given, SKEIN_DATA: join(host.home, given["SKEIN_DATA"] ?? "/data/skein") };
+    if (writable) makeReadOnly(host, writable);
+    const env = {
+      ...given,
+      SKEIN_DATA: join(host.home, given["SKEIN_DATA"] ?? "/data/skein"),
+      ...(writable && { HOME: given["HOME"] ? join(host.home, given["HOME"]) : "/" }),
+    };
     const exec = async (line: string, more: Env = {}) => {
       const { child, stdout, stderr } = await host.skein(line.split(" "), { ...env, ...more });
       if (child.exitCode !== 0) throw new Error(`skein ${line} failed: ${stderr}`);
@@ -78,6 +89,15 @@ export class Platform implements AsyncDisposable {
   #teachNames(host: Host): void {
     host.sh(`mount --bind ${join(this.services.home, "hosts")} /etc/hosts`);
   }
+}
+
+/** The mounts are directories in the host's home, except for /tmp, which programs find by its path. */
+function makeReadOnly(host: Host, mounts: readonly string[]): void {
+  for (const mount of mounts) {
+    const path = mount === "/tmp" ? mount : join(host.home, mount);
+    host.sh(`mkdir -p ${path}; mount --bind ${path} ${path}`);
+  }
+  host.sh("mount -o remount,bind,ro /");
 }
 
 /** Returns undefined if the program fails. */

@@ -59,8 +59,10 @@ describe.skipIf(!mayNetwork)("under systemd's rules (needs root and namespaces)"
 
   test("a worker that boots before its master waits for it", async () => {
     worker = units.worker.start();
-    await worker.says(/worker ready/);
+    await worker.says(/worker started/);
+    expect(worker.stderr).not.toContain("worker ready");
     master = units.master.start();
+    await worker.says(/worker ready/);
     await worker.says(/worker \S+ joined/);
   });
 

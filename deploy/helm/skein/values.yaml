@@ -13,8 +13,12 @@ existingSecret: ""
 # Each of the three parts also takes these values:
 #   image, command     another image, and how to run Skein in it (default: [skein])
 #   args               more options
-#   env, envFrom       more variables, as in a container
+#   env, envFrom       more variables, as in a container. NAME_FILE replaces the key NAME of existingSecret.
 #   disk               the settings of its emptyDir, such as sizeLimit
+#   volumes            more volumes, as in a pod
+#   volumeMounts       where to mount them, as in a container
+#   securityContext    more fields of its container's security context. With readOnlyRootFilesystem: true, /tmp and
+#                      an empty HOME are on its emptyDir.
 #   podAnnotations     annotations of its pods
 #   pod                more fields of its pods, such as nodeSelector, tolerations or serviceAccountName
 
@@ -40,6 +44,8 @@ workers:
     limits: { memory: 4Gi }
   # How long tasks may keep running after SIGTERM. The pod gets 15 s more.
   graceSeconds: 30
+  # The port of the readiness probe. Set it to 0 if `workers.image` has a Skein older than 0.8.0.
+  healthPort: 7422
 
 # Only services need gateways.
 gateways:

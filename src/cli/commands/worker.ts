@@ -55,9 +55,14 @@ export function defineWorker(worker: Command, cli: Cli): void {
     "skein worker drain w4 --wait",
   ]);
   workerOptions(
-    jsonOption(worker, "when ready, print one line of JSON")
+    jsonOption(worker, "once started, print one line of JSON")
       .option("--master <url>", "address of a master; may be repeated (SKEIN_URL)", collected)
       .option("--port <port>", "port for serving data (default: 7421)", wholeNumber(0, 65_535))
+      .option(
+        "--health-port <port>",
+        "plain HTTP port for /livez and /readyz",
+        wholeNumber(1, 65_535),
+      )
       .option("--listen <address>", "serve other machines on this address only")
       .option("--advertise <address>", "address that others connect to, for example behind NAT"),
   );

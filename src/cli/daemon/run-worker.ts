@@ -40,6 +40,7 @@ export interface WorkerFlags
   readonly port?: number | undefined;
   readonly listen?: string | true | undefined;
   readonly advertise?: string | undefined;
+  readonly healthPort?: number | undefined;
   readonly passEnv?: readonly string[];
   readonly exitWithStdin?: boolean;
 }
@@ -49,7 +50,7 @@ export interface WorkerCluster {
   readonly masters: readonly string[];
   readonly token: string;
   readonly dialer?: Dialer;
-  /** Called once, when a leader has first registered the worker. It replaces the line of text at the start. */
+  /** Called once, when a leader has first registered the worker. It replaces the usual line of text. */
   readonly onConnected?: (worker: { id: string; url: string; offer: string }) => void;
   /** Called with the addresses that the masters announce, at first and whenever they change. */
   readonly onMasters?: (masters: readonly string[]) => void;
@@ -115,6 +116,8 @@ export async function runWorker(
   const common = { masters, token, dialer, version, hostname, pool: options.pool, log };
   const start = (other: string, dataDir: string) =>
     startWorker({ id: other, dataDir, labels: {}, ...common });
+  let isReady = false;
+  using _health = await openHealthPort(options, () => isReady);
   await using retentionClock = await openConservativeClock(join(workersDir, ".clock"));
   await deliverLeftBehind({
     workersDir,
@@ -138,9 +141,16 @@ export async function runWorker(
   });
   const { amounts, app } = worker.info;
   if (options.json) cli.jsonLine({ ready: true, id, pid: process.pid, amounts, app });
-  else if (!isText) log.info("worker ready", { id, amounts, ...(app && { app }) });
-  else if (!onConnected) cli.say(`${cli.err.symbols.ok} worker ${id}   ${offer(amounts, app)}`);
-  void connected.then((url) => onConnected?.({ id, url, offer: offer(amounts, app) }));
+  else if (!isText) log.info("worker started; waiting for a leader", { id });
+  // It stays ready while the masters are away. Otherwise a platform would evict all workers with their blobs.
+  void connected.then((url) => {
+    isReady = true;
+    const offered = offer(amounts, app);
+    if (!isText) log.info("worker ready", { id, amounts, ...(app && { app }) });
+    else if (!onConnected && !options.json)
+      cli.say(`${cli.err.symbols.ok} worker ${id}   ${offered}`);
+    onConnected?.({ id, url, offer: offered });
+  });
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(graceMs)));
   void shutdown.insisted.then(() => worker.stop());
@@ -151,6 +161,12 @@ export async function runWorker(
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
   if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker stopped: ${reason}`);
+}
+
+async function openHealthPort({ healthPort: port, listen }: WorkerFlags, isReady: () => boolean) {
+  if (port === undefined) return undefined;
+  const { serveHealth } = await import("./health-port.ts");
+  return serveHealth({ host: listen === true ? undefined : listen, port }, isReady);
 }
 
 function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {

@@ -332,7 +332,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   worker: [
     line("worker --data own --id w9 --cpus 2 --memory 2GiB", {
       real: true,
-      endsAt: /connected to/,
+      endsAt: /worker (ready|w9)/,
     }),
   ],
   "worker list": [line("worker list")],

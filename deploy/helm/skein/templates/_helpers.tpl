@@ -24,6 +24,19 @@ metadata:
 {{/* It ends inside the container, so that the caller can add ports and probes. */}}
 {{- define "skein.deployment" -}}
 {{- $secret := required "Set existingSecret to a Secret with SKEIN_JOURNAL and the output of `skein secrets`." .root.Values.existingSecret -}}
+{{- $ownEnv := dict -}}
+{{- range .own.env }}{{ $_ := set $ownEnv .name true }}{{ end -}}
+{{- $security := dict "allowPrivilegeEscalation" false "capabilities" (dict "drop" (list "ALL")) -}}
+{{- $security = mergeOverwrite $security (.own.securityContext | default dict) -}}
+{{- $needsHome := and $security.readOnlyRootFilesystem (not $ownEnv.HOME) -}}
+{{- /* A mount in the values replaces the chart's at the same path. */ -}}
+{{- $mounts := dict "/data" (dict "name" "data" "mountPath" "/data") -}}
+{{- if $security.readOnlyRootFilesystem }}{{ $_ := set $mounts "/tmp" (dict "name" "data" "mountPath" "/tmp" "subPath" "tmp") }}{{ end -}}
+{{- if $needsHome }}{{ $_ := set $mounts "/home/skein" (dict "name" "data" "mountPath" "/home/skein" "subPath" "home") }}{{ end -}}
+{{- range .own.volumeMounts }}{{ $_ := set $mounts .mountPath . }}{{ end -}}
+{{- $pod := mergeOverwrite (include "skein.pod" . | fromYaml) (.own.pod | default dict) -}}
+{{- $disk := dict "name" "data" "emptyDir" (.own.disk | default dict) -}}
+{{- $_ := set $pod "volumes" (concat (list $disk) ($pod.volumes | default list) (.own.volumes | default list)) -}}
 apiVersion: apps/v1
 kind: Deployment
 {{ include "skein.metadata" . }}
@@ -42,10 +55,7 @@ spec:
       labels: {{- include "skein.labels" . | nindent 8 }}
       annotations: {{ .own.podAnnotations | default dict | toJson }}
     spec:
-      {{- mergeOverwrite (include "skein.pod" . | fromYaml) (.own.pod | default dict) | toYaml | nindent 6 }}
-      volumes:
-        - name: data
-          emptyDir: {{ .own.disk | default dict | toJson }}
+      {{- toYaml $pod | nindent 6 }}
       containers:
         - name: {{ .name }}
           image: {{ .own.image | default .root.Values.image | required "Set image to one that you built from deploy/docker/Dockerfile." | quote }}
@@ -53,6 +63,9 @@ spec:
           args: {{ concat (list .name) (.args | default list) (.own.args | default list) | toStrings | toJson }}
           env:
             - { name: SKEIN_DATA, value: /data/skein }
+            {{- if $needsHome }}
+            - { name: HOME, value: /home/skein }
+            {{- end }}
             {{- range $name, $value := .env }}
             - { name: {{ $name }}, value: {{ quote $value }} }
             {{- end }}
@@ -60,7 +73,12 @@ spec:
             - { name: SKEIN_ADVERTISE, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             {{- end }}
             {{- range .secrets }}
+            {{- if hasKey $ownEnv (printf "%s_FILE" .) }}
+            {{- /* Skein rejects a variable beside its file, and an empty one overrides what envFrom brings. */}}
+            - { name: {{ . }}, value: "" }
+            {{- else }}
             - { name: {{ . }}, valueFrom: { secretKeyRef: { name: {{ quote $secret }}, key: {{ . }} } } }
+            {{- end }}
             {{- end }}
             {{- range .own.env }}
             - {{ toJson . }}
@@ -70,10 +88,10 @@ spec:
           {{- end }}
           resources: {{ toJson .own.resources }}
           volumeMounts:
-            - { name: data, mountPath: /data }
-          securityContext:
-            allowPrivilegeEscalation: false
-            capabilities: { drop: [ALL] }
+            {{- range $mounts }}
+            - {{ toJson . }}
+            {{- end }}
+          securityContext: {{ toJson $security }}
           {{- if .env.SKEIN_LISTEN }}
           # The Service goes on sending requests for a moment after the pod was told to stop.
           lifecycle:

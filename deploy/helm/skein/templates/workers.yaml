@@ -3,6 +3,7 @@
 {{- fail "Set workers.graceSeconds to a number of seconds without a unit, such as 30." }}
 {{- end }}
 {{- $args := list "--pool" $own.pool "--cpus" $own.cpus "--memory" $own.memory }}
+{{- with $own.healthPort }}{{ $args = concat $args (list "--health-port" .) }}{{ end }}
 {{- with $own.app }}{{ $args = concat $args (list "--app" .) }}{{ end }}
 {{- range $name, $n := $own.amounts }}{{ $args = concat $args (list "--amount" (printf "%s=%v" $name $n)) }}{{ end }}
 {{- range $kind, $names := $own.devices }}{{ $args = concat $args (list "--device" (printf "%s=%s" $kind (join "," $names))) }}{{ end }}
@@ -14,6 +15,14 @@
 {{- include "skein.deployment" $part }}
           ports:
             - { name: data, containerPort: 7421 }
+          {{- with $own.healthPort }}
+            - { name: health, containerPort: {{ . }} }
+          # A worker that no leader has registered must not replace one that works.
+          readinessProbe:
+            httpGet: { path: /readyz, port: health }
+            periodSeconds: 2
+            timeoutSeconds: 2
+          {{- end }}
 ---
 # Without a bucket, a large blob lives on two workers, so they must not go together.
 {{ include "skein.budget" $part }}
