@@ -2,10 +2,6 @@
 
 import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync } from "node:fs";
-import { endianness } from "node:os";
-
-/** AT_PAGESZ */
-const pageSizeKey = 6;
 
 /** The start time distinguishes a process from a later one with the same pid. */
 export function startTime(pid: number): string | undefined {
@@ -59,26 +55,6 @@ export function pidNamespace(): string | undefined {
 export function firstProgram(): string | undefined {
   const [path = ""] = (read("/proc/1/cmdline") ?? "").split(/[\0 ]/);
   return path === "" ? undefined : path.slice(path.lastIndexOf("/") + 1);
-}
-
-/** The memory page size: 4 KiB on most machines, 16 or 64 KiB on some ARM and POWER machines. */
-export function pageBytes(vector: Buffer = auxiliaryVector()): number {
-  // The vector holds key-value pairs of machine words (getauxval(3)).
-  const word = ["arm", "ia32", "mips", "mipsel"].includes(process.arch) ? 4 : 8;
-  const at = (offset: number) =>
-    endianness() === "LE" ? vector.readUIntLE(offset, 4) : vector.readUIntBE(offset + word - 4, 4);
-  for (let offset = 0; offset + 2 * word <= vector.length; offset += 2 * word) {
-    if (at(offset) === pageSizeKey) return at(offset + word);
-  }
-  return 4_096;
-}
-
-function auxiliaryVector(): Buffer {
-  try {
-    return readFileSync("/proc/self/auxv");
-  } catch {
-    return Buffer.alloc(0);
-  }
 }
 
 function read(file: string): string | undefined {

@@ -297,8 +297,9 @@ export class ReplicaSlot implements Slot {
   #memoryWatch(limitMiB: number): WatchedSlot {
     return {
       limitMiB,
-      // The slot's own 50 MiB do not count against a command.
-      groups: () => [this.#isModule ? (this.pid ?? 0) : this.#group],
+      slot: () => this.#child,
+      // The slot's own memory does not count against a command.
+      group: () => (this.#isModule ? (this.pid ?? 0) : this.#group),
       onExceeded: (usedMiB) => {
         const message = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
         this.#stop(endReasons.outOfMemory.code, message, 0);

@@ -1,6 +1,5 @@
 import { describe, expect, test } from "vitest";
 import { endReasons } from "../../protocol/model.ts";
-import { groupUsage } from "./parent/memory-watch.ts";
 import { Trial } from "./slot-trial.fixture.ts";
 
 const timeouts = (more: { runMs?: number; silenceMs?: number }) => ({
@@ -171,10 +170,6 @@ describe("memory", () => {
     }
     expect(trial.ends.map((end) => end.reason)).toEqual(Array(6).fill("succeeded"));
     expect(slots).toBeGreaterThan(1);
-  });
-
-  test("memory of processes that were put into this container from outside is no slot's", async () => {
-    expect((await groupUsage()).has(0)).toBe(false);
   });
 
   test("memory of a command is that of all its processes", async () => {

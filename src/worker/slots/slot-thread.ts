@@ -14,7 +14,7 @@ import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
 import { encodeSlotFrame, SlotFrameReader } from "./common/frames.ts";
 import { killSlot } from "./child/kill-slot.ts";
-import { peakSampler } from "./child/use-meter.ts";
+import { PeakSampler } from "./child/use-meter.ts";
 import { cell, cellBytes, claim } from "./common/rows.ts";
 import type { FromSlot, SlotWithdraw } from "./common/wire.ts";
 
@@ -26,7 +26,7 @@ const cells = new Int32Array(shared, 0, cellBytes / 4);
 const rows = new Uint8Array(shared, cellBytes);
 const socket = new Socket({ fd, readable: true, writable: true });
 const reader = new SlotFrameReader();
-const samplePeak = peakSampler(cells);
+const peaks = new PeakSampler(cells);
 
 let idleLooks = 0;
 let seenSeq = 0;
@@ -78,7 +78,7 @@ function lookAtAttempt(seq: number): void {
     seenAt = firstSeenAt = now;
     return;
   }
-  if (seq !== 0) samplePeak(seq, now - firstSeenAt);
+  if (seq !== 0) peaks.look(seq, now - firstSeenAt);
   // Each phase (load, setup, run) gets its own notice.
   const phase = Atomics.load(cells, cell.phase);
   const said = seq * 4 + phase;

@@ -6,9 +6,11 @@
 // - The kernel forgets the peak of a process that exits, so the watchdog thread samples commands and children.
 
 import { writeFileSync } from "node:fs";
-import { mayHaveChildren } from "../../../lib/proc.ts";
+import { mayHaveChildren, statFields } from "../../../lib/proc.ts";
 import { measuredFromMs } from "../../../protocol/compute/advice.ts";
-import { childrenCpuMs, peakKiBOf } from "../common/process-use.ts";
+import { PeakMeter, restFactor } from "../common/process-memory.ts";
+import { cookieName, StrayFinder, treeOf } from "../common/process-tree.ts";
+import { childrenCpuMs } from "../common/process-use.ts";
 import { cell } from "../common/rows.ts";
 import type { SlotUsed } from "../common/wire.ts";
 
@@ -49,7 +51,7 @@ export class UseMeter {
 
   #takeOwnPeak(sampled: number): number {
     if (this.#isPeakOld) return 0;
-    const peakKiB = Math.max(sampled, peakKiBOf(process.pid));
+    const peakKiB = Math.max(sampled, new PeakMeter().highestOf([process.pid]) / 1_024);
     try {
       writeFileSync("/proc/self/clear_refs", "5");
     } catch {
@@ -61,22 +63,62 @@ export class UseMeter {
 }
 
 const sampleMs = { least: 40, most: 500 };
+/** A scan reads all of /proc, so short attempts do without it. */
+const strayScanMs = 500;
 
-/** The watchdog thread's part. It calls the result with the running attempt and its age. */
-export function peakSampler(cells: Int32Array): (seq: number, ageMs: number) => void {
-  let dueMs = 0;
-  let firstMs = 0;
-  return (seq, ageMs) => {
+/** The watchdog thread's part. */
+export class PeakSampler {
+  readonly #cells: Int32Array;
+  readonly #strays = new StrayFinder();
+  #meter = new PeakMeter();
+  #isSampling = false;
+  /** These are ages of the running attempt. */
+  #firstMs = 0;
+  #dueMs = 0;
+  #scannedMs = 0;
+
+  constructor(cells: Int32Array) {
+    this.#cells = cells;
+  }
+
+  /** Call this often, with the running attempt and its age. */
+  look(seq: number, ageMs: number): void {
+    const cells = this.#cells;
     const isNew = Atomics.load(cells, cell.peakSeq) !== seq;
-    if (ageMs < (isNew ? sampleMs.least : dueMs)) return;
+    if (this.#isSampling || ageMs < (isNew ? sampleMs.least : this.#dueMs)) return;
     const root = Atomics.load(cells, cell.measured) || Atomics.load(cells, cell.group);
     if (root === 0) return;
-    // A command may have waited long for its files.
-    if (isNew) firstMs = ageMs;
+    if (isNew) {
+      // A command may have waited long for its files.
+      this.#firstMs = this.#scannedMs = ageMs;
+      this.#meter = new PeakMeter();
+      Atomics.store(cells, cell.peakKiB, 0);
+      Atomics.store(cells, cell.peakSeq, seq);
+    }
+    void this.#sample(root, ageMs);
+  }
+
+  async #sample(root: number, ageMs: number): Promise<void> {
+    this.#isSampling = true;
+    if (ageMs >= this.#scannedMs + strayScanMs) {
+      this.#scannedMs = ageMs;
+      await this.#strays.scan();
+    }
+    const startedAt = performance.now();
+    const kiB = (await this.#meter.sample(this.#processesOf(root))) / 1_024;
+    const before = Atomics.load(this.#cells, cell.peakKiB);
+    Atomics.store(this.#cells, cell.peakKiB, Math.min(2 ** 31 - 1, Math.max(before, kiB)));
     // Memory that grows evenly until the exit is then missed by a twentieth at most.
-    dueMs = ageMs + Math.min(sampleMs.most, Math.max(sampleMs.least, (ageMs - firstMs) / 20));
-    const before = isNew ? 0 : Atomics.load(cells, cell.peakKiB);
-    Atomics.store(cells, cell.peakKiB, Math.min(2 ** 31 - 1, Math.max(before, peakKiBOf(root))));
-    Atomics.store(cells, cell.peakSeq, seq);
-  };
+    const usualMs = Math.min(sampleMs.most, Math.max(sampleMs.least, (ageMs - this.#firstMs) / 20));
+    this.#dueMs = ageMs + Math.max(usualMs, (performance.now() - startedAt) * (1 + restFactor));
+    this.#isSampling = false;
+  }
+
+  #processesOf(root: number): number[] {
+    // A slot has a dozen threads, but starts processes from the first.
+    const tree = root !== process.pid || mayHaveChildren(root) ? treeOf(root) : [root];
+    if (this.#scannedMs === this.#firstMs) return tree;
+    const strays = this.#strays.of(process.env[cookieName] ?? "0", Number(statFields("self")?.[2]));
+    return [...new Set([...tree, ...strays])];
+  }
 }

@@ -12,6 +12,8 @@ export interface AppLaunch {
   /** The slot's working directory. */
   readonly dir: string;
   readonly nodeFlags: readonly string[];
+  /** From the app's env files. The worker's own variables take precedence. */
+  readonly variables?: Readonly<Record<string, string>>;
   readonly order: AppOrder;
 }
 

@@ -98,9 +98,55 @@ function killIfMarked(pid: string, cookie: string): boolean {
 }
 
 function isOf(pid: string, cookie: string): boolean {
-  const variables = readProc(`${pid}/environ`);
-  if (variables.includes(`${cookieName}=`)) return variables.includes(`${cookieName}=${cookie}`);
-  return hasMark(pid, cookie);
+  const found = cookieIn(pid);
+  return found === undefined ? limitIn(pid) === markOf(cookie) : found === cookie;
+}
+
+const cookieVariable = new RegExp(`${cookieName}=([0-9a-f]+)`);
+
+function cookieIn(pid: string): string | undefined {
+  return cookieVariable.exec(readProc(`${pid}/environ`))?.[1];
+}
+
+function limitIn(pid: string): string {
+  return /^Max realtime timeout +(\d+)/m.exec(readProc(`${pid}/limits`))?.[1] ?? "";
+}
+
+/** The mark of the slot that a process belongs to, or "". */
+function markIn(pid: string): string {
+  const cookie = cookieIn(pid);
+  return cookie === undefined ? limitIn(pid) : markOf(cookie);
+}
+
+const unread = "unread";
+
+/** Finds the strays of slots repeatedly, and reads the mark of each process only once. */
+export class StrayFinder {
+  /** The marks of the processes in the last scan, by pid. */
+  #marks = new Map<string, string>();
+
+  /** A process counts from its second scan on. Most are gone by then, and a new one may still be a fork of its slot. */
+  async scan(): Promise<void> {
+    const marks = new Map<string, string>();
+    for (const [i, pid] of listPids().entries()) {
+      if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
+      const known = this.#marks.get(pid);
+      marks.set(pid, known === undefined ? unread : known === unread ? markIn(pid) : known);
+    }
+    this.#marks = marks;
+  }
+
+  /** The processes of a slot that are outside its process group. */
+  of(cookie: string, slotGroup: number): number[] {
+    const wanted = markOf(cookie);
+    const strays = [];
+    for (const [pid, mark] of this.#marks) {
+      const isStray = mark === wanted && Number(statFields(pid)?.[2]) !== slotGroup;
+      // The pid may have been reused since its mark was read.
+      if (isStray && isOf(pid, cookie)) strays.push(Number(pid));
+    }
+    return strays;
+  }
 }
 
 /** A file below /proc, or nothing if it cannot be read. */
@@ -136,8 +182,4 @@ export function markProcess(cookie: string): void {
   } catch {
     // `prlimit` is missing or not permitted. Strays are still recognized by their environment.
   }
-}
-
-function hasMark(pid: string, cookie: string): boolean {
-  return readProc(`${pid}/limits`).includes(` ${markOf(cookie)} `);
 }

@@ -2,20 +2,20 @@
 // code, and child processes must be measured from outside. This works only on Linux. Elsewhere, only the heap
 // is limited.
 
-import { readFileSync } from "node:fs";
 import type { Clock } from "../../../lib/clock.ts";
-import { pageBytes, statFields } from "../../../lib/proc.ts";
+import { statFields } from "../../../lib/proc.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
-import { listPids, sliceSize } from "../common/process-tree.ts";
+import { memoryOf, restFactor } from "../common/process-memory.ts";
+import { listPids, sliceSize, StrayFinder } from "../common/process-tree.ts";
 
 const lookMs = 500;
-const page = pageBytes();
 const mib = 1_048_576;
 
 export interface WatchedSlot {
   readonly limitMiB: number;
-  /** Process groups whose memory counts. */
-  groups(): readonly number[];
+  slot(): { readonly pid: number | undefined; readonly cookie: string };
+  /** The process group whose memory counts, along with its descendants and the slot's strays. 0 means none. */
+  group(): number;
   onSampled?(bytes: number): void;
   onExceeded(usedMiB: number): void;
 }
@@ -23,6 +23,9 @@ export interface WatchedSlot {
 export class MemoryWatch {
   readonly #clock: Clock;
   readonly #watched = new Set<WatchedSlot>();
+  /** When each slot may be measured again. A slot that takes long to measure must not delay the others. */
+  readonly #dueAt = new WeakMap<WatchedSlot, number>();
+  readonly #strays = new StrayFinder();
   #looking = false;
 
   constructor(clock: Clock) {
@@ -51,47 +54,51 @@ export class MemoryWatch {
   }
 
   async #look(): Promise<void> {
-    const usage = await groupUsage();
+    await this.#strays.scan();
+    const table = await readProcessTable();
     for (const watched of this.#watched) {
-      let bytes = 0;
-      for (const group of watched.groups()) bytes += usage.get(group) ?? 0;
-      watched.onSampled?.(bytes);
-      if (bytes > watched.limitMiB * mib) watched.onExceeded(Math.ceil(bytes / mib));
+      if (this.#clock.now() >= (this.#dueAt.get(watched) ?? 0)) void this.#measure(watched, table);
     }
   }
+
+  async #measure(watched: WatchedSlot, { groups, children }: ProcessTable): Promise<void> {
+    const group = watched.group();
+    // A process that entered the container from outside also has the group 0.
+    if (group === 0) return;
+    const { pid = 0, cookie } = watched.slot();
+    const pids = new Set([...(groups.get(group) ?? []), ...this.#strays.of(cookie, pid)]);
+    for (const parent of pids) for (const child of children.get(parent) ?? []) pids.add(child);
+    const startedAt = this.#clock.now();
+    this.#dueAt.set(watched, Infinity);
+    const bytes = await memoryOf([...pids]);
+    const now = this.#clock.now();
+    this.#dueAt.set(watched, now + (now - startedAt) * restFactor);
+    // The slot may have exited meanwhile, or started its next command.
+    if (!this.#watched.has(watched) || watched.group() !== group) return;
+    watched.onSampled?.(bytes);
+    if (bytes > watched.limitMiB * mib) watched.onExceeded(Math.ceil(bytes / mib));
+  }
 }
 
-/** Bytes of memory by process group. Pages shared within a group are counted once, roughly. */
-export async function groupUsage(): Promise<Map<number, number>> {
-  const own = new Map<number, number>();
-  const shared = new Map<number, number>();
-  const pids = listPids();
-  for (const [i, pid] of pids.entries()) {
+/** The pids of all processes, by their group and by their parent. */
+type ProcessTable = Readonly<Record<"groups" | "children", Map<number, number[]>>>;
+
+async function readProcessTable(): Promise<ProcessTable> {
+  const table: ProcessTable = { groups: new Map(), children: new Map() };
+  const add = (lists: Map<number, number[]>, key: number, pid: number) => {
+    if (!lists.get(key)?.push(pid)) lists.set(key, [pid]);
+  };
+  for (const [i, pid] of listPids().entries()) {
     if (i % sliceSize === sliceSize - 1) await new Promise((resolve) => setImmediate(resolve));
-    const group = Number(statFields(pid)?.[2]);
-    // This process entered the container from outside and is not in a slot's group.
-    if (group === 0) continue;
-    const usage = usageOf(pid);
-    if (!usage) continue;
-    own.set(group, (own.get(group) ?? 0) + usage.own);
-    shared.set(group, Math.max(shared.get(group) ?? 0, usage.shared));
+    const [, parent, group] = statFields(pid) ?? [];
+    if (group === undefined) continue;
+    add(table.groups, Number(group), Number(pid));
+    add(table.children, Number(parent), Number(pid));
   }
-  for (const [group, bytes] of shared) own.set(group, (own.get(group) ?? 0) + bytes);
-  return own;
+  return table;
 }
 
-/** The resident bytes of one process. Undefined if it has exited, or if there is no /proc. */
-export function usageOf(pid: number | string): { own: number; shared: number } | undefined {
-  try {
-    const pages = readFileSync(`/proc/${pid}/statm`, "latin1").split(" ");
-    const [, resident = 0, shared = 0] = pages.map(Number);
-    return { own: (resident - shared) * page, shared: shared * page };
-  } catch {
-    return undefined;
-  }
-}
-
-/** An idle slot has up to 100 MiB resident, nearly half of it Node's own binary. */
+/** An idle slot uses up to 60 MiB, and the same limit must leave room for V8's heap. */
 const functionMiBMin = 150;
 
 export function memoryLimitMiB({ needs, code }: JobDescriptor): number | undefined {

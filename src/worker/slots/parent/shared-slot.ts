@@ -120,7 +120,7 @@ export class SharedSlot implements Slot {
       const message = `its process used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
       this.#kill({ reason: endReasons.outOfMemory, message });
     };
-    this.#watched = { limitMiB, groups: () => [pid], onExceeded };
+    this.#watched = { limitMiB, slot: () => this.#process.child, group: () => pid, onExceeded };
     this.#support.memory.add(this.#watched);
   }
 

@@ -57,6 +57,7 @@ const nonsense = "was killed: it wrote to file descriptor 3 or 4, which are pipe
 
 export class SlotChild<From = FromSlot, To = ToSlot> {
   readonly pid: number | undefined;
+  readonly cookie: string;
   onKill: (() => void) | undefined;
   readonly #child: ChildProcess;
   readonly #handlers: ChildHandlers<From>;
@@ -76,6 +77,7 @@ export class SlotChild<From = FromSlot, To = ToSlot> {
   #finished = false;
 
   constructor(options: SlotChildOptions, handlers: ChildHandlers<From>) {
+    this.cookie = options.cookie;
     this.#handlers = handlers;
     this.#sandboxed = options.sandbox !== undefined;
     const { child, stdout, stderr } = startProcess(options);
@@ -229,7 +231,7 @@ function startProcess(options: SlotChildOptions): Piped {
   return pipes.spawn(program, args, {
     folder,
     cwd: app?.dir ?? folder,
-    env: { ...slotEnvironment(cookie), ...options.env, ...ofApp },
+    env: { ...app?.variables, ...slotEnvironment(cookie), ...options.env, ...ofApp },
     detached: true,
     stdin: "ignore",
     more: rowsFd === undefined ? ["pipe", "pipe"] : ["pipe", "pipe", rowsFd],

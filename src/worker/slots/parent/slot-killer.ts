@@ -96,8 +96,9 @@ export class SlotKiller {
     const command = this.#runsCommands;
     this.#watched = {
       limitMiB,
-      // The slot's own 50 MiB do not count against a command.
-      groups: () => [command ? this.#commandGroup() : (this.#child.pid ?? 0)],
+      slot: () => this.#child,
+      // The slot's own memory does not count against a command.
+      group: () => (command ? this.#commandGroup() : (this.#child.pid ?? 0)),
       onSampled: (bytes) => {
         const entry = this.#queue.head;
         if (entry) entry.watchedBytes = Math.max(entry.watchedBytes ?? 0, bytes);

@@ -6,9 +6,9 @@ import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { type Measured, mergeSamples, samplesMax } from "../../../protocol/compute/slot-samples.ts";
 import type { SlotSample } from "../../../protocol/compute/slot-samples.ts";
 import type { WorkerLoad } from "../../../protocol/messages.ts";
+import { memoryOf, PeakMeter, restFactor } from "../common/process-memory.ts";
 import { readProc, treeOf } from "../common/process-tree.ts";
-import { childrenCpuMs, cpuMsOf, peakKiBOf } from "../common/process-use.ts";
-import { usageOf } from "./memory-watch.ts";
+import { childrenCpuMs, cpuMsOf } from "../common/process-use.ts";
 
 /** A look takes up to half a millisecond for each slot, so many slots are looked at less often. */
 const lookMs = { least: 2_000, perSlot: 50 };
@@ -22,6 +22,7 @@ interface Reading {
 interface SharedSlotUse {
   readonly key: string;
   readonly count: () => number;
+  readonly peak: PeakMeter;
   before?: Reading & { readonly attempts: number };
 }
 
@@ -40,14 +41,16 @@ export class UseWatch {
   /** There is a sum only if the worker owns its process, because otherwise not all children are its slots. */
   start({ ownsProcess }: { readonly ownsProcess?: boolean }, onSamples: () => void): void {
     const look = async () => {
+      const startedAt = this.#clock.now();
       for (const [pid, slot] of this.#shared) {
-        this.#sample(pid, slot);
+        await this.#sample(pid, slot);
         await setImmediate();
       }
       if (ownsProcess) await this.#sum();
       if (!this.#timer) return;
       if (this.#samples.size > 0) onSamples();
-      const ms = Math.max(lookMs.least, children().length * lookMs.perSlot);
+      const restMs = (this.#clock.now() - startedAt) * restFactor;
+      const ms = Math.max(lookMs.least, children().length * lookMs.perSlot, restMs);
       this.#timer = this.#clock.after(ms, () => void look());
     };
     if (existsSync(`/proc/${childrenFile}`)) this.#timer = this.#clock.after(0, () => void look());
@@ -60,7 +63,7 @@ export class UseWatch {
 
   /** `count` returns the attempts in the slot. */
   add(pid: number, key: string, count: () => number): void {
-    this.#shared.set(pid, { key, count });
+    this.#shared.set(pid, { key, count, peak: new PeakMeter() });
   }
 
   remove(pid: number, ranOutOfMemory: boolean): void {
@@ -80,11 +83,11 @@ export class UseWatch {
     };
   }
 
-  #sample(pid: number, slot: SharedSlotUse): void {
+  async #sample(pid: number, slot: SharedSlotUse): Promise<void> {
     const { key, before } = slot;
     const now = { at: this.#clock.now(), cpuMs: cpuMsOf(pid) ?? 0, attempts: slot.count() };
     slot.before = now;
-    const [cores, bytes] = [coresBetween(before, now), peakKiBOf(pid) * 1_024];
+    const [cores, bytes] = [coresBetween(before, now), await slot.peak.sample(treeOf(pid))];
     // Attempts that came or went in between have not used the whole time.
     const attempts = Math.min(now.attempts, before?.attempts ?? 0);
     if (cores === undefined || bytes === 0 || !before?.attempts) return;
@@ -98,14 +101,15 @@ export class UseWatch {
   }
 
   async #sum(): Promise<void> {
+    let bytes = 0;
+    for (const child of children()) {
+      bytes += await memoryOf(treeOf(child));
+      await setImmediate();
+    }
+    // The CPU times are read last, because measuring memory can take long.
     const times = new Map<number, number | undefined>();
-    let [own, shared] = [0, 0];
     for (const child of children()) {
       times.set(child, cpuMsOf(child));
-      for (const usage of treeOf(child).map(usageOf)) {
-        own += usage?.own ?? 0;
-        shared = Math.max(shared, usage?.shared ?? 0);
-      }
       await setImmediate();
     }
     // A child that has exited meanwhile counts among the ended ones, and must not count twice.
@@ -119,7 +123,7 @@ export class UseWatch {
     if (cores === undefined) return;
     this.#measured = {
       cpu: Math.round(cores * 1_000),
-      memory: Math.round((own + shared) / 2 ** 20) * 1_000,
+      memory: Math.round(bytes / 2 ** 20) * 1_000,
     };
   }
 }

@@ -1,0 +1,85 @@
+// What counts as a task's memory, for its limit and for its reported peak. Node cannot fork or map files, so these
+// tasks use Python.
+
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { Trial } from "./slot-trial.fixture.ts";
+
+const mib = 2 ** 20;
+const hasPython = spawnSync("python3", ["--version"]).status === 0;
+const command = { argv: ["sh", "-c", "{}"], env: {}, stdin: "none" } as const;
+const limit = (limitMiB: number) => ({
+  needs: { amounts: { memory: limitMiB * 1_000 }, required: {}, preferred: {} },
+});
+/** Fills 60 MiB, and then runs the Python statements. */
+const python = (then: string) =>
+  `python3 -c 'import mmap, os, time\ndata = bytearray(b"x") * (60 << 20)\n${then}'`;
+const forks = "os.fork(); os.fork()";
+const hog = python("time.sleep(600)");
+
+describe.skipIf(process.platform !== "linux" || !hasPython)(
+  "memory (needs Linux and Python)",
+  () => {
+    test("that forked processes share counts once", async () => {
+      await using trial = new Trial({ command, job: limit(150) });
+      const { reason, facts } = await trial.one(python(`${forks}; time.sleep(1.5)`));
+      expect(reason).toBe("succeeded");
+      expect(facts?.use?.peakBytes).toBeGreaterThan(60 * mib);
+      expect(facts?.use?.peakBytes).toBeLessThan(110 * mib);
+    });
+
+    test("that forked processes write to counts for each", async () => {
+      await using trial = new Trial({ command, job: limit(150) });
+      const end = await trial.one(python(`${forks}; data[::4096] = bytes(15360); time.sleep(600)`));
+      expect(end.reason).toBe("out_of_memory");
+    });
+
+    test("of a mapped file does not count, even after it is unmapped", async () => {
+      await using trial = new Trial({ command, job: limit(150) });
+      const file = join(trial.dataDir, "large");
+      writeFileSync(file, Buffer.alloc(150 * mib));
+      const map = `m = mmap.mmap(os.open("${file}", os.O_RDONLY), 0, prot=mmap.PROT_READ); m.find(b"y")`;
+      const { reason, facts } = await trial.one(
+        python(`${map}; time.sleep(1.5); m.close(); time.sleep(0.3)`),
+      );
+      expect(reason).toBe("succeeded");
+      expect(facts?.use?.peakBytes).toBeLessThan(110 * mib);
+    });
+
+    test("in a shared mapping counts", async () => {
+      await using trial = new Trial({ command, job: limit(100) });
+      const end = await trial.one(
+        python("m = mmap.mmap(-1, 60 << 20); m.write(data); time.sleep(600)"),
+      );
+      expect(end.reason).toBe("out_of_memory");
+    });
+
+    test.for([
+      ["a descendant in another process group", `timeout 600 ${hog}; true`],
+      ["a daemon that has lost its parent", `(setsid ${hog} &); sleep 600`],
+    ] as const)("of %s counts", async ([, script]) => {
+      await using trial = new Trial({ command, job: limit(40) });
+      expect((await trial.one(script)).reason).toBe("out_of_memory");
+    });
+
+    test("of a daemon is in the peak of a task without a limit", async () => {
+      await using trial = new Trial({ command });
+      const daemon = python('open("full", "w"); time.sleep(600)');
+      const script = `(setsid ${daemon} &); until [ -e full ]; do sleep 0.1; done; sleep 3`;
+      expect((await trial.one(script)).facts?.use?.peakBytes).toBeGreaterThan(60 * mib);
+    });
+  },
+);
+
+test("the memory of a function's detached child counts", async () => {
+  await using trial = new Trial({
+    module: `import { spawn } from "node:child_process";
+      const hog = "globalThis.kept = Buffer.alloc(200 << 20, 1); setTimeout(Date, 6e5)";
+      export const t = task("t", () => new Promise((done) =>
+        spawn(process.execPath, ["-e", hog], { detached: true }).on("exit", done)));`,
+    job: limit(200),
+  });
+  expect((await trial.one()).reason).toBe("out_of_memory");
+});
