@@ -3,6 +3,7 @@
 
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { readSavedText } from "./files/saved-text.ts";
 import { writeWholeSync } from "./files/whole-file.ts";
 
 /** The advice for a master whose etcd does not answer. */
@@ -16,9 +17,7 @@ export function journalFile(dataDir: string): string {
 /** Returns undefined if the journal is in the directory. */
 export function readJournalUrl(dataDir: string): string | undefined {
   const file = journalFile(dataDir);
-  return existsSync(file) && statSync(file).isFile()
-    ? readFileSync(file, "utf8").trim()
-    : undefined;
+  return existsSync(file) && statSync(file).isFile() ? readSavedText(file).trim() : undefined;
 }
 
 export function writeJournalUrl(dataDir: string, url: string): void {

@@ -1,9 +1,9 @@
 // Finds the cluster's addresses and token in the options, the environment, or the data directory.
 
-import { existsSync, readFileSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { existsSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, join, resolve } from "node:path";
+import { readSavedText } from "../lib/files/saved-text.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken, tokenPrefix } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -90,7 +90,7 @@ export async function findToken(
   if (given) return given.trim();
   const file = join(dataDir ?? defaultDataDir(env), "token");
   try {
-    return (await readFile(file, "utf8")).trim();
+    return readSavedText(file).trim();
   } catch (cause) {
     throw new SkeinError(
       "unauthorized",
@@ -117,7 +117,7 @@ export function secretVariable(env: Environment, name: string): string | undefin
   }
   let fault = "is empty";
   try {
-    const text = readFileSync(file, "utf8").trim();
+    const text = readSavedText(file).trim();
     if (text !== "") return text;
   } catch (error) {
     fault = `cannot be read (${(error as NodeJS.ErrnoException).code})`;

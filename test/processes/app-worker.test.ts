@@ -14,7 +14,7 @@ afterAll(() => terminal[Symbol.asyncDispose]());
 await mkdir(join(terminal.project, "node_modules"));
 await symlink(root, join(terminal.project, "node_modules/skein"));
 await terminal.write("package.json", '{"name": "@acme/shop", "type": "module"}');
-await terminal.write(".env", "GREETING=hello");
+await terminal.write(".env", "\ufeff  # Saved by Notepad\r\nGREETING=hello");
 await terminal.write("first.js", "globalThis.first = true;");
 await terminal.write("price.js", "export const price = 1;");
 await terminal.write(

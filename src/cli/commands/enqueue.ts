@@ -1,15 +1,14 @@
 // skein enqueue TASK [INPUT]: enqueues one job of an app by its task's name, as a producer does.
 
-import { text as wholeText } from "node:stream/consumers";
 import type { Command } from "commander";
 import { namedJobsOf } from "../../client/named/over-client.ts";
 import type { Enqueued, NamedJobOptions } from "../../client/named/types.ts";
 import { parseDuration } from "../../protocol/policy/units.ts";
 import { shortId } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import { oneInput } from "../inputs/one-input.ts";
+import { exactJson, functionInput } from "../inputs/one-input.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { clusterOptions, described, encodingFlag, jsonOption } from "../invocation/options.ts";
 import { parseDatedTime } from "../past/moment-flag.ts";
 import {
   cacheOptions,
@@ -23,6 +22,7 @@ import { checkCache } from "../../protocol/compute/cache.ts";
 interface EnqueueFlags extends ClusterOptions, JobOptions {
   readonly id?: string;
   readonly at?: string;
+  readonly encoding?: string;
   readonly wait?: boolean;
   readonly waitTimeout?: number;
 }
@@ -48,6 +48,7 @@ export function defineEnqueue(enqueue: Command, cli: Cli): void {
     .argument("[input]", "the task's input")
     .option("--id <id>", "your own id for the job; duplicates are not enqueued")
     .option("--at <time>", 'earliest start time: "2027-03-01 09:00"')
+    .option(...encodingFlag)
     .option("-w, --wait", "wait for the job, and print its result as JSON")
     .option("--wait-timeout <time>", "like --wait, but give up after this time", (text) =>
       parseDuration(text, "--wait-timeout"),
@@ -62,8 +63,8 @@ export function defineEnqueue(enqueue: Command, cli: Cli): void {
 
 async function enqueueOne(task: string, text: string | undefined, flags: EnqueueFlags, cli: Cli) {
   const settings = settingsOf(flags, cli);
-  const typed = text === "-" ? await wholeText(cli.io.stdin) : (text ?? "null");
-  const input = oneInput(typed, { isCommand: false, say: (notice) => cli.say(notice) });
+  const value = await functionInput(text ?? "null", cli, flags.encoding);
+  const input = exactJson(value, `The input of ${task}`);
   const client = await cli.client(flags);
   const call = { callTimeout, signal: cli.io.signal };
   // Without a cluster, this fails with the usual advice, and nobody has to doubt whether there is a job.

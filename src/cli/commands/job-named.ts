@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { JobView, Client } from "../../client/index.ts";
+import { pathOf } from "../../client/paths.ts";
 import { fromNow, shortId, plural, stepNotes } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -107,17 +108,16 @@ export function defineSend(send: Command, cli: Cli): void {
     async (word: string, name: string, text: string | undefined, options: ClusterOptions) => {
       const [, prefix = word, task] = /^(.+)\/(\d+)$/.exec(word) ?? [];
       const id = jobArgument(prefix);
-      const { oneInput } = await import("../inputs/one-input.ts");
-      const body = {
-        ...(text !== undefined && {
-          value: oneInput(text, { isCommand: false, say: (notice) => cli.say(notice) }),
-        }),
-        ...(task !== undefined && { task: Number(task) }),
-      };
-      const { checkPlain } = await import("../../client/named/plain-json.ts");
-      checkPlain(body.value, "The value");
+      const { exactJson, oneInput } = await import("../inputs/one-input.ts");
+      const reading = { isCommand: false, say: (notice: string) => cli.say(notice) };
+      const value = exactJson(text === undefined || oneInput(text, reading), "The value");
+      const body = `{"value":${value.text}${task === undefined ? "" : `,"task":${Number(task)}`}}`;
       const client = await cli.client(options);
-      const { outcome } = await client.sendEvent(id, name, body, { signal: cli.io.signal });
+      // `sendEvent` would round a 64-bit integer. The route's response is trusted, as it is there.
+      const { outcome } = (await client.request(
+        { method: "POST", path: pathOf("sendEvent", { job: id, name }), body },
+        { signal: cli.io.signal },
+      )) as Awaited<ReturnType<Client["sendEvent"]>>;
       if (outcome === "late") cli.exitCode = exitCodes.failed;
       if (options.json) return cli.json({ outcome });
       const { ok, warn } = cli.err.symbols;

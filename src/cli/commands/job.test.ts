@@ -12,13 +12,6 @@ test("a failed job is shown even if its task cannot be read", async () => {
   expect([code, stdout]).toEqual([0, expect.stringContaining("cannot be read: It was pruned.")]);
 });
 
-test("an event with a number that JavaScript cannot hold is refused with advice", async () => {
-  await using cluster = await fakeCluster({});
-  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
-  const { stderr } = await run("job send 4f2a paid 12345678901234567890", { env });
-  expect(stderr).toContain("The value is not plain JSON");
-});
-
 test("a marked result with a number that JavaScript cannot hold is refused with advice", async () => {
   await using cluster = await fakeCluster({});
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };

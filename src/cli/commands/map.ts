@@ -17,7 +17,13 @@ import { allOf, readInputs, readRowFiles, type MapInputs } from "../inputs/input
 import { jobOptions } from "../submit/job-options.ts";
 import { loadTask } from "../submit/load-task.ts";
 import { MapRun, type MapRunOptions } from "../submit/map-run.ts";
-import { clusterOptions, collected, described, jsonOption } from "../invocation/options.ts";
+import {
+  clusterOptions,
+  collected,
+  described,
+  encodingFlag,
+  jsonOption,
+} from "../invocation/options.ts";
 import { fillCommand } from "../inputs/placeholders.ts";
 
 interface MapOptions extends ClusterOptions, MapRunOptions, CommandFlags {
@@ -70,7 +76,7 @@ export function defineMap(map: Command, cli: Cli): void {
     .option("--rows <file>", "each row of a CSV, TSV, JSON or NDJSON file; - for stdin", collected)
     .option("--text", "read lines as plain text, not JSON")
     .option("-0, --null", "inputs are NUL-terminated, as with find -print0")
-    .option("--encoding <name>", "input encoding, if not UTF-8 or UTF-16")
+    .option(...encodingFlag)
     .option("--separator <mark>", "cell separator for --rows (default: detected)")
     .option("--no-header", "--rows has no header row: columns are {1}, {2}, {3}")
     .option("--stop", "when a task fails, cancel the unfinished ones")

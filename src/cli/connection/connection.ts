@@ -4,6 +4,7 @@
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { decodeSaved } from "../../lib/files/saved-text.ts";
 import type { AsOfOptions } from "../../client/ask.ts";
 // The client's index would also load the decoder of outcomes, which slows every start.
 import { onceWaiting } from "../../client/wait.ts";
@@ -168,18 +169,18 @@ async function explainLocally(dir: string, message: string, cause?: unknown): Pr
 }
 
 async function readTokenFile(file: string): Promise<string> {
-  const text = await readFile(file, "utf8").catch((cause: unknown) => {
+  const bytes = await readFile(file).catch((cause: unknown) => {
     throw new SkeinError("unauthorized", `The token file ${file} cannot be read.`, {
       cause,
       hint: "Specify a file that contains the cluster's token.",
     });
   });
-  return text.trim();
+  return decodeSaved(bytes).trim();
 }
 
 async function readOwn(data: string): Promise<string | undefined> {
-  const text = await readFile(join(data, "token"), "utf8").catch(() => undefined);
-  return text?.trim();
+  const bytes = await readFile(join(data, "token")).catch(() => undefined);
+  return bytes && decodeSaved(bytes).trim();
 }
 
 /** Wraps a transport to report failures during retries, and to give up early if no master ever responded. */

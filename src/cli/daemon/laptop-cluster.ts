@@ -1,7 +1,7 @@
 // Starts and stops the master, worker and gateway processes of `skein up`.
 
-import { readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { readSavedText } from "../../lib/files/saved-text.ts";
 import { createClient, type Client } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { usable } from "../../lib/capacity.ts";
@@ -99,7 +99,7 @@ export class LaptopCluster {
   async mastersReady(): Promise<void> {
     const { dataDir, masters, port, listening, firstId } = this.#options;
     await this.#answers();
-    this.#token = (await readFile(join(dataDir, "token"), "utf8")).trim();
+    this.#token = readSavedText(join(dataDir, "token")).trim();
     // Other machines and their firewalls need the same ports every day: 7422 and up. 7421 is for workers.
     const isFixed = listening.listen !== undefined && port !== 0 && port + masters <= 65_535;
     for (let n = 2; n <= masters; n++) {

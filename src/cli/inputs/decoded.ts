@@ -1,9 +1,9 @@
-// Decodes text as editors and spreadsheets save it: UTF-8 or UTF-16, with or without a byte order mark, or
-// Windows-1252. The bytes are read once, so a pipe gives the same text as a file. Each guess is told, and text
-// that fits no guess is rejected, because garbled input is worse than an error.
+// Decodes a stream of inputs, in the encoding of --encoding or the one that saved-text.ts detects. The bytes are read
+// once, so a pipe gives the same text as a file. Each guess is reported, and text that fits no guess is rejected,
+// because garbled input is worse than an error.
 
-import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
+import { decodeLines, type OnGuess, utf16Of } from "../../lib/files/saved-text.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { usageError } from "../text/errors.ts";
@@ -21,7 +21,6 @@ export interface TextSource {
 /** What ends a line. With "any", a CR alone does too. */
 export type LineEnd = "\n" | "\0" | "any";
 
-const lookedBytes = 4_096;
 /** The signatures of files that people mistake for text, with what to do. */
 const binaries = [
   [
@@ -35,10 +34,11 @@ const binaries = [
 
 /** Yields blocks of whole lines, with their line ends. */
 export async function* decoded(source: TextSource, end: LineEnd): AsyncGenerator<string> {
-  const decode = utf8OrWestern(source, end);
+  const onGuess = guessChecker(source, end);
   let isFirst = true;
   for await (const block of wholeLines(transcoded(source, end), end, source.name)) {
-    yield isFirst ? decode(block).replace(/^\ufeff/, "") : decode(block);
+    const text = decodeLines(block, onGuess);
+    yield isFirst ? text.replace(/^\ufeff/, "") : text;
     isFirst = false;
   }
 }
@@ -59,7 +59,7 @@ async function* transcoded(source: TextSource, end: LineEnd): AsyncGenerator<Buf
     if (isFirst) {
       checkIsText(chunk, name);
       // Short names that end with NUL look like UTF-16.
-      const encoding = source.encoding ?? encodingOf(end === "\0" ? chunk.subarray(0, 0) : chunk);
+      const encoding = source.encoding ?? utf16Of(end === "\0" ? chunk.subarray(0, 0) : chunk);
       decoder = encoding === undefined ? undefined : decoderOf(encoding);
       isFirst = false;
     }
@@ -83,20 +83,6 @@ function checkIsText(first: Buffer, name: string): void {
   const start = first.toString("latin1", 0, 4);
   const [, kind, hint] = binaries.find(([mark]) => start.startsWith(mark)) ?? [];
   if (kind !== undefined) throw usageError(`${name} is ${kind}, not a text file.`, hint);
-}
-
-/** Detects UTF-16 by its byte order mark, or by zeros in every second byte. */
-function encodingOf(first: Uint8Array): string | undefined {
-  if (first[0] === 0xff && first[1] === 0xfe) return "utf-16le";
-  if (first[0] === 0xfe && first[1] === 0xff) return "utf-16be";
-  const looked = first.subarray(0, lookedBytes);
-  const zeros = [0, 0];
-  looked.forEach((byte, i) => {
-    if (byte === 0) zeros[i % 2] = (zeros[i % 2] ?? 0) + 1;
-  });
-  const [even = 0, odd = 0] = zeros;
-  if (odd > looked.length / 4 && even === 0) return "utf-16le";
-  return even > looked.length / 4 && odd === 0 ? "utf-16be" : undefined;
 }
 
 /** The names that Python, R and Windows use, where the web's standard has other ones. */
@@ -161,30 +147,21 @@ function afterLastLine(chunk: Buffer, end: LineEnd): number {
   return Math.max(chunk.lastIndexOf("\n"), chunk.subarray(0, -1).lastIndexOf("\r")) + 1;
 }
 
-/** Decides for each line, because a file that several programs have appended to can mix both. */
-function utf8OrWestern({ name, say }: TextSource, end: LineEnd): (block: Buffer) => string {
-  const western = new TextDecoder("windows-1252");
+/** Reports the first line that is read as Windows-1252, and rejects any line that is unlikely to be that. */
+function guessChecker({ name, say }: TextSource, end: LineEnd): OnGuess {
   let isTold = false;
-  const decodeLine = (latin1: string) => {
-    const bytes = Buffer.from(latin1, "latin1");
-    if (isUtf8(bytes)) return bytes.toString();
+  return (line, bytes) => {
     // A guess would turn a file name into another one.
-    if (end === "\0" || !isWestern(latin1)) {
+    if (end === "\0" || !isWestern(bytes.toString("latin1"))) {
       throw usageError(`${name} is not valid UTF-8 text.`, encodingHint);
     }
-    // Without `stream`, some versions of Node decode this encoding as Latin-1, which lacks "€".
-    const line = western.decode(bytes, { stream: true });
-    if (!isTold) {
-      const at = line.search(/[^\0-~]/);
-      const sample = JSON.stringify(line.slice(Math.max(0, at - 15), at + 15).trim());
-      const guess = `${name} has lines that are not UTF-8. They are read as Windows-1252: ${sample}.`;
-      say(`${guess} If that is wrong, add --encoding.`);
-      isTold = true;
-    }
-    return line;
+    if (isTold) return;
+    const at = line.search(/[^\0-~]/);
+    const sample = JSON.stringify(line.slice(Math.max(0, at - 15), at + 15).trim());
+    const guess = `${name} has lines that are not UTF-8. They are read as Windows-1252: ${sample}.`;
+    say(`${guess} If that is wrong, add --encoding.`);
+    isTold = true;
   };
-  return (block) =>
-    isUtf8(block) ? block.toString() : block.toString("latin1").replace(/[^\r\n]+/g, decodeLine);
 }
 
 /** Cyrillic, Greek and East Asian text has long runs of high bytes. Damaged UTF-8 has its typical pairs. */

@@ -115,7 +115,7 @@ function isExactly(value: number, digits: string): boolean {
 }
 
 /** Describes a JSON syntax error. It detects a trailing comma, where the parser blames the next token. */
-function jsonProblem(text: string, firstLine: number, cause: Error): string {
+export function jsonProblem(text: string, firstLine: number, cause: Error): string {
   const lineAt = (at: number) =>
     text.includes("\n") ? ` on line ${firstLine + text.slice(0, at).split("\n").length - 1}` : "";
   const comma = /,\s*(?:[\]}]|$)/.exec(text);

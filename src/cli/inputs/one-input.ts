@@ -1,14 +1,61 @@
-// Reads a single input from an argument.
+// Reads a single input from an argument or from stdin.
 
+import { checkPlain, JsonText } from "../../client/named/plain-json.ts";
+import { stringifyExact } from "../../protocol/data/exact-json.ts";
+import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";
-import { parses, readJson, type JsonOptions } from "./json-values.ts";
+import { decoded } from "./decoded.ts";
+import { jsonProblem, parses, readJson, type JsonOptions } from "./json-values.ts";
+
+const leadingComments = /^(?:\s*(?:(?:\/\/|#).*[\r\n]|\/\*[^]*?\*\/))+/;
+
+/** Reads a function's input from an argument, or from stdin if the argument is "-". */
+export async function functionInput(word: string, cli: Cli, encoding?: string): Promise<unknown> {
+  const say = (notice: string) => cli.say(notice);
+  if (word !== "-") return oneInput(word, { isCommand: false, say });
+  let text = "";
+  const source = { name: "stdin", bytes: cli.io.stdin, encoding, say };
+  for await (const block of decoded(source, "any")) text += block;
+  if (text.trim() === "") {
+    throw usageError("stdin is empty.", 'Check its source. To send an empty string, write "".');
+  }
+  const hint = "Send exactly one JSON value. To send the text as a string, pipe it through jq -Rs.";
+  const input = parseInput(text, { isCommand: false, say }, hint);
+  if (input === text) say("stdin is not JSON, so it is sent as a string.");
+  return input;
+}
 
 /** Text that is not JSON is a string, unless it looks like JSON whose quotes the shell has taken. */
 export function oneInput(text: string, options: Omit<JsonOptions, "name">): unknown {
-  if (parses(text)) return readJson(text, () => "The input", options);
-  if (!/^\s*[[{]/.test(text)) return text;
-  throw usageError(
-    "The input looks like JSON, but is not valid JSON.",
-    `Put it in single quotes, and its keys in double quotes: '{"width": 640}'.`,
-  );
+  // Node decodes arguments as UTF-8, and `"$(cat FILE)"` passes on a file's bytes and byte order mark.
+  if (text.includes("\ufffd")) options.say("The input has U+FFFD in place of non-UTF-8 bytes.");
+  const hint = `Put it in single quotes, and its keys in double quotes: '{"width": 640}'.`;
+  return parseInput(text.replace(/^\ufeff/, ""), options, hint);
+}
+
+function parseInput(text: string, options: Omit<JsonOptions, "name">, hint: string): unknown {
+  try {
+    return readJson(text, () => "The input", options);
+  } catch (cause) {
+    if (!(cause instanceof SyntaxError)) throw cause;
+    const notJson = "The input looks like JSON, but is not valid JSON";
+    if (/^\s*[[{]/.test(text)) throw usageError(`${notJson}: ${jsonProblem(text, 1, cause)}`, hint);
+    if (/^\0+[[{]/.test(text)) throw usageError(`${notJson}.`, "Save it as UTF-8.");
+    if (isCommentedJson(text))
+      throw usageError(`${notJson}: it begins with a comment.`, "Remove the comments.");
+    return text;
+  }
+}
+
+/** Markdown and scripts also begin with "#", and remain strings. */
+function isCommentedJson(text: string): boolean {
+  const rest = text.replace(leadingComments, "").trimStart();
+  return /^[[{]/.test(rest) && (parses(rest) || /^[[\s]*\{\s*["/]/.test(rest));
+}
+
+/** Encodes an input as plain JSON, in which a 64-bit integer keeps its digits. `what` names it in the error. */
+export function exactJson(input: unknown, what: string): JsonText {
+  const text = stringifyExact(input);
+  checkPlain(JSON.parse(text), what);
+  return new JsonText(text);
 }

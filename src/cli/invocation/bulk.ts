@@ -1,5 +1,7 @@
 // Applies one change to several ids. Each failure is reported, and the exit code shows whether all succeeded.
 
+import { buffer } from "node:stream/consumers";
+import { decodeSaved } from "../../lib/files/saved-text.ts";
 import type { Cli } from "./cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -10,11 +12,7 @@ export async function idsFrom(words: readonly string[], cli: Cli): Promise<reado
   if (cli.io.stdin.isTTY) {
     throw usageError('"-" reads ids from stdin, but stdin is a terminal.', "Pipe ids into it.");
   }
-  const decoder = new TextDecoder();
-  let text = "";
-  for await (const chunk of cli.io.stdin) {
-    text += typeof chunk === "string" ? chunk : decoder.decode(chunk, { stream: true });
-  }
+  const text = decodeSaved(await buffer(cli.io.stdin));
   const piped = text.split(/\s+/).filter((id) => id !== "");
   return words.flatMap((word) => (word === "-" ? piped : [word]));
 }

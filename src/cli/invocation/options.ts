@@ -41,6 +41,11 @@ export function readOptions(command: Command): Command {
   return clusterOptions(command.option("--at <time>", help));
 }
 
+export const encodingFlag = [
+  "--encoding <name>",
+  "input encoding, if not UTF-8 or UTF-16",
+] as const;
+
 export function jsonOption(command: Command, text = "print one JSON document"): Command {
   return command.option("--json", text);
 }

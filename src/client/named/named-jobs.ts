@@ -6,7 +6,7 @@ import { lacksRoute } from "../../protocol/old-messages.ts";
 import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
-import { checkedJob } from "./plain-json.ts";
+import { checkedJob, JsonText } from "./plain-json.ts";
 import { isRetried, limitOf as usualLimitOf, randomId } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
@@ -80,7 +80,11 @@ function explainOlder(error: unknown): never {
 function encode(given: JobToEnqueue, which = ""): EncodedJob {
   const job = checkedJob(given, which);
   const id = (job.id ??= randomId());
-  const json = JSON.stringify(job);
+  const { input } = given;
+  const json =
+    input instanceof JsonText
+      ? `${JSON.stringify({ ...job, input: undefined }).slice(0, -1)},"input":${input.text}}`
+      : JSON.stringify(job);
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
   return { task: job.task, id, json, bytes, isOwn: given.id === undefined };
 }

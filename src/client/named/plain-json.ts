@@ -4,6 +4,15 @@
 import { SkeinError } from "../../protocol/errors.ts";
 import type { JobToEnqueue } from "./types.ts";
 
+/** An input that is already encoded, because JSON.stringify cannot write all digits of its numbers. */
+export class JsonText {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
 /** The job as the master reads it. @throws SkeinError `invalid`, `bad_input` */
 export function checkedJob(
   job: JobToEnqueue,

@@ -6,8 +6,8 @@
 // `ca` replaces Node's default certificate authorities (Mozilla's list). `cert` and `key` are the client
 // certificate. Any `:`, `@` or `/` in the user or password must be percent-encoded.
 
-import { readFileSync } from "node:fs";
 import type { SecureContextOptions } from "node:tls";
+import { readSavedText } from "../../lib/files/saved-text.ts";
 import { JournalHalt } from "../halt.ts";
 
 export interface EtcdPlace {
@@ -73,7 +73,7 @@ function tlsOf(query: string): SecureContextOptions | undefined {
 
 function contents(name: string, path: string): Buffer {
   try {
-    return readFileSync(path);
+    return Buffer.from(readSavedText(path));
   } catch (cause) {
     throw wrong(`the ${name} file cannot be read (${path})`, cause);
   }

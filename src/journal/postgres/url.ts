@@ -3,7 +3,7 @@
 //
 // No error quotes the URL, because in a malformed one any part may belong to the password.
 
-import { readFileSync } from "node:fs";
+import { readSavedText } from "../../lib/files/saved-text.ts";
 import { postgresUrlParts, shownUrl, unescaped } from "../../lib/journal-file.ts";
 import { unusable } from "./errors.ts";
 import { isSchemaName } from "./sql.ts";
@@ -92,7 +92,7 @@ function protection(given: Given, env: Environment) {
   const { address, query } = given;
   const read = (name: string, file = query.get(name)): string | undefined => {
     try {
-      return file ? readFileSync(file, "utf8") : undefined;
+      return file ? readSavedText(file) : undefined;
     } catch {
       throw unusable(
         address,

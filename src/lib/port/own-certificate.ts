@@ -7,6 +7,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import { createSecureContext } from "node:tls";
+import { decodeSaved } from "../files/saved-text.ts";
 import { asError } from "../as-error.ts";
 import type { Log } from "../log.ts";
 import { PortRefused } from "./port-refused.ts";
@@ -75,7 +76,7 @@ export class OwnCertificate {
 
 async function readPair({ certFile, keyFile }: CertificateFiles): Promise<KeyPair> {
   const read = (flag: string, file: string) =>
-    readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
+    readFile(file).then(decodeSaved, ({ code }: NodeJS.ErrnoException) => {
       // Somebody may have passed the content in place of the file's name.
       const name = file.includes("-----") ? "you specified" : file;
       throw new PortRefused("usage", `The ${flag} file ${name} cannot be read (${code}).`, {

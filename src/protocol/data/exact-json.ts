@@ -90,6 +90,7 @@ export function objectInOrder(pairs: readonly (readonly [string, unknown])[]): o
 
 /** Like JSON.stringify for what `parseExact` and `parseWith` return. */
 export function stringifyExact(value: unknown): string {
+  if (typeof value === "bigint") return String(value);
   if (typeof value !== "object" || value === null) return JSON.stringify(value) ?? "null";
   if (value instanceof JsonNumber) return value.text;
   if (Array.isArray(value)) return `[${value.map(stringifyExact).join(",")}]`;

@@ -1,7 +1,7 @@
 // What a recipe returns, and how recipes read the files of users.
 
+import { decodeSaved } from "../../lib/files/saved-text.ts";
 import { skeinSlot } from "../../protocol/data/slot-mark.ts";
-import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import type { PutSource } from "../../files/source.ts";
 import type { Layer } from "../../protocol/compute/environment.ts";
@@ -43,7 +43,7 @@ export function readText(path: string, namedBy?: string): string {
   if (statSync(path).isDirectory())
     throw invalid(`${path} is not a text file.`, "Specify a file that lists packages.");
   const bytes = readFileSync(path);
-  const text = decode(bytes);
+  const text = decodeSaved(bytes);
   // UTF-16 after UTF-8 leaves zeros, and UTF-8 after UTF-16 loses its line end.
   if (text.includes("\0") || (bytes.at(-1) === 0x0a && !text.endsWith("\n"))) {
     const hint = "Save the list of packages as UTF-8. PowerShell's >> appends UTF-16.";
@@ -52,13 +52,6 @@ export function readText(path: string, namedBy?: string): string {
   const plain = text.replace(/\r\n?/g, "\n").replace(/\n*$/, "\n");
   checkNoPassword(plain, path);
   return plain;
-}
-
-/** A list of packages begins with ASCII, so UTF-16 without a mark shows in a zero. */
-function decode(bytes: Buffer): string {
-  if (bytes[0] === 0xff || bytes[1] === 0) return new TextDecoder("utf-16le").decode(bytes);
-  if (bytes[0] === 0xfe || bytes[0] === 0) return new TextDecoder("utf-16be").decode(bytes);
-  return new TextDecoder(isUtf8(bytes) ? "utf-8" : "windows-1252").decode(bytes);
 }
 
 /** A password that is not a variable, a token in place of a user, and the token of a conda channel. */

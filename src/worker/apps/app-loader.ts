@@ -11,6 +11,7 @@ import type { Manifest } from "../../protocol/model/apps.ts";
 import { type AppLaunch, hashOfNames } from "../slots/common/app-launch.ts";
 import { appFailed, type AppPlace, placeOf, type WorkerApp } from "./app-options.ts";
 import { describeApp, type SlotPlace } from "./describe.ts";
+import { readEnvFiles } from "./env-files.ts";
 import { listOwnFiles, type OwnFiles } from "./own-files.ts";
 
 export interface LoadedApp {
@@ -79,7 +80,8 @@ export class AppLoader {
       throw appFailed(`File not found: ${missing}.`, "Correct the path, or build the app first.");
     }
     const order = { file: files.entry };
-    const launch = { dir, nodeFlags: nodeFlags(this.#place, files), order };
+    const variables = readEnvFiles(envFiles, this.#slots.log);
+    const launch = { dir, nodeFlags: nodeFlags(this.#place, files), variables, order };
     const [described, { manifestOf, checkSize }] = await Promise.all([
       describeApp(launch, this.#slots, signal),
       // A worker without an app needs no schemas.
@@ -135,7 +137,6 @@ function hashOf(files: OwnFiles, { app, tasks }: Omit<Manifest, "version">): str
 
 function nodeFlags(place: AppPlace, files: OwnFiles): string[] {
   return [
-    ...place.envFiles.map((path) => `--env-file=${path}`),
     // This comes first, so that the user's imports may be TypeScript too.
     ...(files.hasTypeScript ? typeScriptFlags(place, files.entry) : []),
     ...place.imports.map((module) => `--import=${module}`),

@@ -1,6 +1,5 @@
 // skein call FUNCTION [INPUT], skein call SERVICE /PATH [BODY]: makes one call, and prints its result.
 
-import { text as wholeText } from "node:stream/consumers";
 import type { Command } from "commander";
 import type { Client } from "../../../client/index.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
@@ -11,9 +10,15 @@ import { fetchService } from "../../../sdk/services/fetch.ts";
 import type { GatewayCalls } from "../../../sdk/services/gateway-calls.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import { parses } from "../../inputs/json-values.ts";
-import { oneInput } from "../../inputs/one-input.ts";
+import { functionInput } from "../../inputs/one-input.ts";
 import type { Cli } from "../../invocation/cli.ts";
-import { clusterOptions, collected, described, jsonOption } from "../../invocation/options.ts";
+import {
+  clusterOptions,
+  collected,
+  described,
+  encodingFlag,
+  jsonOption,
+} from "../../invocation/options.ts";
 import { exitCodes } from "../../process/exit-codes.ts";
 import { writeRecord } from "../../task-output/follow-task.ts";
 import { usageError } from "../../text/errors.ts";
@@ -22,6 +27,7 @@ interface CallFlags extends ClusterOptions {
   readonly method?: string;
   readonly header?: readonly string[];
   readonly timeout?: string;
+  readonly encoding?: string;
 }
 
 const about = `Call a function or a service once, and print the result.
@@ -44,6 +50,7 @@ export function defineCall(call: Command, cli: Cli): void {
     .argument("[body]", "request body")
     .option("-X, --method <method>", "request method")
     .option("-H, --header <field>", "request header, as 'Name: value'; may be repeated", collected)
+    .option(...encodingFlag)
     .option("--timeout <time>", "timeout for the entire call: 2s, 1m");
   clusterOptions(jsonOption(call)).action(
     async (name: string, input: string | undefined, body: string | undefined, flags: CallFlags) => {
@@ -72,15 +79,15 @@ export function defineCall(call: Command, cli: Cli): void {
 async function printResult(
   gateways: GatewayCalls,
   { name, input = "null" }: { readonly name: string; readonly input: string | undefined },
-  { timeout, json }: CallFlags,
+  { timeout, json, encoding }: CallFlags,
   cli: Cli,
 ): Promise<void> {
-  const text = input === "-" ? await wholeText(cli.io.stdin) : input;
+  const value = await functionInput(input, cli, encoding);
   const options = { timeout, signal: cli.io.signal };
   const result = await callWithJson(
     gateways,
     { name, isRepeatable: false },
-    encodeValue(oneInput(text, { isCommand: false, say: (notice) => cli.say(notice) })),
+    encodeValue(value),
     options,
   );
   const plain = result === "" ? "null" : toPlain(result);

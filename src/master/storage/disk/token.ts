@@ -5,8 +5,9 @@
 //   It gets a new token, unless another master is still running with the old one.
 
 import { randomBytes } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { readSavedText } from "../../../lib/files/saved-text.ts";
 import { delay } from "../../../lib/abort.ts";
 import { takeFileLock, waitForFileLock } from "../../../lib/files/file-lock.ts";
 import { leftAddresses, mastersDir } from "../../../lib/master-addresses.ts";
@@ -63,7 +64,7 @@ async function readFilled(file: string): Promise<string> {
 
 /** After a power failure, XFS leaves zeros where other file systems leave an empty file. */
 function textOf(file: string): string {
-  return readFileSync(file, "utf8").replaceAll("\0", "").trim();
+  return readSavedText(file).replaceAll("\0", "").trim();
 }
 
 interface Broken {

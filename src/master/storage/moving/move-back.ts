@@ -8,8 +8,9 @@
 // - An etcd of one member may have been forced to continue alone, and its close then does not reach the others.
 //   Their masters' addresses are kept, and duplicate-check.ts watches them.
 
-import { copyFileSync, existsSync, readFileSync, rmSync, statSync } from "node:fs";
+import { copyFileSync, existsSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { readSavedText } from "../../../lib/files/saved-text.ts";
 import type { State } from "../../../core/state.ts";
 import { openJournal } from "../../../journal/engines.ts";
 import { withEtcd } from "../../../journal/etcd.ts";
@@ -118,7 +119,7 @@ async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
 }
 
 async function checkOthersStopped(dataDir: string, journalId: string, addresses: string[]) {
-  const token = readFileSync(join(dataDir, "token"), "utf8").trim();
+  const token = readSavedText(join(dataDir, "token")).trim();
   const dialer = new Dialer({ certificateFile: certificateFile(dataDir) });
   const identity = { id: "", incarnation: "" };
   const running = await whoAnswers(addresses, { token, dialer, journalId, identity });

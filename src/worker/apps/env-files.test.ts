@@ -1,0 +1,88 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseEnv } from "node:util";
+import { afterAll, expect, test } from "vitest";
+import { silentLog } from "../../lib/log.ts";
+import { parseEnvFile, readEnvFiles } from "./env-files.ts";
+
+const folder = mkdtempSync(join(tmpdir(), "skein-env-"));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function read(...contents: readonly (string | Buffer)[]) {
+  const files = contents.map((content, i) => {
+    const file = join(folder, `${i}.env`);
+    writeFileSync(file, content);
+    return file;
+  });
+  const warnings: string[] = [];
+  const warn = (...said: unknown[]) => void warnings.push(JSON.stringify(said));
+  return { variables: readEnvFiles(files, { ...silentLog, warn }), warnings };
+}
+
+const text = 'REGION=eu\nSENDER="Jörg # €"\nKEY="a\nb"\nSAFE_MODE=1\n';
+const variables = { REGION: "eu", SENDER: "Jörg # €", KEY: "a\nb", SAFE_MODE: "1" };
+const wide = Buffer.from(`\ufeff${text}`, "utf16le");
+
+test.for([
+  ["with a byte order mark", `\ufeff${text}`],
+  ["with CRLF", text.replaceAll("\n", "\r\n")],
+  ["with CR", text.replaceAll("\n", "\r")],
+  ["in UTF-16", wide],
+  ["in big-endian UTF-16 without a mark", Buffer.from(wide).swap16().subarray(2)],
+  ["without a last line end", text.trimEnd()],
+  ["with an indented comment", text.replace("SAFE", "\t# don't set A=1\nSAFE")],
+  ["with a line of spaces", text.replace("SAFE", "  \nSAFE")],
+  ["that was joined from two", text.replace("SAFE", "\ufeffSAFE")],
+  ["with spaces around a name", text.replace("SAFE_MODE=", "  export  SAFE_MODE = ")],
+] as const)("a file %s has all of its variables", ([, content]) => {
+  expect(read(content)).toEqual({ variables, warnings: [] });
+});
+
+test("a file in Windows-1252 is read with a warning that quotes no value", () => {
+  const found = read(Buffer.from(text.replace("€", "\x80"), "latin1"));
+  expect(found).toEqual({ variables, warnings: [expect.stringContaining("Windows-1252")] });
+  expect(found.warnings.join()).not.toContain("Jörg");
+});
+
+test("a file to which PowerShell has appended is rejected", () => {
+  expect(() => read(Buffer.concat([Buffer.from(text), wide]))).toThrow("mixes encodings");
+});
+
+test("a later file overrides an earlier one, and an empty value takes nothing from the next line", () => {
+  expect(read("A=1\nB=1", "B= \nC=2").variables).toEqual({ A: "1", B: "", C: "2" });
+});
+
+test.for([
+  "A=b c # d",
+  "A=b=c",
+  "A=",
+  "A=''",
+  "A=' b ' # c",
+  String.raw`A="b\nc\t"`,
+  String.raw`A='b\nc'`,
+  "A=`b'\"c`",
+  'A={"b": "c"}',
+  "A=$B",
+  "export A=b",
+  "a.b-c=d",
+  "A=b#c",
+  String.raw`A="b\"c"`,
+  'A="b',
+])("%s has the value that Node gives it", (line) => {
+  expect(read(`${line}\n`).variables).toEqual({ ...parseEnv(`${line}\n`) });
+});
+
+test.for([
+  ["B: secret", "not NAME=VALUE"],
+  ["set B=secret", "not NAME=VALUE"],
+  ["B=secret#7", 'ends at "#"'],
+  ['B="secret', "never closed"],
+  ['B="secret"s"', "after the closing quote"],
+  ["B=“secret”", "typographic"],
+] as const)("%s is reported by its line, and costs no other variable", ([line, why]) => {
+  const found = parseEnvFile(`A='1\n2'\n${line}\nC=3`);
+  expect(found.problems).toEqual([{ line: 3, problem: expect.stringContaining(why) }]);
+  expect(JSON.stringify(found.problems)).not.toContain("secret");
+  expect(found.variables.get("C")).toBe("3");
+});
