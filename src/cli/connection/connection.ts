@@ -11,7 +11,6 @@ import { onceWaiting } from "../../client/wait.ts";
 import { createClient } from "../../client/client.ts";
 import type { CallOptions, Client, Transport } from "../../client/index.ts";
 import { isSilence } from "../../client/transport.ts";
-import { leftAddresses, mastersDir } from "../../lib/master-addresses.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -117,7 +116,7 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
   const dataDir = data ?? defaultDataDir(env);
   // --data overrides SKEIN_URL only if a master has run there. A remote worker uses --data just for its own
   // files.
-  const isOfMaster = data !== undefined && leftAddresses(data).length > 0;
+  const isOfMaster = data !== undefined && (await addressFiles()).leftAddresses(data).length > 0;
   const named = url ?? (isOfMaster ? undefined : env["SKEIN_URL"]);
   const given = tokenFile === undefined ? undefined : await readTokenFile(tokenFile);
   if (mayHaveJoined(dataDir, env)) {
@@ -141,12 +140,18 @@ async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster>
   return { ...place, token, dialer: dialerFor(token, keyDir ?? dataDir), listens };
 }
 
+/** A command that is given its masters does not need this module. */
+function addressFiles() {
+  return import("../../lib/master-addresses.ts");
+}
+
 async function findMasters(
   named: string | undefined,
   dir: string,
   hasToken: boolean,
 ): Promise<Pick<Cluster, "masters" | "hint" | "dataDir">> {
   if (named) return { masters: parseMasters(named).map(urlOfAddress), hint: startOne };
+  const { leftAddresses, mastersDir } = await addressFiles();
   const left = leftAddresses(dir).map(({ url }) => url);
   if (left.length > 0 || hasToken) {
     const masters = left.length > 0 ? left : [`http://127.0.0.1:${portDefault}`];
@@ -160,6 +165,7 @@ async function findMasters(
 
 /** Returns the error for masters of this directory that do not answer. `message` applies if none of them runs. */
 async function explainLocally(dir: string, message: string, cause?: unknown): Promise<SkeinError> {
+  const { leftAddresses, mastersDir } = await addressFiles();
   if (!existsSync(mastersDir(dir)))
     return new SkeinError("unreachable", message, { cause, hint: startOne });
   const { goneHint, runningMaster } = await import("./local-masters.ts");

@@ -8,6 +8,7 @@ import { runCli } from "../program.ts";
 
 const sent: string[] = [];
 const cluster = await fakeCluster({
+  "GET /v1/version": () => ({}),
   "POST /v1/enqueue": ({ body }) => {
     sent.push(body);
     return { items: [{ id: "1", jobId: "4f2a91c0aabbccdd", created: true, state: "waiting" }] };

@@ -16,7 +16,8 @@ export function readSavedText(path: string, onGuess?: OnGuess): string {
 
 /** Decodes an entire file, and drops its byte order mark. */
 export function decodeSaved(bytes: Buffer, onGuess?: OnGuess): string {
-  const utf16 = utf16Of(bytes);
+  // Such files begin with ASCII. Zeros further on only show that UTF-16 was appended to another encoding.
+  const utf16 = utf16Of(bytes.subarray(0, 2));
   if (utf16) return new TextDecoder(utf16).decode(bytes);
   return decodeLines(bytes, onGuess).replace(/^\ufeff/, "");
 }

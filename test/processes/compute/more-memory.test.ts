@@ -47,7 +47,7 @@ test.each(["$$", "$PPID"])(
 test("the advice of `skein job get` works when it is pasted", async () => {
   const run = async (needs: string) => {
     await terminal.ok(
-      `skein run ${needs} -- node -e 'b = Buffer.alloc(1e8, 1); setTimeout(Date, 700)'`,
+      `skein run ${needs} -- node -e 'b = Buffer.alloc(1.4e8, 1); setTimeout(Date, 700)'`,
     );
     const [{ id }] = JSON.parse((await terminal.ok("skein job list --json")).stdout).items;
     const page = async (of: string) => (await terminal.ok(`skein ${of} get ${id}`)).stdout;
