@@ -7,6 +7,7 @@ import { usageError } from "../text/errors.ts";
 import { decoded } from "./decoded.ts";
 import { jsonProblem, parses, readJson, type JsonOptions } from "./json-values.ts";
 
+const notJson = "The input looks like JSON, but is not valid JSON";
 const leadingComments = /^(?:\s*(?:(?:\/\/|#).*[\r\n]|\/\*[^]*?\*\/))+/;
 
 /** Reads a function's input from an argument, or from stdin if the argument is "-". */
@@ -20,7 +21,9 @@ export async function functionInput(word: string, cli: Cli, encoding?: string): 
     throw usageError("stdin is empty.", 'Check its source. To send an empty string, write "".');
   }
   const hint = "Send exactly one JSON value. To send the text as a string, pipe it through jq -Rs.";
-  const input = parseInput(text, { isCommand: false, say }, hint);
+  const input = parseInput(text, { isCommand: false, say }, (cause) =>
+    usageError(`${notJson}: ${jsonProblem(text, 1, cause)}`, hint),
+  );
   if (input === text) say("stdin is not JSON, so it is sent as a string.");
   return input;
 }
@@ -30,16 +33,19 @@ export function oneInput(text: string, options: Omit<JsonOptions, "name">): unkn
   // Node decodes arguments as UTF-8, and `"$(cat FILE)"` passes on a file's bytes and byte order mark.
   if (text.includes("\ufffd")) options.say("The input has U+FFFD in place of non-UTF-8 bytes.");
   const hint = `Put it in single quotes, and its keys in double quotes: '{"width": 640}'.`;
-  return parseInput(text.replace(/^\ufeff/, ""), options, hint);
+  return parseInput(text.replace(/^\ufeff/, ""), options, () => usageError(`${notJson}.`, hint));
 }
 
-function parseInput(text: string, options: Omit<JsonOptions, "name">, hint: string): unknown {
+function parseInput(
+  text: string,
+  options: Omit<JsonOptions, "name">,
+  explain: (cause: SyntaxError) => Error,
+): unknown {
   try {
     return readJson(text, () => "The input", options);
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause;
-    const notJson = "The input looks like JSON, but is not valid JSON";
-    if (/^\s*[[{]/.test(text)) throw usageError(`${notJson}: ${jsonProblem(text, 1, cause)}`, hint);
+    if (/^\s*[[{]/.test(text)) throw explain(cause);
     if (/^\0+[[{]/.test(text)) throw usageError(`${notJson}.`, "Save it as UTF-8.");
     if (isCommentedJson(text))
       throw usageError(`${notJson}: it begins with a comment.`, "Remove the comments.");

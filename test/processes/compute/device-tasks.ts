@@ -22,7 +22,7 @@ export const hold: Task<string, number> = defineTask({
   name: "hold",
   needs: { cpu: 2, memory: "1GiB" },
   async run(gate: string) {
-    const held = Buffer.alloc(20 * 2 ** 20, 1);
+    const held = Buffer.alloc(60 * 2 ** 20, 1);
     while (!existsSync(gate)) await setTimeout(50);
     return held.length;
   },
