@@ -145,17 +145,20 @@ const ends = variants<[keyof typeof listeners, "shutdown" | "drain" | "reload", 
   ],
 });
 
-test.each(ends)("%s keeps 600 of 600 rows at a %s, with perSlot %i", async (listener, end, perSlot) => {
-  const { cluster, skein, project, rows, output } = await buffered(listener, perSlot);
-  const [worker] = cluster.workers;
-  if (end === "shutdown") worker?.drain(600_000);
-  if (end === "drain") await skein.client.drainWorker("worker-1", { exit: true });
-  if (end === "reload") project.write("jobs.js", head);
-  if (end === "reload") await expect.poll(rows).toBe(600);
-  else await worker?.closed;
-  expect(rows()).toBe(600);
-  await expect.poll(output).toMatch(/^(flushed\n)+$/);
-});
+test.each(ends)(
+  "%s keeps 600 of 600 rows at a %s, with perSlot %i",
+  async (listener, end, perSlot) => {
+    const { cluster, skein, project, rows, output } = await buffered(listener, perSlot);
+    const [worker] = cluster.workers;
+    if (end === "shutdown") worker?.drain(600_000);
+    if (end === "drain") await skein.client.drainWorker("worker-1", { exit: true });
+    if (end === "reload") project.write("jobs.js", head);
+    if (end === "reload") await expect.poll(rows).toBe(600);
+    else await worker?.closed;
+    expect(rows()).toBe(600);
+    await expect.poll(output).toMatch(/^(flushed\n)+$/);
+  },
+);
 
 test.runIf(isRelease).each([1, 50])(
   "the clean-up also runs beside an attempt that outlasts the grace, with perSlot %i (release only)",
