@@ -68,7 +68,7 @@ export class ReplayBases {
   }
 }
 
-export async function readKept({ file, size }: Pick<Start, "file" | "size">) {
+async function readKept({ file, size }: Start) {
   // One chunk that has room for everything saves a copy of the whole state.
   const limits = { chunkSize: size + 64, maxOutputLength: size };
   return parseSnapshot(file, gunzipSync(await readFile(file), limits));

@@ -2,28 +2,31 @@
 // the master that led at the time. So a copy of this master's archive is rewound to just before a gap, and gets all
 // later batches again, from whichever history has them. A gap that is older than the histories remains.
 
+import { createReadStream, createWriteStream } from "node:fs";
 import { mkdir, rename } from "node:fs/promises";
 import { join } from "node:path";
+import { pipeline } from "node:stream/promises";
 import { setImmediate as pause } from "node:timers/promises";
+import { createGunzip } from "node:zlib";
 import { createState, type State } from "../../../core/state.ts";
 import { decodeBatch } from "../../../journal/batch.ts";
 import { checkNext, headOf } from "../../../journal/chain.ts";
 import type { Head, Journal, StoredBatch } from "../../../journal/journal.ts";
+import { asError } from "../../../lib/as-error.ts";
 import type { Log } from "../../../lib/log.ts";
 import { feedArchive } from "../../deciding/feed.ts";
 import { historyOf, PeerDownload } from "../../deciding/recovery/peer-download.ts";
 import { agreedOn } from "../../deciding/recovery/reconcile-folder.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
-import { readKept } from "../../past/starts.ts";
 import type { Archive, IndexRange } from "../archive/archive.ts";
 import { openArchive, type ArchiveFile } from "../archive/sqlite/sqlite-archive.ts";
 import { listSegments } from "../history/history-folder.ts";
 import type { History } from "../history/history.ts";
 import { keptFromName, listKept } from "../history/kept-snapshots.ts";
 import { readSegment } from "../history/segment.ts";
-import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { listSnapshots, readSnapshot } from "../snapshots/snapshots.ts";
+import { loadSnapshot } from "../snapshots/snapshot-state.ts";
+import { listSnapshots } from "../snapshots/snapshots.ts";
 import type { PeerArchive } from "./archive-repair.ts";
 
 export interface ReplayOptions extends PeerAccess {
@@ -65,15 +68,22 @@ export async function replayGaps(
   const end = archive.added;
   await history.flush();
   const { starts, pieces } = await listSources(peers, download, options);
+  let failure: Error | undefined;
   for (const gap of archive.lacks) {
-    const start = starts.findLast(({ index }) => index < gap.first);
-    const route = start && routeThrough(pieces, start.index + 1, end);
-    if (!start || !route) continue;
-    const state = await start.load();
-    const folder = await downloadSegments(route, download, options);
-    const batches = batchesAfter(state, folder, history);
-    return replay(state, batches, gap.first - 1, options);
+    for (const start of starts.filter(({ index }) => index < gap.first).toReversed()) {
+      const route = routeThrough(pieces, start.index + 1, end);
+      if (!route) break;
+      const state = await start.load().catch(asError);
+      if (state instanceof Error) {
+        failure ??= state; // An older snapshot may still be intact.
+        continue;
+      }
+      const folder = await downloadSegments(route, download, options);
+      const batches = batchesAfter(state, folder, history);
+      return replay(state, batches, gap.first - 1, options);
+    }
   }
+  if (failure) throw failure;
   return undefined;
 }
 
@@ -93,19 +103,25 @@ async function listSources(
     for (const kept of snapshots.flatMap((name) => keptFromName(name) ?? [])) {
       const path = `${peerFilePaths.history}/${kept.file}`;
       const get = () => download.get(address, path, { ...access, resume: false });
-      const load = async () => decodeSnapshot(await readKept({ ...kept, file: await get() }));
-      starts.push({ index: kept.index, load });
+      starts.push({ index: kept.index, load: async () => loadKept(await get(), options) });
     }
   }
-  // Of the starts with the same index, the last is used.
-  for (const kept of await listKept(join(dir, "history"))) {
-    starts.push({ index: kept.index, load: async () => decodeSnapshot(await readKept(kept)) });
+  // Of the starts with the same index, the last is tried first.
+  for (const { index, file } of await listKept(join(dir, "history"))) {
+    starts.push({ index, load: () => loadKept(file, options) });
   }
   for (const { index, file } of await listSnapshots(join(dir, "snapshots"))) {
-    starts.push({ index, load: async () => decodeSnapshot(await readSnapshot(file)) });
+    starts.push({ index, load: () => loadSnapshot(file) });
   }
   starts.push({ index: 0, load: async () => createState(journal.journalId) });
   return { starts: starts.sort((a, b) => a.index - b.index), pieces };
+}
+
+/** Decompresses to disk, because the file in memory would be another copy of the state. */
+async function loadKept(file: string, { work, signal }: ReplayOptions): Promise<State> {
+  const plain = join(work, "snapshot");
+  await pipeline(createReadStream(file), createGunzip(), createWriteStream(plain), { signal });
+  return loadSnapshot(plain);
 }
 
 function rangesIn(history: History): IndexRange[] {
