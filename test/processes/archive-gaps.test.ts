@@ -102,6 +102,7 @@ test("a master that lost its archive rebuilds it from its history, or else repor
     skein(cluster, "doctor"),
     skein(cluster, "backup", join(cluster.dir, "backup")),
   ]);
+  expect(doctor).toMatchObject({ code: 1 });
   for (const said of [status.stdout, doctor.stdout, backup.stderr]) {
     expect(said.replaceAll(/\s+/g, " ")).toMatch(/archive is missing batches 1 to \d+/);
   }

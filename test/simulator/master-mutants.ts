@@ -202,7 +202,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/storage/repair/archive-repair.ts",
     "  get gaps(): ArchiveGaps | undefined {\n",
     "  get gaps(): ArchiveGaps | undefined {\n    return undefined;\n",
-    46,
+    12,
   ),
   one(
     "a candidacy outlasts a rebuild that leaves a gap in the archive",
