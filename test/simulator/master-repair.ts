@@ -2,6 +2,7 @@
 // also stands in for its master's history.
 
 import type { Loop } from "../../src/master/deciding/loop/loop.ts";
+import { canTakeOver } from "../../src/master/masters/leading/leadership.ts";
 import {
   ArchiveRepair,
   type PeerArchive,
@@ -49,6 +50,7 @@ export function wireRepair(world: World, life: MasterLife, loop: Loop): ArchiveR
         life.install = undefined;
       };
     },
+    successors: () => (life.parts?.peers.live() ?? []).filter(canTakeOver).map(({ id }) => id),
     handOver: (to) => life.parts?.leadership.stepDown(to, () => {}),
   });
 }

@@ -1,6 +1,7 @@
 // Connects the repair of the archive to this master's files and to the other masters.
 
 import { systemClock } from "../../lib/clock.ts";
+import { canTakeOver } from "../masters/leading/leadership.ts";
 import { ArchiveRepair } from "../storage/repair/archive-repair.ts";
 import { surveyArchives } from "../storage/repair/peer-archives.ts";
 import { RepairFiles } from "../storage/repair/repair-files.ts";
@@ -26,6 +27,11 @@ export function wireRepair(wiring: RepairWiring): Pick<Master, "repair" | "repai
     missing: () => archive.lacks,
     survey: (done) => void surveyArchives(otherAddresses(), access).then(done),
     prepare: (plan, done) => repairFiles.prepare(plan, done),
+    successors: () =>
+      parts()
+        .peers.live()
+        .filter(canTakeOver)
+        .map(({ id }) => id),
     handOver: (to) => parts().leadership.stepDown(to, () => {}),
   });
   return { repair, repairFiles };

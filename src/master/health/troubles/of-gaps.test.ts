@@ -33,4 +33,5 @@ test("a repair of a standby is a warning, and every other gap is bad", () => {
     expect.stringMatching(/^bad: Master m3.*failed: The disk is full\.$/),
     expect.stringMatching(/^bad: Master m4.*no master can supply them/),
   ]);
+  expect(ofGaps([masters[2]], "m3")[0]?.text).toMatch(/The disk is full\. .* restart it\.$/);
 });

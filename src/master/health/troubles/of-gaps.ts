@@ -23,7 +23,10 @@ export function ofGaps(
     }
     const effect = id === leader ? lost : "It is not a spare until it is repaired.";
     const problem = id === leader || gaps.error !== undefined ? bad : warn;
-    return problem(`${what}. ${effect} ${repairText(gaps)}`, "skein status --wait", "/masters");
+    const isStuck = id === leader && gaps.error !== undefined;
+    const retry = isStuck ? " A leader cannot retry it, so fix the cause and restart it." : "";
+    const text = `${what}. ${effect} ${repairText(gaps)}${retry}`;
+    return problem(text, "skein status --wait", "/masters");
   });
 }
 

@@ -13,6 +13,7 @@ let clock: HandClock;
 let missing: IndexRange[];
 let responding: PeerArchive[];
 let attempts: { plan: RepairPlan; done: (prepared: Prepared) => void; isDiscarded: boolean }[];
+let successors: string[];
 let handedTo: string[];
 let loop: { leads: boolean; rebuilding: boolean };
 let repair: ArchiveRepair;
@@ -20,6 +21,7 @@ let repair: ArchiveRepair;
 beforeEach(() => {
   clock = new HandClock();
   [missing, responding, attempts, handedTo] = [[early, late], [], [], []];
+  successors = ["m2", "m3"];
   loop = { leads: false, rebuilding: false };
   const masters = new Map(["m1", "m2", "m3"].map((id) => [id, {}]));
   const methods = {
@@ -38,6 +40,7 @@ beforeEach(() => {
       attempts.push(attempt);
       return () => (attempt.isDiscarded = true);
     },
+    successors: () => successors,
     handOver: (to) => void handedTo.push(to),
   });
 });
@@ -101,11 +104,47 @@ test("a copy whose source falls silent is abandoned, so that this master can be 
   expect([attempts[0]?.isDiscarded, repair.gaps?.repair]).toEqual([true, "pending"]);
 });
 
-test("a leader hands over to a master with a more complete archive, and to no other", () => {
+test("if the only copy fails, the histories are searched, and the failure stays visible", () => {
+  start(peer("m2"));
+  attempts[0]?.done(new Error("the disk of m2 is full"));
+  clock.pass(2_500);
+  attempts[1]?.done("unavailable");
+  expect(repair.gaps).toMatchObject({ repair: "pending", error: "the disk of m2 is full" });
+  clock.pass(2_500);
+  expect(attempts.map(({ plan }) => plan.kind)).toEqual(["copy", "replay", "copy"]);
+});
+
+test("a leader hands over to a more complete archive, but not to a master that it has searched", () => {
+  start(peer("m2", { first: 30, last: 30 }), peer("m3", early, late));
+  attempts[0]?.done("unavailable");
   loop.leads = true;
-  start(peer("m2", { first: 30, last: 30 }));
-  expect(handedTo).toEqual([]);
+  responding = [{ ...peer("m2", { first: 30, last: 30 }), incarnation: "restarted" }];
+  clock.pass(2_500);
+  expect([handedTo, repair.gaps?.repair]).toEqual([[], "impossible"]);
   responding = [peer("m2", late)];
   clock.pass(2_500);
-  expect([handedTo, attempts]).toEqual([["m2"], []]);
+  expect([handedTo, attempts.length]).toEqual([["m2"], 1]);
+});
+
+test("a leader hands over to a returning master with another gap as soon as that can take over", () => {
+  start(peer("m2", early, late));
+  attempts[0]?.done("unavailable");
+  loop.leads = true;
+  [responding, successors] = [[...responding, peer("m3", { first: 70, last: 79 })], ["m2"]];
+  clock.pass(300_000);
+  expect([handedTo, repair.gaps?.repair]).toEqual([[], "pending"]);
+  successors = ["m2", "m3"];
+  clock.pass(2_500);
+  expect(handedTo[0]).toBe("m3");
+  [loop.leads, responding] = [false, [peer("m3")]];
+  clock.pass(5_000);
+  expect(attempts[1]?.plan).toMatchObject({ kind: "copy" });
+});
+
+test("a master that leads after its search has failed does not call the repair impossible", () => {
+  start(peer("m2", early, late), peer("m3", early, late));
+  attempts[0]?.done(new Error("the disk is full"));
+  loop.leads = true;
+  clock.pass(60_000);
+  expect(repair.gaps).toMatchObject({ repair: "pending", error: "the disk is full" });
 });

@@ -8,7 +8,9 @@
 //   If it waited for a copy first, masters that each have a different gap would wait for each other.
 // - A standby copies a more complete archive if another master has one. Otherwise it replays the missing batches
 //   from the histories of all masters. It installs the result while it rebuilds its state.
-// - A leader cannot replace its archive, so it hands over to a master whose archive is more complete.
+// - A leader cannot replace its archive. It hands over to a master whose archive is more complete, or whose
+//   history it has yet to search, and then repairs its own as a standby.
+// - `impossible` sends the operator to a backup, so it is reported only after a search that found nothing.
 // - A master that is silent is assumed to have what it last reported. So a gap that all masters share does not
 //   delay a failover.
 // - Every attempt ends, and a pause follows, so a repair that keeps failing cannot prevent an election.
@@ -20,7 +22,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { IndexRange } from "../archive/archive.ts";
 import { rangesText } from "../store-error.ts";
-import { batchesIn, isMoreComplete } from "./ranges.ts";
+import { batchesIn, hasAnyOf, isMoreComplete } from "./ranges.ts";
 
 export interface PeerArchive {
   readonly id: string;
@@ -51,6 +53,8 @@ export interface RepairPorts {
    * after which `done` is not called. `done` is never called from within this method.
    */
   prepare(plan: RepairPlan, done: (prepared: Prepared) => void): () => void;
+  /** The ids of the standbys that could take over from this leader now. */
+  successors(): readonly string[];
   handOver(to: string): void;
 }
 
@@ -71,10 +75,14 @@ export class ArchiveRepair {
   #missing: readonly IndexRange[] = [];
   /** The last response of each master, by id. */
   #peers = new Map<string, PeerArchive>();
-  /** The incarnations whose histories do not help. Undefined until this master has searched its own. */
+  /** The incarnations whose histories, taken together, do not help. Undefined until a search has ended. */
   #searched: ReadonlySet<string> | undefined;
+  /** The ids of the masters whose histories were in any such search. */
+  #everSearched = new Set<string>();
   #isImpossible = false;
   #attempt: Attempt | undefined;
+  /** The number of failed attempts, which selects the next plan. */
+  #failures = 0;
   #tries = 0;
   #retryAt = -Infinity;
   #error: string | undefined;
@@ -100,9 +108,10 @@ export class ArchiveRepair {
     if (this.#isCurrent()) return;
     this.#missing = this.#ports.missing();
     this.#peers = new Map();
+    this.#everSearched = new Set();
     this.#searched = this.#error = undefined;
     this.#isImpossible = false;
-    this.#tries = 0;
+    this.#tries = this.#failures = 0;
     this.#retryAt = -Infinity;
     if (this.#missing.length === 0) this.#ports.log.info("archive repaired");
     else if (!this.#isSurveying) this.#survey();
@@ -145,35 +154,59 @@ export class ArchiveRepair {
   }
 
   #decide(peers: readonly PeerArchive[]): void {
-    const { loop, clock, log } = this.#ports;
-    // A standby is preferred as the source, to spare the leader.
-    const better = peers
-      .filter(({ missing }) => isMoreComplete(missing, this.#missing))
-      .sort((a, b) => batchesIn(a.missing) - batchesIn(b.missing) || +a.leads - +b.leads);
-    const source = better[this.#tries % better.length];
-    const searched = this.#searched;
-    const isSearched = searched && peers.every(({ incarnation }) => searched.has(incarnation));
-    if (!source && (isSearched || loop.leads)) return this.#settle();
-    this.#isImpossible = false;
-    if (clock.now() < this.#retryAt) return;
-    if (source && loop.leads) {
-      log.warn("handing over to a master with a more complete archive", { to: source.id });
-      this.#backOff();
-      this.#ports.handOver(source.id);
-    } else this.#begin(source ? { kind: "copy", from: source } : { kind: "replay", from: peers });
+    // The most complete archive comes first, and then a standby's, to spare the leader.
+    const ranked = peers.toSorted(
+      (a, b) => batchesIn(a.missing) - batchesIn(b.missing) || +a.leads - +b.leads,
+    );
+    if (this.#ports.loop.leads) this.#handOver(ranked);
+    else this.#repair(ranked);
   }
 
-  /** No master that responds can help. It remains to judge those that do not. */
+  #handOver(peers: readonly PeerArchive[]): void {
+    const { clock, log } = this.#ports;
+    this.#settle();
+    const successors = this.#ports.successors();
+    const useful = peers.filter((peer) => successors.includes(peer.id) && this.#mayHelp(peer));
+    const to = (useful.find((peer) => this.#isBetter(peer)) ?? useful[0])?.id;
+    if (to === undefined || clock.now() < this.#retryAt) return;
+    log.warn("handing over in order to repair the archive", { to });
+    this.#backOff();
+    this.#ports.handOver(to);
+  }
+
+  /** Each retry takes the next plan, because one may always fail, such as a copy from a master with a full disk. */
+  #repair(peers: readonly PeerArchive[]): void {
+    const sources = peers.filter((peer) => this.#isBetter(peer));
+    const plans = sources.map((from): RepairPlan => ({ kind: "copy", from }));
+    const searched = this.#searched;
+    const isSearched = searched && peers.every(({ incarnation }) => searched.has(incarnation));
+    if (!isSearched) plans.push({ kind: "replay", from: peers });
+    const plan = plans[this.#failures % plans.length];
+    if (!plan) return this.#settle();
+    this.#isImpossible = false;
+    if (this.#ports.clock.now() >= this.#retryAt) this.#begin(plan);
+  }
+
+  /** Decides whether the gaps are beyond repair. A master that has never responded may have the batches. */
   #settle(): void {
     const { loop, own, log } = this.#ports;
     const was = this.#isImpossible;
     const others = loop.peek(({ masters }) => [...masters.keys()]).filter((id) => id !== own);
-    this.#isImpossible = others.every((id) => {
-      const peer = this.#peers.get(id);
-      return peer !== undefined && !isMoreComplete(peer.missing, this.#missing);
-    });
+    const peers = others.map((id) => this.#peers.get(id));
+    this.#isImpossible =
+      this.#searched !== undefined && peers.every((peer) => peer && !this.#mayHelp(peer));
     if (was || !this.#isImpossible) return;
     log.warn("no master can repair the archive", { missing: rangesText(this.#missing) });
+  }
+
+  #isBetter({ missing }: PeerArchive): boolean {
+    return isMoreComplete(missing, this.#missing);
+  }
+
+  /** A master that archived some of the missing batches may also have them in its history. */
+  #mayHelp(peer: PeerArchive): boolean {
+    if (this.#isBetter(peer)) return true;
+    return !this.#everSearched.has(peer.id) && hasAnyOf(peer.missing, this.#missing);
   }
 
   #begin(plan: RepairPlan): void {
@@ -189,8 +222,11 @@ export class ArchiveRepair {
     if (prepared instanceof Error) return this.#failed(prepared.message);
     if (prepared === "unavailable") {
       this.#endAttempt();
-      this.#error = undefined;
-      this.#searched = new Set([plan.from].flat().map(({ incarnation }) => incarnation));
+      const peers = [plan.from].flat();
+      // The failure of a copy is still the reason why the gap is open.
+      if (!peers.some((peer) => this.#isBetter(peer))) this.#error = undefined;
+      this.#searched = new Set(peers.map(({ incarnation }) => incarnation));
+      for (const { id } of peers) this.#everSearched.add(id);
       return this.#settle();
     }
     // An election that this master had abandoned may have been stored late.
@@ -202,6 +238,7 @@ export class ArchiveRepair {
   #failed(why: string): void {
     this.#endAttempt();
     this.#backOff();
+    this.#failures++;
     this.#error = why;
     this.#ports.log.warn("failed to repair the archive; will retry", { why });
   }
