@@ -58,6 +58,8 @@ const talkers = new Set([
   "sdk/laptop.ts",
   "cli/connection/http-transport.ts",
   "cli/doctor/machine.ts",
+  // It only serves probes.
+  "cli/daemon/health-port.ts",
   "sdk/address.ts",
   // It only tells IP addresses from names.
   "cli/joining/producer-place.ts",

@@ -159,19 +159,11 @@ export async function runMaster(
   if (!master) return;
   await spareThreads[Symbol.asyncDispose]();
   using _collection = collectWhenIdle();
-  const { url, address, shutOut } = master;
-  const warned = shutOut.length > 0 && { shutOut };
-  const { id } = options;
   if (onReady) onReady(master);
-  else if (options.json)
-    cli.jsonLine({ ready: true, id, url, address, pid: process.pid, ...warned });
-  else if (isText) {
-    const { symbols } = cli.err;
-    const place = homePath(dataDir, cli.io.env["HOME"]);
-    cli.say(`${symbols.ok} master ready  ${address ?? url}   (data: ${place})`);
-  }
+  else reportReady(master, { ...options, dataDir }, cli);
   // `skein up` owns its masters, and gives this warning itself.
-  if (warned && !options.exitWithStdin) log.warn(shutOutText(shutOut, "master"));
+  if (master.shutOut.length > 0 && !options.exitWithStdin)
+    log.warn(shutOutText(master.shutOut, "master"));
   if (options.newKey)
     log.warn("the cluster has a new key, and all earlier tokens are revoked", afterNewKey);
   const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
@@ -182,6 +174,20 @@ export async function runMaster(
     return;
   }
   await master.stop();
+}
+
+function reportReady(
+  { url, address, shutOut }: RunningMaster,
+  options: MasterOptions & { readonly dataDir: string },
+  cli: Cli,
+): void {
+  if (options.json) {
+    const warned = shutOut.length > 0 && { shutOut };
+    cli.jsonLine({ ready: true, id: options.id, url, address, pid: process.pid, ...warned });
+  } else if (logsAsText(options, cli)) {
+    const place = homePath(options.dataDir, cli.io.env["HOME"]);
+    cli.say(`${cli.err.symbols.ok} master ready  ${address ?? url}   (data: ${place})`);
+  }
 }
 
 const afterNewKey = {

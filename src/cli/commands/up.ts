@@ -4,7 +4,7 @@ import { writeSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Option, type Command } from "commander";
-import { readJoinedMaster, type JoinedMaster } from "../../lib/joined-master.ts";
+import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { isPostgresUrl, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -48,6 +48,7 @@ import {
 } from "../daemon/sandbox-flag.ts";
 import { storeOptions, storeWords, type StoreFlags } from "../daemon/store-flags.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
+import { joinedText, lossText } from "../daemon/up-texts.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
 import { secretFiles } from "../../sdk/secret-names.ts";
@@ -469,33 +470,4 @@ class Up {
   #note(text: string): void {
     if (!this.#options.json) this.#cli.say(text);
   }
-}
-
-/** Takes the masters that have served. Returns undefined if no work is lost. */
-function lossText(masters: readonly Service[]): string | undefined {
-  const ended = "skein: The temporary cluster has stopped";
-  const advice = "To keep work, set SKEIN_URL to a persistent cluster.";
-  const counts = masters.flatMap(({ child }) => child.unfinished ?? []);
-  const [last] = counts.toSorted((a, b) => b.index - a.index);
-  if (!last) {
-    return masters.length === 0
-      ? undefined
-      : `${ended}, and any unfinished jobs are lost. ${advice}`;
-  }
-  const lost = [
-    last.jobs > 0 ? plural(last.jobs, "unfinished job") : [],
-    last.schedules > 0 ? plural(last.schedules, "schedule") : [],
-  ].flat();
-  if (lost.length === 0) return undefined;
-  const are = last.jobs + last.schedules === 1 ? "is" : "are";
-  return `${ended}, and ${lost.join(" and ")} ${are} lost. ${advice}`;
-}
-
-function joinedText(joined: JoinedMaster, leader: string | undefined, address: string): string {
-  const { id, payloadsLacking: lacking = 0 } = joined;
-  const copy =
-    lacking === 0
-      ? "It has a full copy."
-      : `It is missing ${plural(lacking, "payload")} that no master could provide, and will keep retrying.`;
-  return `master ${id} ${id === leader ? "is the leader" : "is a standby"}. ${copy}   ${address}`;
 }

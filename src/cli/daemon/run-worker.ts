@@ -11,6 +11,7 @@ import { version } from "../../lib/version.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { defaultDataDir } from "../../sdk/locate.ts";
 import { amountOf, parseMemoryMiB } from "../../protocol/policy/units.ts";
+import type { RunningWorker } from "../../worker/incarnations.ts";
 import type { WorkerOptions } from "../../worker/options.ts";
 import { passEnvName } from "../../worker/slots/common/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -98,7 +99,6 @@ export async function runWorker(
   const options = withGrace(given, cli.io.env);
   const id = options.id ?? idOfHost();
   const isText = logsAsText(options, cli);
-  const graceMs = graceMsOf(options);
   const { masters, token, onConnected, onMasters } = cluster;
   const root = options.data ?? defaultDataDir(cli.io.env);
   // Imported lazily to keep `worker list` fast.
@@ -153,6 +153,15 @@ export async function runWorker(
       cli.say(`${cli.err.symbols.ok} worker ${id}   ${offered}`);
     onConnected?.({ id, url, offer: offered });
   });
+  await runUntilClosed(worker, options, cli);
+}
+
+async function runUntilClosed(
+  worker: RunningWorker,
+  options: WorkerFlags,
+  cli: Cli,
+): Promise<void> {
+  const graceMs = graceMsOf(options);
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   void shutdown.asked.then((by) => (by === "owner" ? worker.stop() : worker.drain(graceMs)));
   void shutdown.insisted.then(() => worker.stop());
@@ -162,7 +171,8 @@ export async function runWorker(
   cli.exitCode = code;
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });
-  if (code !== 0 && isText) cli.say(`${cli.err.red("error:")} the worker stopped: ${reason}`);
+  if (code !== 0 && logsAsText(options, cli))
+    cli.say(`${cli.err.red("error:")} the worker stopped: ${reason}`);
 }
 
 async function openHealthPort({ healthPort: port, listen }: WorkerFlags, isReady: () => boolean) {

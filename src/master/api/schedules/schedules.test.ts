@@ -108,7 +108,9 @@ test("the list comes in pages, by name", async () => {
 });
 
 test("ending a person's tokens stops their schedules until somebody else sets them", async () => {
-  await put({ ...daily, everyMs: 1_000 }, "s", await holder(world, "submitter", "ana"));
+  // A run that starts before the tokens end must not hold back the later ones.
+  const often = { ...daily, everyMs: 1_000, overlap: "allow" };
+  await put(often, "s", await holder(world, "submitter", "ana"));
   expect((await endName(world, "ana")).json).toMatchObject({ schedules: ["s"] });
   const why = "Its owner, ana, no longer has a token that can submit jobs.";
   expect(said(await run())).toBe(`409 ${why}`);
