@@ -38,7 +38,7 @@ import {
 import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
-import { withListenVariables, withSharedToken } from "../daemon/variables.ts";
+import { tokenFileOf, withListenVariables, withSharedToken } from "../daemon/variables.ts";
 
 const lookMs = 500;
 
@@ -70,7 +70,8 @@ export function defineWorker(worker: Command, cli: Cli): void {
   showOptions(placeOptions(worker)).action(async (options: WorkerOptions) => {
     const url = options.master?.join(",") ?? options.url;
     const cluster = await findCluster({ ...options, url }, withSharedToken("worker", cli.io.env));
-    await runWorker(withListenVariables(options, cli.io.env), cli, cluster);
+    const tokenFile = tokenFileOf("worker", options.tokenFile, cli.io.env);
+    await runWorker(withListenVariables(options, cli.io.env), cli, { ...cluster, tokenFile });
   });
   defineList(worker.command("list"), cli);
   defineGet(worker.command("get"), cli);

@@ -6,13 +6,16 @@ import { SkeinError } from "../../protocol/errors.ts";
 import type { Cluster } from "../connection/connection.ts";
 import { httpTransportBy } from "../connection/http-transport.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
 import { listenForShutdown, logsAsText, makeLog, type LogFlags } from "./daemon.ts";
 import type { ListenFlags } from "./listen-flags.ts";
+import { watchTokenFile } from "./token-file.ts";
 import { idOfHost } from "./worker-offer.ts";
-import { sharedToken } from "./variables.ts";
+import { sharedToken, tokenFileOf } from "./variables.ts";
 
 export interface GatewayFlags extends LogFlags, ListenFlags {
   readonly json?: boolean | undefined;
+  readonly tokenFile?: string | undefined;
   readonly id?: string;
   readonly port?: number;
   readonly trust?: readonly string[];
@@ -41,8 +44,11 @@ export async function runGateway(options: GatewayFlags, cli: Cli, cluster: Clust
   else log.info("gateway ready", { id, url });
   void shutdown.asked.then((by) => (by === "owner" ? gateway.stop() : gateway.drain()));
   void shutdown.insisted.then(() => gateway.stop());
+  const file = tokenFileOf("gateway", options.tokenFile, cli.io.env);
+  using tokenWatch = watchTokenFile({ ...cluster, file, log }, () => gateway.drain());
   const reason = await gateway.closed;
   if (reason) throw reason;
+  if (tokenWatch.hasStopped) cli.exitCode = exitCodes.failed;
 }
 
 /** A gateway's token is good only for the gateway of its name, unless it is shared. */

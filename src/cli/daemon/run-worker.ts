@@ -16,6 +16,7 @@ import type { WorkerOptions } from "../../worker/options.ts";
 import { passEnvName } from "../../worker/slots/common/kept-environment.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { collected, pairs } from "../invocation/options.ts";
+import { exitCodes } from "../process/exit-codes.ts";
 import { usageError } from "../text/errors.ts";
 import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
 import { appOutput, relayedOutput } from "./app-output.ts";
@@ -27,6 +28,7 @@ import { dataLimitsOf, limitOptions, type LimitFlags } from "./limit-flags.ts";
 import { prepareOf, prepareOptions, type PrepareFlags } from "./prepare-flags.ts";
 import { sandboxOf, sandboxOptions, type SandboxFlags } from "./sandbox-flag.ts";
 import { takesOf, takesOptions, type TakesFlags } from "./takes-flags.ts";
+import { watchTokenFile, type TokenFileWatch } from "./token-file.ts";
 import { idOfHost, offer } from "./worker-offer.ts";
 
 export interface WorkerFlags
@@ -52,6 +54,8 @@ export interface WorkerFlags
 export interface WorkerCluster {
   readonly masters: readonly string[];
   readonly token: string;
+  /** The file that `token` was read from. */
+  readonly tokenFile?: string | undefined;
   readonly dialer?: Dialer;
   /** Called once, when a leader has first registered the worker. It replaces the usual line of text. */
   readonly onConnected?: (worker: { id: string; url: string; offer: string }) => void;
@@ -89,6 +93,8 @@ export function workerOptions(command: Command): Command {
     ),
   );
 }
+
+const tokenReplaced = { code: exitCodes.failed, reason: "its token was replaced" };
 
 /** Resolves when the worker has exited, and sets the exit code. */
 export async function runWorker(
@@ -153,13 +159,15 @@ export async function runWorker(
       cli.say(`${cli.err.symbols.ok} worker ${id}   ${offered}`);
     onConnected?.({ id, url, offer: offered });
   });
-  await runUntilClosed(worker, options, cli);
+  using tokenWatch = watchTokenFile({ ...common, file: cluster.tokenFile }, () => worker.stop());
+  await runUntilClosed(worker, options, cli, tokenWatch);
 }
 
 async function runUntilClosed(
   worker: RunningWorker,
   options: WorkerFlags,
   cli: Cli,
+  tokenWatch: TokenFileWatch,
 ): Promise<void> {
   const graceMs = graceMsOf(options);
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
@@ -167,7 +175,8 @@ async function runUntilClosed(
   void shutdown.insisted.then(() => worker.stop());
   let wasTold = false;
   void shutdown.asked.then(() => (wasTold = true));
-  const { code, reason } = await worker.closed;
+  const exit = await worker.closed;
+  const { code, reason } = tokenWatch.hasStopped ? tokenReplaced : exit;
   cli.exitCode = code;
   // The cluster drained this worker, so `skein up` must not restart it.
   if (options.exitWithStdin && code === 0 && !wasTold) cli.jsonLine({ left: true });

@@ -49,6 +49,17 @@ export function sharedToken(role: "worker" | "gateway", env: Environment): strin
   );
 }
 
+/** The file that a worker or a gateway reads its token from, if any. */
+export function tokenFileOf(
+  role: "worker" | "gateway",
+  flag: string | undefined,
+  env: Environment,
+): string | undefined {
+  const shared = `SKEIN_${role.toUpperCase()}_TOKEN`;
+  const name = env[shared] || env[`${shared}_FILE`] ? shared : "SKEIN_TOKEN";
+  return flag ?? (env[`${name}_FILE`] || undefined);
+}
+
 /** Lets the shared token of this role take the place of SKEIN_TOKEN. */
 export function withSharedToken(role: "worker" | "gateway", env: Environment): Environment {
   const token = sharedToken(role, env);
