@@ -1,7 +1,7 @@
 // The file from which a running master reads its journal's URL again, to get rotated credentials.
 
-import { readFileSync } from "node:fs";
 import type { UrlSource } from "../../../journal/logins.ts";
+import { readSavedText } from "../../../lib/files/saved-text.ts";
 import { isPostgresUrl, journalFile, withAbsolutePaths } from "../../../lib/journal-file.ts";
 import type { Log } from "../../../lib/log.ts";
 import { setSharedFile } from "./key-files.ts";
@@ -21,7 +21,7 @@ export function urlSourceOf(given: Given): UrlSource | undefined {
   const name = journalUrlFile === undefined ? noted : "SKEIN_JOURNAL_FILE";
   return {
     name,
-    read: () => readFileSync(journalUrlFile ?? noted, "utf8").trim(),
+    read: () => readSavedText(journalUrlFile ?? noted).trim(),
     accepted(url) {
       log.info("logged in to the journal with new credentials", { from: name });
       if (journalUrlFile === undefined || !isPostgresUrl(url)) return;
