@@ -110,8 +110,9 @@ export class S3Http {
       throw this.#refusal({ method: "PUT" }, response, text);
     const etag = response?.headers["etag"];
     if (typeof etag !== "string") throw this.strange();
-    // A bucket whose versioning is suspended gives new objects the version "null".
-    if (!call.query)
+    // A bucket whose versioning is suspended gives new objects the version "null". R2 has no versioning, but
+    // returns a version for every write.
+    if (!call.query && !this.#options.url.isR2)
       this.isVersioned = (response?.headers["x-amz-version-id"] ?? "null") !== "null";
     return etag;
   }

@@ -14,6 +14,7 @@ export interface BucketUrl {
   readonly usesProxy: boolean;
   /** The endpoint's path ends with the bucket's name, which is usually a mistake. */
   readonly endsWithBucket: boolean;
+  readonly isR2: boolean;
 }
 
 /** It has the fields of a `SkeinError`, which this layer may not import. */
@@ -68,16 +69,20 @@ export function parseBucketUrl(text: string): BucketUrl {
     usesAwsChain: query.has("credentials"),
     usesProxy: query.has("proxy"),
     endsWithBucket: new URL(root).pathname.endsWith(`/${bucket}`),
+    isR2: isR2(root),
   };
 }
 
 /** R2's dashboard shows the endpoint with the bucket at its end, but R2 has no other paths than buckets. */
 function rootOf(endpoint: string, bucket: string): string {
   if (!URL.canParse(endpoint)) return "";
-  const { href, origin, hostname } = new URL(endpoint);
+  const { href, origin } = new URL(endpoint);
   const root = href.replace(/\/+$/, "");
-  const isOfR2 = hostname.endsWith(".r2.cloudflarestorage.com");
-  return isOfR2 && root === `${origin}/${bucket}` ? origin : root;
+  return isR2(root) && root === `${origin}/${bucket}` ? origin : root;
+}
+
+function isR2(endpoint: string): boolean {
+  return new URL(endpoint).hostname.endsWith(".r2.cloudflarestorage.com");
 }
 
 function checked(query: URLSearchParams): URLSearchParams {

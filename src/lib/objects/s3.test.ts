@@ -70,6 +70,17 @@ test.each([
   expect(store.versioning).toBe(versioning);
 });
 
+test("the versions that R2 returns do not make its buckets versioned", async () => {
+  const { url: base } = await serving((_, response) =>
+    response.writeHead(200, { etag: "1", "x-amz-version-id": "7e6b" }).end(),
+  );
+  const url = { ...parseBucketUrl("s3://data?endpoint=https://id.r2.cloudflarestorage.com"), base };
+  const keys = async () => ({ accessKeyId: "key", secretAccessKey: "s" });
+  const store = new S3Store({ url, keys });
+  await store.put("a", body);
+  expect(store.versioning).toBeUndefined();
+});
+
 test("on MinIO, Skein's unfinished uploads are found and aborted, and no others", async () => {
   const aborted: string[] = [];
   const uploads = ["skein/j/a", "other/j/a"].map(
