@@ -21,7 +21,7 @@ export async function checkNotExpired(
     `The database's newest cluster checkpoint is from ${iso(newest.wall)}, and its objects are no longer in ${bucket.address}. ` +
     "This happens when the database is restored from a backup that is older than --store-grace, or when something else deletes from the bucket.";
   throw new SkeinError("older_copy", message, {
-    hint: `Restore a newer database backup or a \`skein backup\` file, or recover the bucket's objects of that time, such as ${newest.snapshot.key}. Set --store-grace to cover your oldest database backup.`,
+    hint: `A leader that still has its disk will store a new checkpoint within minutes. Otherwise, restore a newer database backup or a \`skein backup\` file, or recover the bucket's objects of that time, such as ${newest.snapshot.key}. Set --store-grace to cover your oldest database backup.`,
   });
 }
 
