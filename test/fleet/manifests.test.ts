@@ -71,6 +71,7 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
         "pod.volumes[0].name=shm,masters.pod.volumes[0].emptyDir.medium=Memory",
         "volumeMounts[0].name=url,masters.volumeMounts[0].mountPath=/run/database",
         "env[0].name=SKEIN_JOURNAL_FILE,masters.env[0].value=/run/database/url",
+        "env[1].name=SKEIN_JOURNAL_CA_FILE,masters.env[1].value=/run/database/ca",
       ].map((value) => `masters.${value}`),
     );
     expect(one("Deployment", "master").spec.template.spec).toMatchObject({
@@ -78,9 +79,22 @@ describe.skipIf(!helm.path)(`the chart (needs helm)${helm.whySkipped}`, () => {
     });
     const { env, volumeMounts } = container("master");
     expect(volumeMounts.map(({ mountPath }) => mountPath)).toEqual(["/data", "/run/database"]);
-    expect(env.filter(({ name }) => name === "SKEIN_JOURNAL")).toEqual([
+    expect(env.filter(({ name }) => /^SKEIN_JOURNAL(_CA)?$/.test(name))).toEqual([
       { name: "SKEIN_JOURNAL", value: "" },
+      { name: "SKEIN_JOURNAL_CA", value: "" },
     ]);
+  });
+
+  test.for([
+    ["replicas=2", ["1GiB"]],
+    ["resources.requests.memory=1500M", ["1500MB"]],
+    ["resources.requests.memory=128Mi", []],
+    ["resources.limits.memory=4Gi", []],
+    ["env[0].name=SKEIN_MASTER_MEMORY,masters.env[0].value=3GiB", ["3GiB"]],
+  ] as const)("with masters.%s, sets the masters' memory to %j", async ([value, sizes]) => {
+    const { env } = (await renderChart([`masters.${value}`])).container("master");
+    const set = env.filter(({ name }) => name === "SKEIN_MASTER_MEMORY");
+    expect(set.map((one) => one.value)).toEqual(sizes);
   });
 
   test("keeps its own security context beside a read-only root, and yields to a given /tmp and HOME", async () => {

@@ -24,6 +24,7 @@ existingSecret: ""
 
 masters:
   replicas: 2
+  # The memory limit determines how large a backlog the masters accept. Without one, a request of 500Mi or more does.
   resources:
     requests: { cpu: 500m, memory: 1Gi }
 

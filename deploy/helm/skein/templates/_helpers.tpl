@@ -69,18 +69,25 @@ spec:
             {{- range $name, $value := .env }}
             - { name: {{ $name }}, value: {{ quote $value }} }
             {{- end }}
+            {{- range $name, $value := .defaultEnv }}
+            {{- if not (hasKey $ownEnv $name) }}
+            - { name: {{ $name }}, value: {{ quote $value }} }
+            {{- end }}
+            {{- end }}
             {{- if .env.SKEIN_LISTEN }}
             - { name: SKEIN_ADVERTISE, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             {{- end }}
             {{- range .secrets }}
-            {{- if hasKey $ownEnv (printf "%s_FILE" .) }}
-            {{- /* Skein rejects a variable beside its file, and an empty one overrides what envFrom brings. */}}
-            - { name: {{ . }}, value: "" }
-            {{- else }}
+            {{- if not (hasKey $ownEnv (printf "%s_FILE" .)) }}
             - { name: {{ . }}, valueFrom: { secretKeyRef: { name: {{ quote $secret }}, key: {{ . }} } } }
             {{- end }}
             {{- end }}
             {{- range .own.env }}
+            {{- $plain := trimSuffix "_FILE" .name }}
+            {{- if and (hasPrefix "SKEIN_" $plain) (not (hasKey $ownEnv $plain)) }}
+            {{- /* Skein rejects a variable beside its file, and an empty one overrides what envFrom brings. */}}
+            - { name: {{ $plain }}, value: "" }
+            {{- end }}
             - {{ toJson . }}
             {{- end }}
           {{- with concat (.envFrom | default list) (.own.envFrom | default list) }}

@@ -3,6 +3,12 @@
 {{- /* A pod does not start without a key that is named. Without SKEIN_JOURNAL, it would keep a journal on its emptyDir. */}}
 {{- $_ = set $part "secrets" (list "SKEIN_JOURNAL" "SKEIN_TOKEN" "SKEIN_KEY" "SKEIN_WORKER_TOKEN" "SKEIN_GATEWAY_TOKEN") }}
 {{- $_ = set $part "envFrom" (list (dict "secretRef" (dict "name" .Values.existingSecret))) }}
+{{- /* Without a limit, a master would size its backlog by the node's memory and be evicted. A small request is not a usable size. */}}
+{{- $resources := .Values.masters.resources | default dict }}
+{{- $request := dig "requests" "memory" "" $resources | toString }}
+{{- if and (not (dig "limits" "memory" "" $resources)) (regexMatch `^([1-9][0-9.]*G|([5-9][0-9]{2}|[0-9]{4,})M)i?$` $request) }}
+{{- $_ = set $part "defaultEnv" (dict "SKEIN_MASTER_MEMORY" (printf "%sB" $request)) }}
+{{- end }}
 {{- include "skein.deployment" $part }}
           ports:
             - { name: tls, containerPort: 7420 }
