@@ -8,14 +8,17 @@
 // - No attempt starts unless it fits. Only one that wakes can exceed `total` or `slotsMax` (F5).
 // - An attempt is promoted only when it is the first of those ahead and it fits.
 
+import { timesReserved } from "../protocol/compute/mixing.ts";
 import { broken, present } from "./invariants.ts";
-import { amountEach, isShared, openPlaces, perSlotOf, share } from "./sharing.ts";
+import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
 import type { Amount, Job, State, Worker } from "./state.ts";
 
 /** How many more of the job's attempts fit into what is free; at least 0. */
 export function fitCount(worker: Worker, job: Job, most: number): number {
   const slots = freeSlots(worker, job, most);
-  return isShared(job) ? Math.min(most, openPlaces(worker, job) + slots * perSlotOf(job)) : slots;
+  if (!isShared(job)) return slots;
+  const places = openPlaces(worker, job) + slots * perSlotOf(job);
+  return Math.min(most, places, placesByMemory(worker, job));
 }
 
 /** How many more slots with the job's needs fit into what is free. */
@@ -114,12 +117,19 @@ function useLendable(state: State, worker: Worker, job: Job, sign: 1 | -1): void
 /** Changes what the job's attempts use, by `change` attempts. */
 function use(state: State, worker: Worker, job: Job, change: number, only?: typeof isLendable) {
   const queue = state.queues.get(job.spec.queue) ?? broken(`queue ${job.spec.queue} is missing`);
+  const before = memoryShares(worker, job);
   const slots = useSlots(worker, job, change);
+  const ofMemory = isShared(job) ? memoryShares(worker, job) - before : slots;
   for (const [name, amount] of job.amounts) {
     if (only && !only(name)) continue;
-    worker.used.set(name, (worker.used.get(name) ?? 0) + slots * amount);
+    const times = name === "memory" ? ofMemory : slots;
+    worker.used.set(name, (worker.used.get(name) ?? 0) + times * amount);
     queue.used.set(name, (queue.used.get(name) ?? 0) + change * amountEach(job, amount));
   }
+}
+
+function memoryShares(worker: Worker, job: Job): number {
+  return isShared(job) ? timesReserved(worker.sharing.get(job.shareKey), "memory") : 0;
 }
 
 /** Changes the number of the job's awake attempts. Returns the change in slots. */

@@ -1,6 +1,7 @@
 // The state of the cluster, which is the result of folding the journal. It is plain data that only `apply`
 // changes. Tasks are not objects: a job holds them in columns of typed arrays (see columns.ts).
 
+import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec } from "../protocol/model.ts";
 import type { QueueSettings } from "../protocol/model/cluster.ts";
@@ -529,10 +530,7 @@ export interface Worker {
   slotsMax: number;
   slotsUsed: number;
   /** Derived: share key → the awake attempts that have it, by `perSlot`, and the slots that they take. */
-  readonly sharing: Map<
-    string,
-    { awake: Map<number, number>; slots: number; amounts: readonly Amount[] }
-  >;
+  readonly sharing: Map<string, SharedSlots & { readonly amounts: readonly Amount[] }>;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */

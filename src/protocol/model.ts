@@ -252,7 +252,7 @@ export interface JobSpec {
   readonly hook?: string | undefined;
   /** Up to this many attempts run at once in one slot, and `needs` describes that slot. It is at least 2. */
   readonly perSlot?: number | undefined;
-  /** Its slot also runs attempts that have another `perSlot`. Only the core sets this, by `mayMix`. */
+  /** It shares slots with jobs that have another `perSlot`. Only the core sets this, by `mayMix`. */
   readonly mixes?: boolean | undefined;
   /** The tenants of one queue and priority take turns. */
   readonly tenant?: string | undefined;

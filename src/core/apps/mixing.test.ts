@@ -42,9 +42,18 @@ test("a backlog delays no other value, even if it is more urgent and has reserve
   expect(run("thumb", 1)).toBe("a");
 });
 
-test("tasks with a memory limit keep their own slots", () => {
-  const { run } = world({ cpu: 1_000, memory: 500_000 });
-  expect([run("export", 1), run("ping", 1), run("thumb", 1)]).toEqual(["a", "a", "r"]);
+test("tasks with a memory limit share the cpu, but reserve memory for each value", () => {
+  const { cluster, run, worker } = world({ cpu: 1_000, memory: 2_000_000 });
+  expect([run("export", 1), run("ping", 1), run("thumb", 1)]).toEqual(["a", "a", "a"]);
+  const used = () => Object.fromEntries(cluster.workerOf(worker).used);
+  expect(used()).toEqual({ cpu: 1_000, memory: 6_000_000 });
+  expect([run("export", 5), run("ping", 4)]).toEqual(["aaarr", "aaar"]);
+  expect(used()).toEqual({ cpu: 2_000, memory: 8_000_000 });
+});
+
+test("a value that lacks memory is not starved by the values that have it", () => {
+  const { run } = world({ cpu: 1_000, memory: 5_000_000 });
+  expect([run("ping", 1), run("export", 1, 5), run("ping", 1)]).toEqual(["a", "r", "r"]);
 });
 
 test("each value is booked separately while a master is too old to do otherwise", () => {

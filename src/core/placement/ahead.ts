@@ -179,7 +179,7 @@ export function givesWay(
   if (stuck.length === 0) return false;
   return stuck.slice(0, stuckClassesMax).some((other) => {
     const first = waitingFor(state, other, worker);
-    if (!first || areSideBySide(job, first)) return false;
+    if (!first || areSideBySide(worker, job, first)) return false;
     if (isMoreUrgent(other, job)) return true;
     return !hasAlternative(state, job, first, worker) && wouldFit(job, first, worker);
   });
@@ -187,7 +187,7 @@ export function givesWay(
 
 /** Whether `first` gets onto the worker although `job` continues. A stream of small jobs never ends by itself. */
 function hasAlternative(state: State, job: Job, first: Job, worker: Worker): boolean {
-  if (isShared(job) && job.shareKey === first.shareKey) return true;
+  if (isShared(job) && job.shareKey === first.shareKey) return perSlotOf(job) === perSlotOf(first);
   if (isShared(job) || aheadDepth(state, first) === 0) return false;
   const { queue } = first.spec;
   return !goesByKind(job) || (queue !== job.spec.queue && worker.aheadIn.has(queue));

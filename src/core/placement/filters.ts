@@ -240,12 +240,17 @@ export function isKept(state: State, own: TaskClass, worker: Worker): boolean {
   if (own.belowKeeper || waitsForSleepers(state, other, worker)) return false;
   const waiting = worker.failedBuilds && state.jobs.get(firstOf(other));
   if (waiting && isPausedFor(waiting, worker)) return false;
-  return keeps(state, other) && !hasOtherPlaces(state, own, other);
+  return keeps(state, other) && !hasOtherPlaces(state, worker, own, other);
 }
 
-function hasOtherPlaces({ jobs }: State, own: TaskClass, other: TaskClass): boolean {
+function hasOtherPlaces(
+  { jobs }: State,
+  worker: Worker,
+  own: TaskClass,
+  other: TaskClass,
+): boolean {
   const [job, waiting] = [jobs.get(firstOf(own)), jobs.get(firstOf(other))];
-  return job !== undefined && waiting !== undefined && areSideBySide(job, waiting);
+  return job !== undefined && waiting !== undefined && areSideBySide(worker, job, waiting);
 }
 
 function waitsForSleepers(state: State, own: TaskClass, worker: Worker): boolean {

@@ -1,5 +1,6 @@
 // Says whether a replica would fit on a worker soon, or once others have made room.
 
+import { timesReserved } from "../../protocol/compute/mixing.ts";
 import { awakeOn, fitCount } from "../accounting.ts";
 import { present } from "../invariants.ts";
 import { couldEverRun } from "../placement/filters.ts";
@@ -27,16 +28,17 @@ export function fitsWithout(
   goes: (other: Job) => boolean,
 ): boolean {
   const used = new Map(worker.used);
-  const free = ({ amounts }: Job, count: number) => {
-    for (const [name, amount] of amounts) used.set(name, (used.get(name) ?? 0) - amount * count);
+  const free = ({ amounts }: Job, times: (name: string) => number) => {
+    for (const [name, amount] of amounts)
+      used.set(name, (used.get(name) ?? 0) - amount * times(name));
   };
-  for (const replica of replicas) free(replica.job, 1);
+  for (const replica of replicas) free(replica.job, () => 1);
   const shared = new Map(worker.sharing);
   for (const number of worker.active.keys()) {
     const other = present(state.jobs.get(number), `job ${number}`);
     if (!goes(other)) continue;
-    if (!isShared(other)) free(other, awakeOn(worker, other));
-    else free(other, shared.get(other.shareKey)?.slots ?? 0);
+    if (!isShared(other)) free(other, () => awakeOn(worker, other));
+    else free(other, (name) => timesReserved(shared.get(other.shareKey), name));
     shared.delete(other.shareKey);
   }
   return fitCount({ ...worker, used }, job, 1) > 0;

@@ -1,24 +1,58 @@
-// Decides which tasks share a process although their `perSlot` differs (H1). The leader and the worker must agree.
+// How the tasks of an app share slots although their `perSlot` differs (H1). The leader and the worker must agree.
+//
+// Each value has its own places, and the value that needs the most slots decides how much cpu they reserve together.
+// Memory is reserved for each value, because a task with a memory limit keeps its own processes.
 
 import type { JobSpec } from "../model.ts";
 
-/**
- * An app is expensive to load, and it is already loaded whole in each of its slots. But a memory limit is sized for
- * `perSlot` attempts, so a task that has one keeps its own process.
- */
-export function mayMix({ code, needs }: Pick<JobSpec, "code" | "needs">): boolean {
-  return code.kind === "app" && !needs.amounts["memory"];
+/** Whether the job's attempts share their slots' cpu with those of another `perSlot`. */
+export function mayMix({ code }: Pick<JobSpec, "code">): boolean {
+  return code.kind === "app";
 }
 
-/** The awake attempts that share slots on one worker, by their `perSlot`. */
-export type AwakeCounts = Map<number, number>;
+/** Whether they also share the process. A memory limit is sized for `perSlot` attempts, so it rules that out. */
+export function mixesInProcess(job: Pick<JobSpec, "code" | "needs">): boolean {
+  return mayMix(job) && !job.needs.amounts["memory"];
+}
 
-/** Changes the count of one `perSlot`, and returns the number of slots that all the attempts now need. */
-export function countAwake(awake: AwakeCounts, perSlot: number, change: number): number {
+/** The attempts that share slots on one worker. */
+export interface SharedSlots {
+  /** The number of awake attempts, by `perSlot`. */
+  readonly awake: Map<number, number>;
+  slots: number;
+}
+
+export function countAwake(shared: SharedSlots, perSlot: number, change: number): void {
+  const { awake } = shared;
   const count = (awake.get(perSlot) ?? 0) + change;
   if (count === 0) awake.delete(perSlot);
   else awake.set(perSlot, count);
-  let slots = 0;
-  for (const [places, attempts] of awake) slots = Math.max(slots, Math.ceil(attempts / places));
-  return slots;
+  shared.slots = 0;
+  for (const [places, attempts] of awake)
+    shared.slots = Math.max(shared.slots, Math.ceil(attempts / places));
+}
+
+/** How many times the attempts reserve their need of this amount. */
+export function timesReserved(shared: SharedSlots | undefined, amount: string): number {
+  if (!shared || amount !== "memory") return shared?.slots ?? 0;
+  let times = 0;
+  for (const [places, attempts] of shared.awake) times += Math.ceil(attempts / places);
+  return times;
+}
+
+/** The places for one `perSlot` that are free in the reserved slots. */
+export function placesInSlots(shared: SharedSlots | undefined, perSlot: number): number {
+  return shared ? shared.slots * perSlot - (shared.awake.get(perSlot) ?? 0) : 0;
+}
+
+/** The places for one `perSlot` in its own processes, and in those for which memory is free. */
+export function placesInMemory(
+  shared: SharedSlots | undefined,
+  perSlot: number,
+  memory: { readonly needed: number; readonly free: number },
+): number {
+  if (memory.needed === 0) return Infinity;
+  const awake = shared?.awake.get(perSlot) ?? 0;
+  const more = Math.max(0, Math.floor(memory.free / memory.needed));
+  return (Math.ceil(awake / perSlot) + more) * perSlot - awake;
 }

@@ -3,7 +3,7 @@
 
 import { z } from "zod";
 import type { JobSpec } from "../model.ts";
-import { mayMix } from "./mixing.ts";
+import { mixesInProcess } from "./mixing.ts";
 
 const whole = z.int().min(0);
 
@@ -37,7 +37,7 @@ export function sampleKey({
   perSlot,
 }: Pick<JobSpec, "code" | "needs" | "perSlot">): string {
   const module = code.kind === "function" ? code.bundle : code.kind === "app" ? code.app : "";
-  const size = perSlot && mayMix({ code, needs }) ? "any" : perSlot;
+  const size = perSlot && mixesInProcess({ code, needs }) ? "any" : perSlot;
   return [code.kind, module, needs.amounts["cpu"], needs.amounts["memory"], size].join(" ");
 }
 

@@ -27,7 +27,7 @@ export class WorkerJob {
   readonly needs: NeedList;
   /** Slots with the same key can serve each other's jobs. */
   readonly slotKey: string;
-  /** Attempts with the same key share a process. Unlike `slotKey`, it may cover several values of `perSlot`. */
+  /** Attempts with the same key are booked together. Unlike `slotKey`, it may cover several values of `perSlot`. */
   readonly shareKey: string;
   readonly profile: Profile;
   /** Attempts that wait in the agent's queue. */

@@ -10,6 +10,7 @@
 // - After a slot exits without running anything, further starts are delayed with exponential backoff.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { mixesInProcess } from "../../protocol/compute/mixing.ts";
 import type { Executor, SlotHandlers } from "../slots/executor.ts";
 import type { NeedList, WorkerResources } from "./amounts.ts";
 import type { Lease, FirstAttempt, DevicePool } from "./devices.ts";
@@ -181,9 +182,13 @@ export class LanePool {
     const kept = new Map<string, Lane>();
     let bytesLeft = (this.#o.room.capacityOf("memory") / 1_000) * 2 ** 20 * appShare;
     for (const lane of [...this.#idle].filter(isOfApp).toReversed()) {
-      const bytes = lane.slot?.ownBytes ?? appBytesGuess;
-      if (kept.has(lane.job.shareKey) || bytes > bytesLeft) continue;
-      kept.set(lane.job.shareKey, lane);
+      const { descriptor, shareKey, slotKey } = lane.job;
+      // `makeRoom` has already counted the memory of a slot that has a limit.
+      const [key, bytes] = mixesInProcess(descriptor)
+        ? [shareKey, lane.slot?.ownBytes ?? appBytesGuess]
+        : [slotKey, 0];
+      if (kept.has(key) || bytes > bytesLeft) continue;
+      kept.set(key, lane);
       bytesLeft -= bytes;
     }
     return kept.values();

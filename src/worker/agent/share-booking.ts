@@ -1,8 +1,14 @@
 // Books amounts for the attempts that can share slots (H2). It counts attempts and not processes, exactly as the
 // leader does. So whatever the leader has booked also fits here, however the attempts are spread.
 
-import { type AwakeCounts, countAwake } from "../../protocol/compute/mixing.ts";
-import type { NeedList, WorkerResources } from "./amounts.ts";
+import {
+  countAwake,
+  placesInMemory,
+  placesInSlots,
+  type SharedSlots,
+  timesReserved,
+} from "../../protocol/compute/mixing.ts";
+import type { WorkerResources } from "./amounts.ts";
 import type { WorkerJob } from "./jobs.ts";
 
 export interface BookingOptions {
@@ -11,25 +17,22 @@ export interface BookingOptions {
   readonly pool: { sharedSlots: number; readonly hasFreeSlot: boolean };
 }
 
-interface Booking {
-  readonly needs: NeedList;
-  readonly awake: AwakeCounts;
-  slots: number;
-}
-
 export class ShareBookings {
   readonly #o: BookingOptions;
   /** By `shareKey`. */
-  readonly #bookings = new Map<string, Booking>();
+  readonly #bookings = new Map<string, SharedSlots>();
 
   constructor(options: BookingOptions) {
     this.#o = options;
   }
 
   /** The places that are free in the booked slots. */
-  openPlaces({ shareKey, descriptor: { perSlot = 1 } }: WorkerJob): number {
+  openPlaces({ shareKey, descriptor: { perSlot = 1, needs } }: WorkerJob): number {
+    const { room } = this.#o;
     const booking = this.#bookings.get(shareKey);
-    return booking ? booking.slots * perSlot - (booking.awake.get(perSlot) ?? 0) : 0;
+    const free = room.capacityOf("memory") - (room.used.get("memory") ?? 0);
+    const memory = { needed: needs.amounts["memory"] ?? 0, free };
+    return Math.min(placesInSlots(booking, perSlot), placesInMemory(booking, perSlot, memory));
   }
 
   /** How many attempts like the job's can start now: the open places, or else those of one more slot. */
@@ -43,19 +46,16 @@ export class ShareBookings {
   /** Counts an attempt that starts or wakes, or with -1 one that ends or falls asleep. One that wakes may overdraw. */
   count(job: WorkerJob, change: 1 | -1): void {
     const { room, pool } = this.#o;
-    const booking = this.#bookings.get(job.shareKey) ?? this.#add(job);
-    const before = booking.slots;
-    booking.slots = countAwake(booking.awake, job.descriptor.perSlot ?? 1, change);
-    if (booking.slots === before) return;
-    pool.sharedSlots += change;
-    if (change > 0) room.takeBack(booking.needs);
-    else room.lend(booking.needs);
+    const booking = this.#bookings.get(job.shareKey) ?? { awake: new Map(), slots: 0 };
+    const { slots } = booking;
+    const before = job.needs.map(([name]) => timesReserved(booking, name));
+    countAwake(booking, job.descriptor.perSlot ?? 1, change);
     if (booking.slots === 0) this.#bookings.delete(job.shareKey);
-  }
-
-  #add({ shareKey, needs }: WorkerJob): Booking {
-    const booking: Booking = { needs, awake: new Map(), slots: 0 };
-    this.#bookings.set(shareKey, booking);
-    return booking;
+    else this.#bookings.set(job.shareKey, booking);
+    pool.sharedSlots += booking.slots - slots;
+    const changed = job.needs.filter(([name], i) => timesReserved(booking, name) !== before[i]);
+    if (changed.length === 0) return;
+    if (change > 0) room.takeBack(changed);
+    else room.lend(changed);
   }
 }

@@ -165,6 +165,30 @@ describe("the tasks of an app", () => {
     expect(world.slots).toHaveLength(given.started);
   });
 
+  test("with a memory limit get a process per value, which shares the cpu and stays warm", () => {
+    const world = new Sharing({ app, amounts: { cpu: 1_000, memory: 1_000_000 } });
+    const needs = { ...jobOf(1).needs, amounts: { cpu: 1_000, memory: 300_000 } };
+    const used = () => [world.cpu, world.agent.attempts.used.get("memory")];
+    for (const perSlot of [2, 3, 4]) world.send(shared(perSlot, { code, needs, perSlot }), 1);
+    expect([world.jobs, used()]).toEqual([
+      ["2", "3", "4"],
+      [1_000, 900_000],
+    ]);
+    for (const slot of [0, 1, 2]) world.finish(slot, 1);
+    expect(used()).toEqual([0, 0]);
+
+    const other = new Sharing({ app, amounts: { cpu: 1_000, memory: 1_000_000 } });
+    for (let number = 1; number <= 6; number++) {
+      other.send(shared(number, { code, needs, perSlot: 2 + (number % 3) }), 1);
+      for (const slot of other.alive) {
+        slot.ownBytes = 280 * 2 ** 20;
+        slot.finish(slot.queue.length);
+      }
+      other.turn();
+    }
+    expect(other.slots).toHaveLength(3);
+  });
+
   test("keep their last idle process, however long no job comes", () => {
     const world = new Sharing({ app, amounts: { cpu: 3_000 } });
     world.send(shared(1, { code }), 5);
