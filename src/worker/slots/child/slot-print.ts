@@ -28,13 +28,12 @@ export function createPrint(runner: Printer): Print {
   let left = 0;
   let saidAt = 0;
   return (stream, bytes) => {
-    // An app prints between its attempts for as long as it lives, and the worker passes that output on.
-    if (!runner.running && slotApp())
-      return runner.outbox.send({ kind: "log", seq: runner.printing, stream, bytes });
     if (runner.printing !== seq) {
       seq = runner.printing;
       left = limits.logBytesMax;
     }
+    // The worker passes on all output of an app, so there the limit only bounds what waits for room in the pipe.
+    if (slotApp()) left = limits.logBytesMax - runner.outbox.backlog;
     if (left >= 0) {
       // Send one byte over the limit, so the worker can tell that the output was truncated.
       const kept = bytes.length > left ? bytes.subarray(0, left + 1) : bytes;

@@ -12,7 +12,7 @@ function world(app: { graceMs: number } | undefined, drainLeftMs?: number) {
   const log = { ...silentLog, warn: note("warn") };
   const stopper = new SlotStopper(child, app, { clock, log, graceMs: () => drainLeftMs });
   const end = () => (clock.pass(3_600_000), events);
-  return { stopper, kill: child.kill, end };
+  return { stopper, clock, kill: child.kill, end };
 }
 
 test.each([
@@ -27,6 +27,17 @@ test.each([
   stopper.cutShort(kill);
   expect(end()).toEqual(["stop at 0", `warn at ${ms}`, `kill at ${ms}`]);
 });
+
+test.each([2_000, 30_000])(
+  "an idle app gets exactly a grace of %i ms, however late it responds",
+  (graceMs) => {
+    const { stopper, clock, end } = world({ graceMs });
+    stopper.stop();
+    clock.pass(graceMs - 1);
+    stopper.cleansUp();
+    expect(end()).toEqual(["stop at 0", `warn at ${graceMs}`, `kill at ${graceMs}`]);
+  },
+);
 
 test("a blocked app is killed soon, because it cannot clean up", () => {
   const { stopper, kill, end } = world({ graceMs: 30_000 });

@@ -8,8 +8,10 @@ import type { AppLaunch } from "../common/app-launch.ts";
 import type { SlotChild } from "./slot-child.ts";
 import type { SlotSupport } from "./slot-support.ts";
 
-/** An idle slot has this long to exit. A clean-up never gets less, even if attempts have used up the grace period. */
+/** The idle slot of a bundle has this long to exit. */
 const stopMs = 5_000;
+/** A clean-up still gets this much of the grace period if the attempts have used it up. */
+const cleanUpMsMin = 5_000;
 /** A process with attempts that does not respond within this time is blocked, and cannot clean up. */
 const responseMs = 1_000;
 
@@ -34,7 +36,10 @@ export class SlotStopper {
 
   /** Call this when the process has no attempts left. */
   stop(): void {
-    if (this.#state === "running") this.#ask(stopMs);
+    if (this.#state !== "running") return;
+    this.#ask(stopMs);
+    // An app may be busy with work of its own, and respond late.
+    this.cleansUp();
   }
 
   /** Ends a process that still has attempts. `kill` is called unless the process gets time to clean up. */
@@ -55,7 +60,8 @@ export class SlotStopper {
     const { log, graceMs: drainLeftMs } = this.#support;
     if (!this.#app || this.#state === "cleaningUp") return;
     this.#state = "cleaningUp";
-    const ms = Math.max(stopMs, Math.min(this.#app.graceMs ?? 0, drainLeftMs?.() ?? Infinity));
+    const leftMs = Math.max(cleanUpMsMin, drainLeftMs?.() ?? Infinity);
+    const ms = Math.min(this.#app.graceMs ?? cleanUpMsMin, leftMs);
     this.#killAfter(ms, () => {
       log.warn(`killing a process of the app, because it did not exit within ${duration(ms)}`, {
         hint: "End the clean-up with process.exit(), or close all timers and connections. If it needs more time, raise --grace.",
