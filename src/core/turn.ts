@@ -7,7 +7,7 @@ import type { Entry } from "./entry.ts";
 import type { MasterMemory } from "./footprint.ts";
 import { broken } from "./invariants.ts";
 import { entryLevel } from "./masters/level-table.ts";
-import type { State } from "./state.ts";
+import type { State, Worker } from "./state.ts";
 import { noteWall } from "./wall-waits.ts";
 
 export interface Turn {
@@ -28,6 +28,8 @@ export interface Turn {
   readonly memory: readonly MasterMemory[];
   /** The jobs in the state take space that the archive needs, so finished ones are retired early (A12). */
   readonly isArchiveCrowded?: boolean | undefined;
+  /** Whether the worker has yet to report that its drain has stopped its app. */
+  readonly runsApp?: ((worker: Worker) => boolean) | undefined;
   readonly entries: Entry[];
   readonly effects: Effect[];
   /** The work spent on sweeping stopped jobs in this turn, measured in tasks. */

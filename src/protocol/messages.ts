@@ -121,6 +121,8 @@ export interface WorkerLoad {
   readonly diskFreeBytes: number;
   /** The reason that the worker cannot start anything. Healthy workers and older versions omit it. */
   readonly ailing?: string;
+  /** Only a worker with an app sends this. It is false once a drain has stopped all processes of the app. */
+  readonly runsApp?: boolean;
   /** The results that a master has declined to store, and the stalled attempts. At most `unstoredMax`. */
   readonly unstored?: readonly UnstoredResult[];
   /** The layers that attempts wait for, each with the time since the first one asked for it. */

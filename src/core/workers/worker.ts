@@ -97,11 +97,13 @@ export function isDraining(worker: Worker): boolean {
   return worker.state === "draining" || worker.state === "drained";
 }
 
-/** Marks draining workers as drained once they hold no attempts and their blobs are copied. */
+/** Marks draining workers as drained once they hold no attempts, their blobs are copied and their app has stopped. */
 export function finishDrains(turn: Turn): void {
   for (const worker of turn.state.workers.values()) {
     const empty = worker.activeCount === 0 && worker.aheadCount === 0;
     if (worker.state !== "draining" || !empty || waitsForCopies(turn, worker)) continue;
+    // A cordon does not stop the app.
+    if (shownState(worker) !== "cordoned" && turn.runsApp?.(worker)) continue;
     change(turn, worker, "drained");
   }
 }

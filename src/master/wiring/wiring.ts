@@ -286,6 +286,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     dispatchMax: () => (parts().memory.mayDispatch() ? usage.dispatchMax() : 0),
     recalling: () => parts().sessions.recalls.recalling(),
     hostOf: (worker) => workerHost(parts(), worker),
+    runsApp: (worker) => parts().sessions.conditions.runsApp(worker),
     resting() {
       const { conditions, recalls } = parts().sessions;
       return conditions.resting(recalls.resting());

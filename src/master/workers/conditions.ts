@@ -34,7 +34,7 @@ export class Conditions {
     this.loads = new Loads(clock);
   }
 
-  /** Returns true if the worker has recovered, so that the caller can wake placement. */
+  /** Returns true if the worker has recovered or may be drained now, so that the caller can wake the loop. */
   take(worker: number, incarnation: string, load: WorkerLoad): boolean {
     const { ailing, unstored = [], preparing } = load;
     this.loads.take(worker, incarnation, load);
@@ -48,7 +48,13 @@ export class Conditions {
         unstored,
         preparing,
       });
-    return wasAiling && ailing === undefined;
+    return (wasAiling && ailing === undefined) || load.runsApp === false;
+  }
+
+  /** A new leader assumes that an app runs until its worker has reported otherwise. */
+  runsApp(worker: Worker): boolean {
+    const load = this.loads.of(worker);
+    return load ? load.runsApp === true : worker.info.app !== undefined;
   }
 
   /** Adds the ailing workers to a set of workers that get no tasks for now. */

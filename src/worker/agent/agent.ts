@@ -305,6 +305,7 @@ export class Agent {
       this.#leaving.off();
       this.#sayLeaving(); // the leader cannot cancel the worker's own drain
     }
+    if (this.#runsApp !== undefined) this.#hints.loadChanged();
     this.#turnSoon();
   }
 
@@ -349,6 +350,18 @@ export class Agent {
     this.#turnSoon();
   }
 
+  /** Call this when a process of the app has exited. A drain waits for that, even after the agent has let go of it. */
+  appProcessExited(): void {
+    if (!this.draining) return;
+    this.#hints.loadChanged();
+    this.#turnSoon();
+  }
+
+  get #runsApp(): boolean | undefined {
+    const { app, stepping } = this.#ports;
+    return app && stepping && (!this.#leaving.handsOver || stepping.isAppStopping === true);
+  }
+
   /** Call this when the answer of `AgentPorts.port` has changed. */
   portChanged(): void {
     if (this.#attempts.replicas.count > 0 && !this.#ended) this.#sayServing();
@@ -365,6 +378,7 @@ export class Agent {
   #load(): WorkerLoad {
     const { slots, busy } = this.#attempts.slots;
     const replicas = this.#attempts.replicas.loads();
+    const runsApp = this.#runsApp;
     return {
       slots,
       slotsBusy: busy,
@@ -373,6 +387,7 @@ export class Agent {
       ...this.#ports.devices?.load,
       ...this.#attempts.waiting.load,
       ...(replicas.length > 0 && { replicas }),
+      ...(runsApp !== undefined && { runsApp }),
     };
   }
 

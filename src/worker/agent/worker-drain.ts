@@ -58,8 +58,6 @@ const leaveMs = 5_000;
 const waitsMax = 6;
 /** A slot answers at once unless a task blocks it. Without its answer, the leader wakes the suspended tasks later. */
 const followUpsMs = 3_000;
-/** The agent has already let go of some slots that are stopping, so it does not hear of their exit. */
-const appCheckMs = 20;
 
 export class WorkerDrain {
   readonly #o: LeavingOptions;
@@ -69,7 +67,6 @@ export class WorkerDrain {
   #waiting: CancelTimer | undefined;
   #alone: CancelTimer | undefined;
   #followUpTimer: CancelTimer | undefined;
-  #appTimer: CancelTimer | undefined;
   #waits = 0;
   #ended = false;
   #ails = false;
@@ -81,6 +78,11 @@ export class WorkerDrain {
 
   get draining(): boolean {
     return this.#wish !== undefined;
+  }
+
+  /** False for a cordon, which only keeps new work away. */
+  get handsOver(): boolean {
+    return this.#wish !== undefined && (this.#wish.exit || this.#wish.deadlineMs > 0);
   }
 
   /** Whether the worker has stopped accepting and starting attempts. */
@@ -118,8 +120,7 @@ export class WorkerDrain {
     this.#deadline =
       wish.deadlineMs > 0 ? clock.after(wish.deadlineMs, () => this.#expire()) : undefined;
     this.#o.giveBack(true);
-    // A cordon only keeps new work away.
-    this.#o.handOver(this.#wish.exit || wish.deadlineMs > 0);
+    this.#o.handOver(this.handsOver);
     if (this.#o.leftovers().owesFollowUps)
       this.#followUpTimer ??= clock.after(followUpsMs, () => this.#stopAwaitingFollowUps());
   }
@@ -144,25 +145,18 @@ export class WorkerDrain {
     this.#o.handOver(false);
   }
 
-  /** Exits if nothing is left. Call this whenever an attempt ends or a report is recorded. */
+  /** Exits if nothing is left. Call this whenever an attempt ends, a report is recorded or a process of the app exits. */
   check(): void {
     if (this.#wish?.own === true) this.#watchLeader();
     if (!this.#done) return;
     const { unrecorded, isAppStopping } = this.#o.leftovers();
-    if (isAppStopping) return this.#checkSoon();
+    if (isAppStopping) return;
     if (unrecorded === 0) return this.end();
     this.#waiting ??= this.#o.clock.after(leaveMs, () => {
       this.#waiting = undefined;
       if (!this.#done) return;
       if (this.#mayWait) this.check();
       else this.end();
-    });
-  }
-
-  #checkSoon(): void {
-    this.#appTimer ??= this.#o.clock.after(appCheckMs, () => {
-      this.#appTimer = undefined;
-      this.check();
     });
   }
 
@@ -207,7 +201,6 @@ export class WorkerDrain {
     this.#waiting?.();
     this.#alone?.();
     this.#followUpTimer?.();
-    this.#appTimer?.();
     const { unrecorded } = this.#o.leftovers();
     const left = unrecorded === 0 ? "" : `; ${unrecorded} reports remain in the spool`;
     this.#o.end(`${this.#wish?.reason ?? "ended"}${left}`);

@@ -199,7 +199,8 @@ export class LeaderTurns {
     const latestWall = Math.max(latest, wall);
     const isArchiveCrowded = this.#ports.isArchiveCrowded?.();
     const wallGainMax = this.#wallWatch.gainMax(wall);
-    return { ...turn, memory, latestWall, wallGainMax, isArchiveCrowded };
+    const { runsApp } = this.#ports;
+    return { ...turn, memory, latestWall, wallGainMax, isArchiveCrowded, runsApp };
   }
 
   #looksAtWallIn({ state: { wallTimers }, wall }: Turn): number {
