@@ -142,13 +142,13 @@ function ownConnection(options: ProducerOptions): () => NamedJobs {
 function ofSlot({ url, token }: ProducerOptions): Connection | Promise<Connection> | undefined {
   const slot = skeinSlot<Connection>();
   if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
+  if (slot.producer) return slot.producer(token?.trim() || undefined);
   if (slot.loading) {
     const message = "A producer was called while a worker was loading the task's module.";
     throw new SkeinError("inside_task", message, {
-      hint: "Call it later, such as from a task's run or an app's setup.",
+      hint: "Call it from a task's run function instead.",
     });
   }
-  if (slot.producer) return slot.producer(token?.trim() || undefined);
   if (slot.aliases && slot.connect) return slot.connect({});
   throw new SkeinError("not_yet", "This worker is too old to support a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",

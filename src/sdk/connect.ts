@@ -114,7 +114,7 @@ function namesOtherCluster({ producer }: SlotMark<Skein>, { url, token }: Connec
 function connectInApp(slot: SlotMark<Skein>, options: ConnectOptions): Promise<Skein> {
   if (slot.connect && !slot.loading) return slot.connect(options);
   throw new SkeinError("inside_task", "connect() was called while a worker was loading the app.", {
-    hint: "Call it in a task's setup or run, or use createProducer, which does nothing until its first call.",
+    hint: "Call it in a task's setup or run. To enqueue while the app loads, use createProducer.",
   });
 }
 

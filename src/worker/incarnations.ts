@@ -6,13 +6,21 @@
 import { mkdir, rename } from "node:fs/promises";
 import { basename, join } from "node:path";
 import type { Log } from "../lib/log.ts";
+import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 import type { Agent } from "./agent/agent.ts";
+import type { SessionRefusal } from "./sessions/session.ts";
 
 export interface WorkerExit {
   /** 0 if the worker was drained or stopped, otherwise the exit code from the error table. */
   readonly code: number;
   readonly reason: string;
+}
+
+export function exitOf({ code, message, hint }: SessionRefusal): WorkerExit {
+  const kind = isErrorCode(code) ? errorKinds[code] : undefined;
+  const reason = `${code}: ${message.replace(/\.$/, "")}. ${hint ?? kind?.hint ?? ""}`;
+  return { code: kind?.exit ?? 1, reason: reason.trimEnd() };
 }
 
 export interface RunningWorker extends AsyncDisposable {

@@ -9,7 +9,6 @@ import { systemClock, type Clock } from "../lib/clock.ts";
 import { ConservativeClock } from "../lib/conservative-clock.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
-import { errorKinds, isErrorCode } from "../protocol/errors.ts";
 import type { MasterMessage } from "../protocol/messages.ts";
 import type { JournalPosition } from "../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
@@ -21,7 +20,8 @@ import { openData, type OpenedData, WorkerData } from "./data/worker-data.ts";
 import { Environments } from "./environments/environments.ts";
 import { Health } from "./health.ts";
 import { infoOf, slotsMaxOf } from "./info.ts";
-import { Incarnations, type Life, type RunningWorker, type WorkerExit } from "./incarnations.ts";
+import { exitOf, Incarnations } from "./incarnations.ts";
+import type { Life, RunningWorker, WorkerExit } from "./incarnations.ts";
 import { LogPush } from "./logs/log-push.ts";
 import { LogRequests } from "./logs/log-requests.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
@@ -37,7 +37,7 @@ import { ReplicaExecutor } from "./replicas/replica-executor.ts";
 import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { SeenPosition } from "./sessions/seen.ts";
-import type { SessionNumber, SessionRefusal, WorkerIdentity } from "./sessions/session.ts";
+import type { SessionNumber, WorkerIdentity } from "./sessions/session.ts";
 import { MasterConnections } from "./sessions/sessions.ts";
 import { vacateLeftovers } from "./slots/parent/device-records.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
@@ -348,6 +348,8 @@ class WorkerProcess implements Life {
       drainMs: app.first.launch.graceMs ?? 0,
       onAiling: () => this.#sayAiling(),
       onReload: ({ app: name, version }) => this.#o.onReload?.({ name, version }),
+      onProcessExit: () => this.agent.appProcessExited(),
+      hasLeader: () => this.agent.leader !== undefined,
       onVersion: () => this.#sessions.renew(this.agent.leader, "its app has a new version"),
     });
   }
@@ -431,6 +433,7 @@ class WorkerProcess implements Life {
     this.#data.follow(url);
     const { protocol = appsProtocol, version } = this.#sessions.welcomeOf(session) ?? {};
     if (this.#app && protocol < appsProtocol) this.#o.log.error(appIgnored, { url, version });
+    this.#app?.registered();
     this.#o.onConnected?.(url);
   }
 
@@ -487,12 +490,6 @@ class WorkerProcess implements Life {
     if (!this.#exit) this.stop();
     await this.closed;
   }
-}
-
-function exitOf({ code, message, hint }: SessionRefusal): WorkerExit {
-  const kind = isErrorCode(code) ? errorKinds[code] : undefined;
-  const reason = `${code}: ${message.replace(/\.$/, "")}. ${hint ?? kind?.hint ?? ""}`;
-  return { code: kind?.exit ?? 1, reason: reason.trimEnd() };
 }
 
 async function closeAll(opened: readonly AsyncDisposable[]): Promise<void> {

@@ -95,6 +95,14 @@ test.each([1, 8])("an app enqueues at any time, with perSlot %i", async (perSlot
   for (const id of ["token", "token later"]) await expect.poll(ownerOf(id)).toBe("web");
 });
 
+test("an enqueue at the top level takes effect for each version, although no job has come", async () => {
+  const seed = (id: string) => `await jobs.enqueue("note", 0, { id: "${id}", delay: "1h" });`;
+  const { project, ownerOf } = await start(seed("first"), { watch: true });
+  await expect.poll(ownerOf("first")).toBe(":app:depot");
+  project.write("jobs.js", head + seed("second"));
+  await expect.poll(ownerOf("second")).toBe(":app:depot");
+});
+
 /** The open timer would keep the process alive, as a connection pool does. */
 const buffering = (listen: string, perSlot: number) => `
   export default defineApp({ perSlot: ${perSlot} });
@@ -159,6 +167,18 @@ test.each(ends)(
     await expect.poll(output).toMatch(/^(flushed\n)+$/);
   },
 );
+
+test("a worker that stays up is called drained only after its app has cleaned up", async () => {
+  const { skein, run, rows } = await start(buffering(listeners["an async listener"], 8));
+  await run("audit", 1);
+  const { state } = await skein.client.drainWorker("worker-1", {
+    exit: false,
+    deadlineMs: 600_000,
+  });
+  expect(state).toBe("draining");
+  await expect.poll(async () => (await skein.client.worker("worker-1")).state).toBe("drained");
+  expect(rows()).toBe(1);
+});
 
 test.runIf(isRelease).each([1, 50])(
   "the clean-up also runs beside an attempt that outlasts the grace, with perSlot %i (release only)",

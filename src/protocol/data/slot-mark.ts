@@ -19,8 +19,8 @@ export interface SlotMark<Connection = unknown> {
   /** Returns the running attempt's `ctx.skein`. Absent before 0.5.0, and until a replica has offered it. */
   readonly connect?: (options: ConnectTarget) => Promise<Connection>;
   /**
-   * Returns the calls about named jobs for a producer with this token, or with none. They work at any time. Only the
-   * slot of an app has it, from 0.8.0 on.
+   * Returns the calls about named jobs for a producer with this token, or with none. They work at any time, also
+   * while `loading`. Only the slot of an app has it, from 0.8.0 on.
    */
   readonly producer?: (token: string | undefined) => Connection;
 }

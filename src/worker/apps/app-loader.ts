@@ -18,6 +18,7 @@ export interface LoadedApp {
   readonly kind: "loaded";
   readonly manifest: Manifest;
   readonly launch: AppLaunch;
+  readonly enqueuesOnLoad?: boolean | undefined;
   readonly files: OwnFiles;
 }
 
@@ -103,7 +104,8 @@ export class AppLoader {
     this.#warn(files, described.exports.commands);
     const announced = { app, namesHash: hashOfNames(tasks), codeHash };
     const serving = this.#serving({ ...launch, order: { ...order, announced } });
-    return { kind: "loaded", manifest, files, launch: serving };
+    const { enqueuesOnLoad } = described.exports;
+    return { kind: "loaded", manifest, files, launch: serving, enqueuesOnLoad };
   }
 
   /** Adds what does not apply to the process that only describes the module. */

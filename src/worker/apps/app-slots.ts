@@ -8,6 +8,7 @@
 //   unstarted attempts. Replicas and the running attempts of other jobs keep running.
 // - A module that fails to load does not fail any attempt. The worker stays ailing and retries. The exception is a
 //   task whose own memory limit is too small for the module. It fails, because it would otherwise wait forever.
+// - A module that enqueues at its top level is loaded once more when its version is registered, even if no job comes.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -16,6 +17,7 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
+import { trialJob } from "../health.ts";
 import type { AppOffer, Executor, Slot, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import { PausingClock } from "../slots/parent/pausing-clock.ts";
 import { deadSlot } from "../slots/parent/process-executor.ts";
@@ -39,12 +41,15 @@ export interface AppSlotsOptions {
   readonly onVersion: () => void;
   /** Called when the worker takes work again, with the same version or a new one. */
   readonly onReload: (manifest: Manifest) => void;
+  readonly onProcessExit?: () => void;
+  readonly hasLeader?: () => boolean;
 }
 
 const lookMs = 200;
 const retryMs = { first: 1_000, max: 10_000 };
 const misfitsMax = 3;
 const ailmentCharsMax = 300;
+const noAttempts = { onOutcomes() {}, onDropped() {}, onStarted() {}, onProgress() {} };
 
 export class AppSlots implements Executor, AppOffer {
   readonly #o: AppSlotsOptions;
@@ -56,6 +61,8 @@ export class AppSlots implements Executor, AppOffer {
   #names: ReadonlySet<string>;
   #ailing: string | undefined;
   #renewing: Promise<void> | undefined;
+  /** The version for which `registered` has started a process. */
+  #startedVersion: string | undefined;
   #watchTimer: CancelTimer | undefined;
   /** Ends the current wait of `#renew`. */
   #wake: (() => void) | undefined;
@@ -93,6 +100,7 @@ export class AppSlots implements Executor, AppOffer {
     const onExit = (reason: string): void => {
       this.#slots.delete(slot);
       handlers.onExit(reason);
+      this.#o.onProcessExit?.();
       if (this.#slots.size === 0) this.#wake?.();
     };
     const onOutcomes: SlotHandlers["onOutcomes"] = (outcomes) => {
@@ -107,8 +115,28 @@ export class AppSlots implements Executor, AppOffer {
     return slot;
   }
 
+  /** Call this when a leader has accepted the manifest. Only now can the enqueues of the top level take effect. */
+  registered(): void {
+    const { manifest, enqueuesOnLoad } = this.#app;
+    if (!enqueuesOnLoad || this.#startedVersion === manifest.version) return;
+    this.#startedVersion = manifest.version;
+    let isLoaded = false;
+    const slot = this.start({ ...trialJob, code: { kind: "app", app: manifest.app } }, 0, {
+      ...noAttempts,
+      onReady: () => {
+        isLoaded = true;
+        slot.stop(false);
+      },
+      onExit: (reason) => {
+        if (isLoaded || this.#ending.signal.aborted) return;
+        this.#startedVersion = undefined;
+        this.#o.log.warn("failed to run the enqueues at the top level of the app", { reason });
+      },
+    });
+  }
+
   #startChecked(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
-    const { files } = this.#app;
+    const { files, enqueuesOnLoad } = this.#app;
     const { writes } = files;
     const memory = job.needs.amounts["memory"];
     const clock = new PausingClock(this.#o.clock);
@@ -127,7 +155,8 @@ export class AppSlots implements Executor, AppOffer {
       onExit: (reason) => {
         cancelTimeout();
         handlers.onExit(reason);
-        if (isReady) return;
+        // Without a leader, an enqueue at the top level fails whatever the memory limit is.
+        if (isReady || (enqueuesOnLoad && this.#o.hasLeader?.() === false)) return;
         this.#misfits.set(memory, { reason, count: (this.#misfits.get(memory)?.count ?? 0) + 1 });
         this.#renewSoon();
       },

@@ -1,12 +1,14 @@
 // Loads an app's module in a slot, unbundled, and describes it to the worker.
 
 import { pathToFileURL } from "node:url";
+import { SkeinError } from "../../../protocol/errors.ts";
 import { appEnvName, functionText, hashOfNames } from "../common/app-launch.ts";
 import type { AppExports, AppOrder } from "../common/app-launch.ts";
 import { toTaskError } from "../common/task-errors.ts";
 import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
-import { adoptApp, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
+import { adoptApp, offerProducer, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-module.ts";
+import type { NamedCalls } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 
@@ -27,6 +29,8 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
   const { file, announced } = order;
   // The module may set variables that differ in each process.
   const code = codeDigest(announced?.codeHash ?? "", process.env);
+  let enqueuesOnLoad = false;
+  if (!announced) offerProducer(dryRunCalls(() => (enqueuesOnLoad = true)));
   try {
     // An import has no type.
     const load = () => import(pathToFileURL(file).href) as Promise<Record<string, unknown>>;
@@ -34,7 +38,8 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
     const all = [...new Set(tasksAmong(exported))];
     const tasks = all.filter(({ kind }) => kind !== "command");
     const apps = [...new Set(valuesAmong(exported).filter(isApp))];
-    if (!announced) return { kind: "described", json: describe(exported, apps, all) };
+    if (!announced)
+      return { kind: "described", json: describe(exported, apps, all, enqueuesOnLoad) };
     if (hashOfNames(tasks) !== announced.namesHash) {
       return {
         kind: "leaving",
@@ -48,6 +53,30 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
   }
 }
 
+/**
+ * The process that describes the module cannot enqueue, because the cluster learns of the app's tasks only from that
+ * description. Its enqueues succeed without effect, and the worker loads the module again once it has registered.
+ */
+function dryRunCalls(onEnqueue: () => void): NamedCalls {
+  const skip = ({ id = "" }: { readonly id?: string | undefined } = {}) => {
+    onEnqueue();
+    return { id, jobId: "", created: false, state: "waiting" as const };
+  };
+  return {
+    enqueue: async (_task, _input, options) => skip(options),
+    enqueueMany: async (jobs) => Array.from(jobs, (job) => skip(job)),
+    job: () => {
+      throw new SkeinError(
+        "inside_task",
+        "While an app is loading, its producer can only enqueue.",
+        {
+          hint: "Read or change jobs later, such as in a task's setup.",
+        },
+      );
+    },
+  };
+}
+
 /** The worker has checked `wrap` before it starts a slot that runs attempts. */
 type App = { readonly wrap?: Wrap | undefined };
 
@@ -55,7 +84,12 @@ function isApp(value: unknown): value is App {
   return typeof value === "object" && value !== null && appMark in value;
 }
 
-function describe(exported: object, apps: readonly App[], all: readonly TaskDefinition[]): string {
+function describe(
+  exported: object,
+  apps: readonly App[],
+  all: readonly TaskDefinition[],
+  enqueuesOnLoad: boolean,
+): string {
   const exports: AppExports = {
     apps,
     tasks: all
@@ -68,6 +102,7 @@ function describe(exported: object, apps: readonly App[], all: readonly TaskDefi
       })),
     commands: all.filter(({ kind }) => kind === "command").map(({ name }) => name),
     names: Object.keys(exported),
+    enqueuesOnLoad,
   };
   // JSON would drop these values, or turn them into null, and the worker could not refuse them.
   return JSON.stringify(exports, (_, value: unknown) => {

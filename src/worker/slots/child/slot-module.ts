@@ -117,6 +117,11 @@ export function offerToApp(
   };
 }
 
+/** Sets the calls of every producer in a process that cannot reach the cluster. */
+export function offerProducer(calls: unknown): void {
+  mark.producer = () => calls;
+}
+
 export function adoptApp(loaded: SlotApp | undefined): void {
   app = loaded;
   exportedTasks = loaded?.tasks ?? [];

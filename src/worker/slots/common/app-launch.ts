@@ -44,6 +44,8 @@ export interface AppExports {
   readonly commands: readonly string[];
   /** The names of all exports. */
   readonly names: readonly string[];
+  /** The module's top level has tried to enqueue a job. */
+  readonly enqueuesOnLoad?: boolean;
 }
 
 export interface ExportedTask {
