@@ -1,4 +1,4 @@
-import { getHeapStatistics, setFlagsFromString } from "node:v8";
+import { getHeapCodeStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, test } from "vitest";
 import { lines, plainSpec } from "./cluster.fixture.ts";
@@ -31,11 +31,9 @@ test.each<[string, (n: number) => Partial<SubmitRequest>]>([
   ["idempotency keys", (n) => ({ key: { kind: "user", key: name(n), fingerprint: name(n) } })],
   ["clients", (n) => ({ key: { kind: "client", client: name(n), n: 1, fingerprint: name(n) } })],
 ])("the model covers the heap of a loaded state, for jobs with %s", (_, more) => {
-  const held: State[] = [loaded(more)];
+  const held = loadedThrice(more);
   const estimate = held.map((state) => bytesOfState(state) - state.footprint.offHeap)[0] ?? 0;
-  const withState = heapBytes();
-  held.pop();
-  const measured = withState - heapBytes();
+  const measured = heapBytesOfOne(held);
   expect(estimate / measured).toBeGreaterThan(0.9);
   expect(estimate / measured).toBeLessThan(2);
 });
@@ -44,7 +42,7 @@ test("the limit is a third of what a master has beyond its reserve, and never ze
   expect([1_024, 256].map((size) => roomIn(size * mib) / mib)).toEqual([256, 16]);
 });
 
-function loaded(more: (n: number) => Partial<SubmitRequest>): State {
+function loadedThrice(more: (n: number) => Partial<SubmitRequest>): State[] {
   const state = createState("test");
   state.featureLevel = featureLevels[1];
   const turn = openTurn(state, 0, 5_000_000_000, 1_700_000_000_000);
@@ -52,10 +50,29 @@ function loaded(more: (n: number) => Partial<SubmitRequest>): State {
   for (let n = 0; n < jobs; n++)
     decide(turn, { kind: "submit", id: name(n), archived: new Map(), ...usual, ...more(n) });
   expect(state.jobs.size).toBe(jobs);
-  return decodeState(structuredClone(encodeState(state)));
+  return Array.from({ length: 3 }, () => decodeState(structuredClone(encodeState(state))));
 }
 
+/**
+ * Releases the states one by one, and returns the median of what that frees. Other tests share this heap, and their
+ * garbage can outlive a collection, as can everything that was allocated while V8 was already marking.
+ */
+function heapBytesOfOne(held: State[]): number {
+  collect();
+  const freed: number[] = [];
+  for (let before = heapBytes(); held.length > 0;) {
+    held.length--;
+    const after = heapBytes();
+    freed.push(before - after);
+    before = after;
+  }
+  return freed.toSorted((a, b) => a - b)[1] ?? NaN;
+}
+
+/** Leaves out code, which V8 compiles and discards in the background. */
 function heapBytes(): number {
   collect();
-  return getHeapStatistics().used_heap_size;
+  const code = getHeapCodeStatistics();
+  const codeBytes = code.code_and_metadata_size + code.bytecode_and_metadata_size;
+  return getHeapStatistics().used_heap_size - codeBytes;
 }
