@@ -16,7 +16,7 @@ export type StagedFiles = Readonly<Record<string, string>>;
 const draftName = "installing.draft";
 const committedName = "installing";
 /** The folders of copies in transit. */
-const temporaryNames = ["incoming", "outgoing", "archive-copies", draftName];
+export const temporaryNames = ["incoming", "outgoing", "archive-copies", "repair", draftName];
 
 /** If a file that is replaced is open, `whileClosed` must close it around the move. */
 export async function install(

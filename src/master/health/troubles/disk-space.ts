@@ -5,10 +5,13 @@ import { lstat, opendir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
+import { temporaryNames } from "../../storage/install.ts";
 
 export interface Space {
   readonly usedBytes: number;
   readonly freeBytes: number;
+  /** The part of `usedBytes` that temporary copies take, such as those for a backup or a cluster checkpoint. */
+  readonly temporaryBytes?: number;
   /** Absent until Skein's files have been added up, and if they are too many. */
   readonly ownBytes?: number | undefined;
 }
@@ -44,14 +47,25 @@ export class DiskSpace {
   }
 
   async #measure(isTrouble: boolean): Promise<void> {
+    // A copy may grow or be deleted between the two measurements, so it is measured before and after.
+    const before = await temporaryBytesIn(this.#dir);
     const { blocks, bfree, bavail, bsize } = await statfs(this.#dir);
     // Some file systems do not tell their size.
     if (blocks === 0) return;
-    this.#disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize };
+    const temporaryBytes = Math.max(before, await temporaryBytesIn(this.#dir));
+    this.#disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize, temporaryBytes };
     if (!isTrouble || this.#clock.now() - this.#addedUpAt < addUpMs) return;
     this.#ownBytes = await bytesUnder(this.#dir);
     this.#addedUpAt = this.#clock.now();
   }
+}
+
+async function temporaryBytesIn(dir: string): Promise<number> {
+  let bytes = 0;
+  // These folders exist only while they are in use.
+  for (const name of temporaryNames)
+    bytes += (await bytesUnder(join(dir, name)).catch(() => 0)) ?? 0;
+  return bytes;
 }
 
 /** Follows no links, and stays on the folder's disk. Files may be deleted meanwhile. */

@@ -104,3 +104,15 @@ test("Skein's files are added up only for a trouble, and links are not followed"
   expect(disk.space?.ownBytes).toBeUndefined();
   await expect.poll(() => Math.round((look(true)?.ownBytes ?? 0) / 1e6)).toBe(1);
 });
+
+test("temporary copies of the archive are measured with the disk", async () => {
+  const dir = await mkdtemp(join(tmpdir(), "skein-space-"));
+  onTestFinished(() => rm(dir, { recursive: true }));
+  for (const folder of ["outgoing", "archive-copies", "history"]) {
+    await mkdir(join(dir, folder));
+    await writeFile(join(dir, folder, "file"), randomBytes(1e6), { flush: true });
+  }
+  const disk = new DiskSpace(dir, systemClock);
+  disk.look(false);
+  await expect.poll(() => Math.round((disk.space?.temporaryBytes ?? 0) / 1e6)).toBe(2);
+});

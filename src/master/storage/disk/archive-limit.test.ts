@@ -6,9 +6,19 @@ import { archiveLimit, pruneQuery } from "./archive-limit.ts";
 const gib = 2 ** 30;
 
 /** The sizes are in GiB. `--archive` is 10. */
-function limitWith(given: { disk: number; free: number; archive: number; state?: number }) {
+function limitWith(given: {
+  disk: number;
+  free: number;
+  archive: number;
+  state?: number;
+  copy?: number;
+}) {
   const bytes = given.archive * gib;
-  const space = { usedBytes: (given.disk - given.free) * gib, freeBytes: given.free * gib };
+  const space = {
+    usedBytes: (given.disk - given.free) * gib,
+    freeBytes: given.free * gib,
+    temporaryBytes: (given.copy ?? 0) * gib,
+  };
   // These are all the parts that the limit reads.
   const master = {
     archive: { extent: { bytes, fileBytes: bytes, usedBytes: bytes } },
@@ -28,6 +38,7 @@ test.each([
     "archive",
   ],
   ["a small disk", { disk: 8, free: 2, archive: 5 }, 6, "disk"],
+  ["a small disk during a backup", { disk: 8, free: 0, archive: 3, copy: 3 }, 5, "disk"],
   ["a small disk with a backlog", { disk: 8, free: 2, archive: 5, state: 1 }, 3, "disk"],
   ["a small disk that another program has filled", { disk: 8, free: 0, archive: 2 }, 2, "disk"],
 ])("the archive's limit on %s", (_, given, size, by) => {

@@ -16,6 +16,7 @@ export interface ArchiveLimit {
 interface Disk {
   readonly usedBytes: number;
   readonly freeBytes: number;
+  readonly temporaryBytes?: number;
 }
 
 /**
@@ -56,7 +57,9 @@ function spaceOnDisk(disk: Disk, { fileBytes }: ArchiveExtent, stateBytes: numbe
   const total = disk.usedBytes + disk.freeBytes;
   const toGrow = Math.min(total * headroom.share + limits.diskReserveBytes, headroom.bytesMax);
   const kept = toGrow + snapshotsOnDisk * stateBytes;
-  return Math.max(total * diskShareMin, fileBytes + disk.freeBytes - kept);
+  // A temporary copy of the archive must not make it remove jobs permanently.
+  const freeBytes = disk.freeBytes + (disk.temporaryBytes ?? 0);
+  return Math.max(total * diskShareMin, fileBytes + freeBytes - kept);
 }
 
 /**
