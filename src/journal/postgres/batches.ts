@@ -102,6 +102,12 @@ export function batchesBytes(schema: Sql): Sql {
     - ${totalBefore(schema, sql`(select trimmed + 1 from ${schema}.cluster)`)}, 0)`;
 }
 
+/** An expression for the bytes of the batches up to an index that are not trimmed. */
+export function batchesBytesUpTo(schema: Sql, index: Sql): Sql {
+  return sql`greatest(0, (select total from ${schema}.batches where index = (${index}))
+    - ${totalBefore(schema, sql`(select trimmed + 1 from ${schema}.cluster)`)})`;
+}
+
 /** Deletes one slice after `from` and up to `to`, but never the head. Returns the trim point. */
 export async function deleteSlice(database: Database, from: number, to: number): Promise<number> {
   const { schema, trimBound = sql`${to}` } = database;

@@ -1,8 +1,8 @@
 // Measures the live bytes of Skein's tables in one statement. The size of their files would not do, because
 // PostgreSQL keeps the room of deleted rows for new ones. The outbox belongs to the application, and does not count.
 
-import { batchesBytes } from "./batches.ts";
-import { bytesAfter } from "./checkpoints.ts";
+import { batchesBytes, batchesBytesUpTo } from "./batches.ts";
+import { bytesAfter, olderCheckpoint } from "./checkpoints.ts";
 import type { Database } from "./database.ts";
 import { exposureColumns, type Exposure } from "./exposure.ts";
 import { logsBytes } from "./logs.ts";
@@ -23,6 +23,8 @@ export interface TableUsage extends TableBytes {
   readonly checkpointIndex: number;
   /** The bytes of the batches after that checkpoint. */
   readonly freshBytes: number;
+  /** The bytes of the batches up to the older checkpoint, which only wait for their trim. */
+  readonly trimmableBytes: number;
 }
 
 /** The sum reads only the small rows that point to the parts, and none of their bytes. */
@@ -33,6 +35,7 @@ export async function measureTables(database: Database): Promise<TableUsage> {
     select ${batchesBytes(schema)} as "journalBytes", ${logsBytes(schema)} as "logBytes",
       coalesce(sum(length(bytes)), 0) as "objectBytes",
       ${newest} as "checkpointIndex", ${bytesAfter(schema, newest)} as "freshBytes",
+      ${batchesBytesUpTo(schema, olderCheckpoint(schema))} as "trimmableBytes",
       exists (select from ${schema}.cluster where token is not null or tls_key is not null) as "hasSecrets",
       ${exposureColumns(database.schemaName)},
       current_setting('synchronous_standby_names') <> '' as "hasSynchronousStandby"

@@ -11,6 +11,7 @@ import type { Log } from "../../lib/log.ts";
 import { onceEngineAnswers, type EngineWait } from "../deciding/recovery/engine-wait.ts";
 import { Checkpoints, type CheckpointsOptions } from "../storage/checkpoints/checkpoints.ts";
 import { Downloads } from "../storage/checkpoints/downloads.ts";
+import { archiveLimit, pruneQuery } from "../storage/disk/archive-limit.ts";
 import { rememberedSize } from "../storage/remembered-size.ts";
 import {
   SnapshotKeeper,
@@ -104,7 +105,8 @@ export async function openKeepers(
 }
 
 export function startCheckpoints(master: Master): void {
-  const { loop, store, checkpoints } = master;
+  const { loop, store, checkpoints, archive, retentionClock } = master;
   const resizeArchive = (bytes: number) => void (master.archiveBytesMax = bytes);
-  if (store) checkpoints?.serve({ loop, store, resizeArchive });
+  const pruneArchive = () => archive.prune(pruneQuery(archiveLimit(master), retentionClock.wall()));
+  if (store) checkpoints?.serve({ loop, store, resizeArchive, pruneArchive });
 }

@@ -9,7 +9,6 @@ import { measureTables } from "../../journal/postgres/usage.ts";
 import { systemClock as clock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import { freshLeader } from "../masters/leading/known-leader.ts";
-import { archiveLimit, pruneQuery } from "../storage/disk/archive-limit.ts";
 import { DatabaseQuota, type MasterContent } from "../storage/disk/database-quota.ts";
 import { cutoffToFree } from "../storage/disk/value-retention.ts";
 import { DatabaseLogs } from "../storage/logs/database-logs.ts";
@@ -49,10 +48,7 @@ export function wireDatabase(wiring: DatabaseWiring): Master["database"] {
       const { checkpoints } = parts();
       if (checkpoints && !stores.objects.bucket) checkpoints.historyBytesMax = bytes;
     },
-    async checkpoint() {
-      await stores.archive.prune(pruneQuery(archiveLimit(parts()), stores.retentionClock.wall()));
-      await stores.checkpoints?.make();
-    },
+    checkpoint: async () => stores.checkpoints?.make(),
   });
   const logs = new DatabaseLogs({
     ...shared,

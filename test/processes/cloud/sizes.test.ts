@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "skein";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
 import { silentLog as log } from "../../../src/lib/log.ts";
 import { version } from "../../../src/lib/version.ts";
@@ -108,6 +108,19 @@ async function isCheckpointLate(cluster: CheckpointCluster): Promise<boolean> {
   return Number(bytes) > limits.databaseBytesMax / 10;
 }
 
+/** The sizes in the database as percentages of its quota, and what the archive holds. */
+function sizesLine({ database, archive, store, jobs, journal }: StatusView): string {
+  const { bytes, committedBytes, journalBytes, objectBytes, leavingBytes } = database ?? {};
+  const checkpointBytes = store?.checkpoint?.bytes;
+  const sizes = { bytes, committedBytes, journalBytes, objectBytes, leavingBytes, checkpointBytes };
+  const percents = Object.entries(sizes).map(
+    ([name, size = 0]) => `${name}=${Math.round((100 * size) / limits.databaseBytesMax)}%`,
+  );
+  const batches = `trimmed=${journal.trimmed} checkpoint=${store?.checkpoint?.index} head=${journal.index}`;
+  const archived = `archive=${archive?.bytes}/${archive?.fits?.bytes}`;
+  return `${percents.join(" ")} ${batches} ${archived} unfinished=${jobs.unfinished}`;
+}
+
 /**
  * Enqueues the groups without a refusal, and returns the peak usage. A day's work arrives in seconds here, so the
  * load waits for a checkpoint that is late. At full scale, the next one would not be due for hours.
@@ -118,7 +131,9 @@ async function runSteadily(
   group: () => object[],
   pauseMs = 50,
 ) {
-  let peak = 0;
+  let peak = { share: 0, line: "" };
+  const trail: string[] = [];
+  onTestFailed(() => void process.stderr.write(`${trail.slice(-150).join("\n")}\n`));
   for (let sent = 0; sent < groups; sent++) {
     const jobs = group();
     if (!(await isAccepted(master, jobs)))
@@ -126,7 +141,9 @@ async function runSteadily(
     await sleep(pauseMs);
     const hasCaughtUp = async () => {
       const status = await master.client.status();
-      peak = Math.max(peak, shareOf(status));
+      const line = `group ${sent}: ${sizesLine(status)}`;
+      if (line !== trail.at(-1)) trail.push(line);
+      if (shareOf(status) > peak.share) peak = { share: shareOf(status), line };
       if (status.jobs.unfinished > jobs.length) return false;
       return !status.database || !(await isCheckpointLate(cluster));
     };
@@ -151,10 +168,10 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       const { verdict, archive, database, store } = await master.client.status();
       const { total } = await master.client.jobCounts();
       await annotate(JSON.stringify({ peak, total, archive, database, store }));
-      expect(verdict).not.toMatch(/rejected|--archive/);
-      expect(database?.logBytesMax).toBeGreaterThan(0);
-      expect(total / jobsPerDay).toBeGreaterThan(2);
-      expect(peak).toBeLessThan(1.2);
+      expect.soft(verdict).not.toMatch(/rejected|--archive/);
+      expect.soft(database?.logBytesMax).toBeGreaterThan(0);
+      expect.soft(total / jobsPerDay).toBeGreaterThan(2);
+      expect.soft(peak.share, peak.line).toBeLessThan(1.2);
     },
   );
 
@@ -163,7 +180,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     const master = await cluster.start({ archiveBytes: 64 * mib });
     await using _ = await workerFor(cluster, master);
     const peak = await runSteadily({ cluster, master }, 120, () => mails(10, () => noise(10_000)));
-    expect(peak).toBeLessThan(1.2);
+    expect(peak.share, peak.line).toBeLessThan(1.2);
     await expect
       .poll(() => master.client.status())
       .toMatchObject({

@@ -57,6 +57,7 @@ interface Leader {
   readonly loop: Loop;
   readonly store: Pick<Store, "upload" | "release" | "discard">;
   readonly resizeArchive: (bytes: number) => void;
+  readonly pruneArchive: () => Promise<unknown>;
 }
 
 const lookMs = 250;
@@ -214,6 +215,8 @@ export class Checkpoints {
     try {
       if (!hasSnapshot) await unlessAborted(snapshots.take(), signal);
       await this.#settle(leader, []);
+      // This comes last, so that the copy is within the archive's limit however long the snapshot took.
+      await unlessAborted(leader.pruneArchive(), signal);
       await makeCheckpoint({
         ...this.#options,
         signal,

@@ -130,17 +130,19 @@ export class DatabaseQuota {
     this.#cancel?.();
   }
 
-  #judge({ freshBytes, ...tables }: MeasuredTables): void {
+  #judge({ freshBytes, trimmableBytes, ...tables }: MeasuredTables): void {
     const { bytesMax, leads, clock } = this.#ports;
-    const { journalBytes, objectBytes, logBytes } = tables;
+    const { objectBytes, logBytes } = tables;
+    const journalBytes = tables.journalBytes - trimmableBytes;
     const content = this.#ports.content();
     const { historyBytes, valueBytes, checkpointBytes } = content;
     const budget = databaseBudget({ ...content, journalBytes, freshBytes }, bytesMax);
     const leavingBytes = Math.max(0, objectBytes - valueBytes - checkpointBytes);
-    // Submits resume as soon as jobs are deleted. But what waits for its deletion must still fit on the disk.
-    const excused = Math.min(leavingBytes, Math.floor(bytesMax * limits.databaseLeavingShare));
-    const bytes = journalBytes + objectBytes + logBytes - excused;
-    const committedBytes = budget.committedBytes + leavingBytes - excused;
+    // Submits do not wait for a deletion or a trim that is under way. But those rows must still fit on the disk.
+    const obsoleteBytes = leavingBytes + trimmableBytes;
+    const excused = Math.min(obsoleteBytes, Math.floor(bytesMax * limits.databaseLeavingShare));
+    const bytes = tables.journalBytes + objectBytes + logBytes - excused;
+    const committedBytes = budget.committedBytes + obsoleteBytes - excused;
     const needed = Math.max(bytes - logBytes - historyBytes, budget.plannedBytes);
     const spare = Math.max(0, Math.floor(bytesMax * limits.databaseDropsAt) - needed);
     const isFilling = committedBytes > bytesMax * pastLimits.diskFullShare;
