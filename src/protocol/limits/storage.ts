@@ -251,7 +251,8 @@ export const storageLimits = {
   databaseTargetShare: 0.66,
   /**
    * Usage of `--database-max` at which stored inputs and results are evicted.
-   * @reached The oldest finished jobs are removed with their values, but not before `resultsKeptMs`.
+   * @reached The oldest finished jobs are removed with their values, but not within `resultsKeptMs` or the longest
+   * retention that is set on any queue.
    * @user
    */
   databaseEvictsAt: 0.75,
@@ -264,7 +265,7 @@ export const storageLimits = {
   databaseStopsAt: 1.2,
   /**
    * Additional space, as a fraction of `--database-max`, that deleted values can occupy during their
-   * grace period.
+   * grace period, together with batches that await their trim.
    * @reached The excess counts toward the quota for up to two hours.
    */
   databaseLeavingShare: 0.5,

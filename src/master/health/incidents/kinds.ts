@@ -122,7 +122,7 @@ const table: Readonly<Record<KindName, Kind>> = {
     ],
   },
   RetentionCut: {
-    sentence: (_, was) => `The archive ${was} too small to retain jobs for a day`,
+    sentence: (_, was) => `The archive ${was} too small to retain jobs for long enough`,
     remedy: () => [
       say(
         "Give the archive more space, or shorten the retention of busy queues.",

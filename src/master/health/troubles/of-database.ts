@@ -16,6 +16,8 @@ export const roomNow =
 export const roomChoices =
   "Start the masters with a bucket (`--store`) or a higher `--database-max`, add workers for a backlog, or set `--keep` on busy queues.";
 
+const eviction = `At ${limits.databaseEvictsAt * 100} %, the oldest finished jobs are removed with their large values, but not within a day or any queue's \`--keep\`.`;
+
 type Room = Pick<DatabaseQuota, "facts" | "isExhausted">;
 
 export function ofDatabase(room: Room | undefined): Problem[] {
@@ -32,7 +34,7 @@ export function ofDatabase(room: Room | undefined): Problem[] {
     hours > 24
       ? `At ${limits.refuseSubmitsAt * 100} %, submits will be rejected.`
       : `At the current rate, submits will be rejected within ${plural(hours, "hour")}.`;
-  const problem = warn(`${taken(facts)}. ${when} ${roomChoices}`, null, "/masters");
+  const problem = warn(`${taken(facts)}. ${when} ${eviction} ${roomChoices}`, null, "/masters");
   return [asTrouble(problem, { name: "DatabaseFilling", about: "", size: facts.bytes })];
 }
 

@@ -40,3 +40,20 @@ test("a chosen size that does not fit is a warning, and the default size is not"
   expect(found(2 ** 30)[0]?.text).toMatch(/is 1.0 GiB, but only 1000 B fit on .* a larger disk/);
   expect(found(limits.archiveBytesMax)).toEqual([]);
 });
+
+test("a chosen retention for which the database has no space is a trouble, and the default one is not", () => {
+  const cluster = new Cluster();
+  cluster.state.featureLevel = appsLevel;
+  const found = () =>
+    ofRetention(cluster.state, {
+      extent: { bytes: 1_000, prunedUntil: now - 72 * hour },
+      limit: { bytes: 1_000, by: "database", endedBefore: 0 },
+      bytesMax: limits.archiveBytesMax,
+      wall: now,
+    });
+  cluster.setQueue({ weight: 2 }, null, "pings");
+  cluster.setQueue({ keepMs: 48 * hour }, null, "mail");
+  expect(found()).toEqual([]);
+  cluster.setQueue({ keepMs: 96 * hour }, null, "reports");
+  expect(found()[0]?.text).toMatch(/into the database, so jobs in queue reports are retained for/);
+});

@@ -1,6 +1,6 @@
 // Finds that the archive's size keeps jobs for less than a day, and for less than their queues ask (A10). The
-// callers' ids go with the jobs, so a repeated enqueue then runs a second time. It also finds an `--archive` that
-// does not fit (A12).
+// callers' ids go with the jobs, so a repeated enqueue then runs a second time. It also finds an `--archive` or a
+// `--keep` for which the database or the disk has no space (A12).
 
 import type { State } from "../../../core/state.ts";
 import { moreSpace } from "../../../protocol/data/archive-bounds.ts";
@@ -9,6 +9,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { age, listed, sizeText } from "../../../protocol/text.ts";
 import type { ArchiveExtent } from "../../storage/archive/archive.ts";
 import { isAtLimit, type ArchiveLimit } from "../../storage/disk/archive-limit.ts";
+import { chosenKeepMs } from "../../storage/disk/value-retention.ts";
 import { asTrouble, warn, type Problem } from "./problem.ts";
 
 const dayMs = 24 * 3_600_000;
@@ -30,10 +31,11 @@ export function ofRetention(state: State, facts: RetentionFacts): Problem[] {
 
 function ofReach({ queues }: State, { extent, limit, wall }: RetentionFacts): Problem[] {
   const reachMs = Math.max(0, wall - extent.prunedUntil);
-  if (reachMs >= dayMs) return [];
+  if (reachMs >= dayMs && limit.by === "archive") return [];
   const cut = [...queues.values()]
-    .filter(({ name, settings: { keepMs = limits.archiveMs, keepFailedMs = 0 } }) => {
-      return name !== servicesQueue && Math.max(keepMs, keepFailedMs) > reachMs;
+    .filter((queue) => {
+      const hasDefault = queue.name !== servicesQueue && queue.settings.keepMs === undefined;
+      return reachMs < Math.max(chosenKeepMs(queue), hasDefault ? dayMs : 0);
     })
     .map(({ name }) => name);
   if (cut.length === 0) return [];

@@ -8,7 +8,7 @@ import { DatabaseQuota } from "./database-quota.ts";
 
 const mib = 2 ** 20;
 const empty = { journal: 0, values: 0, history: 0, logs: 0, trash: 0, content: 0 };
-const idle = { fresh: 0, waiting: 0, results: 0, ratio: 0.5 };
+const idle = { fresh: 0, trimmable: 0, waiting: 0, results: 0, ratio: 0.5 };
 
 /** A database with a limit of 100 MiB. The sizes are in MiB. */
 async function roomWith(given: Partial<typeof empty & typeof idle>) {
@@ -43,6 +43,7 @@ async function roomWith(given: Partial<typeof empty & typeof idle>) {
         hasSynchronousStandby: false,
         hasSecrets: false,
         freshBytes: now.fresh * mib,
+        trimmableBytes: now.trimmable * mib,
       };
     },
     content() {
@@ -118,7 +119,7 @@ test("steady growth is a trouble a day before submits are refused, with the choi
   await pass(90, grow);
   expect(said()).toBeUndefined();
   await pass(60, grow);
-  expect(said()?.text).toMatch(/within 24 hours.*--store.*--database-max.*--keep/);
+  expect(said()?.text).toMatch(/within 24 hours.*At 75 %.* are removed.*--store.*--database-max/);
   expect(said()?.troubles?.[0]?.name).toBe("DatabaseFilling");
   await pass(70);
   expect(said()).toBeUndefined();
@@ -177,6 +178,13 @@ test("finished jobs, history and logs reject submits only if the tables reach th
   expect(room.share).toBe(0);
   await pass(1, () => (now.logs = 5));
   expect(room.share).toBe(0.8);
+});
+
+test("a late trim rejects no submit, unless its batches would fill the database's disk", async () => {
+  const { room, now, pass } = await roomWith({ history: 62, journal: 42, trimmable: 18 });
+  expect([room.facts?.bytes, room.share]).toEqual([86 * mib, 0.24]);
+  await pass(1, () => Object.assign(now, { history: 0, journal: 135, trimmable: 111 }));
+  expect(room.share).toBe(0.85);
 });
 
 test("no backlog stops accepted work, but its results can", async () => {

@@ -1,8 +1,9 @@
 // Lets the stored inputs and results in PostgreSQL leave with their jobs when space is short (O19). The core would
 // otherwise keep them for the archive's usual time, even though nobody can read or delete them.
 
-import type { State } from "../../../core/state.ts";
+import type { Queue, State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { propose, readState } from "../../deciding/loop/propose.ts";
 import type { Archive } from "../archive/archive.ts";
@@ -11,18 +12,21 @@ const jobsAtOnce = 1_000;
 
 /**
  * Returns the time before which jobs must have ended to free `bytes` of values in the database, or 0 if no job can
- * free any. Jobs that ended less than `resultsKeptMs` before `wall` are never chosen.
+ * free any. Callers get `resultsKeptMs` to read a result, or longer if a queue sets its retention. The archive is
+ * pruned by time alone, so the longest such setting protects all queues.
  */
 export function cutoffToFree(
-  { kept, payloads, store }: State,
+  { kept, payloads, queues, store }: State,
   bytes: number,
   wall: number,
 ): number {
+  let keptMs: number = limits.resultsKeptMs;
+  for (const queue of queues.values()) keptMs = Math.max(keptMs, chosenKeepMs(queue));
   const usesLeft = new Map<string, number>();
   let [freed, cutoff] = [0, 0];
   for (const { endedWall, uses } of kept.values()) {
     if (freed >= bytes) break;
-    if (endedWall > wall - limits.resultsKeptMs) continue;
+    if (endedWall > wall - keptMs) continue;
     for (const [hash, count] of uses) {
       const object = store.objects.get(hash);
       if (object?.place !== "database") continue;
@@ -33,6 +37,11 @@ export function cutoffToFree(
     }
   }
   return cutoff;
+}
+
+/** The longest retention that an operator has set for a queue, or 0. */
+export function chosenKeepMs({ name, settings: { keepMs = 0, keepFailedMs = 0 } }: Queue): number {
+  return name === servicesQueue ? 0 : Math.max(keepMs, keepFailedMs);
 }
 
 /** Releases the values of the jobs that the archive has pruned. */
