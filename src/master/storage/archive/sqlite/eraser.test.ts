@@ -1,19 +1,21 @@
 // Searches the bytes of the archive's files for what was deleted.
 
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { statSync, writeFileSync } from "node:fs";
+import { existsSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setImmediate as pause } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import { endReasons } from "../../../../protocol/model.ts";
-import type { Archive, ArchiveEvent } from "../archive.ts";
+import type { ArchiveEvent } from "../archive.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent } from "../job-events.fixture.ts";
 import { kinOf } from "../job-kin.ts";
 import { closeArchiveConnection, openArchiveConnection, single } from "./connection.ts";
-import { inspectArchive, openArchive } from "./sqlite-archive.ts";
+import { inspectArchive, openArchive, type ArchiveFile } from "./sqlite-archive.ts";
 import { ArchiveStore } from "./store.ts";
+import { clearPages } from "./unused-bytes.ts";
 
 let dir = "";
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "skein-eraser-"))));
@@ -91,7 +93,44 @@ test("a sweep leaves no byte of deleted jobs among rows that have grown and move
   closeArchiveConnection(connection);
 });
 
-async function withJobs(folder: string): Promise<Archive> {
+/** Fills a table with rows that spill into overflow pages, after other rows have used the same pages. */
+function withReusedPages(table: string) {
+  const connection = openArchiveConnection(optionsOf(dir));
+  const { db } = connection;
+  db.exec(`BEGIN; CREATE TABLE old (text); CREATE TABLE new ${table}`);
+  for (let n = 0; n < 600; n++) db.prepare("INSERT INTO old VALUES (?)").run(mark(1).repeat(1_300));
+  db.exec("DELETE FROM old");
+  const texts = Array.from({ length: 120 }, (_, n) => "abcdefg".repeat(550 + n * 61));
+  const insert = db.prepare("INSERT INTO new VALUES (?, ?)");
+  // These keys take up to nine bytes.
+  for (const [n, text] of texts.entries())
+    insert.run((2 ** (7 + (n % 45)) + n) * (n % 9 ? 1 : -1), text);
+  db.exec("COMMIT; PRAGMA wal_checkpoint(TRUNCATE)");
+  return { connection, texts };
+}
+
+test.each([
+  ["a table", "(id INTEGER PRIMARY KEY, text)"],
+  ["an index", "(id, text PRIMARY KEY) WITHOUT ROWID"],
+])(
+  "a sweep in small slices clears what follows the long rows of %s in their last pages",
+  (_, table) => {
+    const { connection, texts } = withReusedPages(table);
+    const { db, fd } = connection;
+    expect(traces(dir)).toEqual([1]);
+    for (let next = Infinity; next > 0;) next = clearPages(fd, next, 7);
+    db.exec("PRAGMA shrink_memory");
+    expect(traces(dir)).toEqual([]);
+    expect(single(db, "PRAGMA integrity_check")).toBe("ok");
+    const rows = db.prepare("SELECT text FROM new ORDER BY length(text)").all() as {
+      text: string;
+    }[];
+    expect(rows.map(({ text }, n) => text === texts[n])).toEqual(texts.map(() => true));
+    closeArchiveConnection(connection);
+  },
+);
+
+async function withJobs(folder: string): Promise<ArchiveFile> {
   const archive = await openArchive(optionsOf(folder));
   for (const job of [1, 21, 49])
     archive.add(archive.added + 1, 1, [...start(job), ...failure(job)]);
@@ -167,6 +206,17 @@ test("a checked copy is whole although writes go on, has no deleted job, and lea
   await using copy = await openArchive(optionsOf(folder));
   expect(copy.added).toBe(added);
   expect(await archive.job(51)).toHaveLength(1);
+});
+
+test("closing an archive waits for the thread that checks its copy", async () => {
+  const archive = await withJobs(dir);
+  const path = join(dir, "copy");
+  let isCopied = false;
+  const copying = archive.copyTo(path).then(() => (isCopied = true));
+  while (!existsSync(`${path}-wal`)) await Promise.race([copying, pause()]);
+  await archive[Symbol.asyncDispose]();
+  await pause();
+  expect(isCopied).toBe(true);
 });
 
 test("the copy of an archive with a damaged page is refused", async () => {

@@ -67,6 +67,7 @@ class SqliteArchive implements ArchiveFile {
   #sentBytes = 0;
   #closing: Promise<void> | undefined;
   #replacing: Promise<void> | undefined;
+  #copying: Promise<void> | undefined;
   lacks: readonly IndexRange[] = [];
   added = 0;
   watermark = 0;
@@ -124,7 +125,13 @@ class SqliteArchive implements ArchiveFile {
     this.extent = extent;
   }
 
-  async copyTo(path: string): Promise<void> {
+  copyTo(path: string): Promise<void> {
+    const copied = this.#copy(path);
+    this.#copying = Promise.allSettled([this.#copying, copied]).then(() => {});
+    return copied;
+  }
+
+  async #copy(path: string): Promise<void> {
     await this.#call("copyStill", path);
     await using copy = await opened({ ...this.#file, path });
     await copy.#call("finishCopy");
@@ -264,6 +271,8 @@ class SqliteArchive implements ArchiveFile {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closing ??= this.#replacing?.then(() => this.#close()) ?? this.#close();
     await this.#closing;
+    // A copy is checked in a thread of its own. If the process exited meanwhile, the driver would abort it.
+    await this.#copying;
   }
 
   async #close(): Promise<void> {

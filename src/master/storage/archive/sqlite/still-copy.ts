@@ -55,6 +55,9 @@ async function copyBytes({ db, fd }: ArchiveConnection, path: string): Promise<v
 /**
  * Erases what a copy still has of deleted jobs, because a short-lived master may never finish its own sweep. Then
  * checks the copy. This blocks its thread, so it is not for a live archive.
+ *
+ * `quick_check` reads the file backward, one page at a time. It is therefore the slowest part of a copy that does not
+ * fit into the system's cache.
  */
 export function finishCopy(store: ArchiveStore): void {
   const { connection, eraser } = store;
