@@ -37,10 +37,7 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
     return send(context, await files.snapshot(), request, reply);
   });
   router.get(peerFilePaths.archive, backup, async (request, reply) => {
-    const left = new AbortController();
-    const why = new SkeinError("overloaded", "The archive is already being copied.");
-    reply.raw.once("close", () => left.abort(why));
-    return send(context, await files.archive(left.signal), request, reply);
+    return send(context, await copyArchive(context, request, reply), request, reply);
   });
   // Snapshots have a field of their own, because earlier versions refuse a list with unknown names.
   router.get(peerFilePaths.history, backup, async () => ({
@@ -55,6 +52,28 @@ export function bindPeerRoutes(router: Router, context: ApiContext): void {
     const { file } = request.params as { file: string };
     return send(context, await files.historyFile(file), request, reply);
   });
+}
+
+/**
+ * A large archive can take longer to copy than a reader waits for a response, and a reader that retried would never
+ * get one. So this sends `102 Processing` meanwhile, which restarts the timeout of readers of every version.
+ */
+async function copyArchive(
+  { master, clock }: ApiContext,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<PeerFile> {
+  const left = new AbortController();
+  const why = new SkeinError("overloaded", "The archive is already being copied.");
+  reply.raw.once("close", () => left.abort(why));
+  const until = clock.now() + copyMsMax;
+  let cancel = clock.after(processingMs, function sendProcessing() {
+    // HTTP/1.0, which some proxies use, has no interim responses.
+    if (left.signal.aborted || clock.now() > until || request.raw.httpVersion === "1.0") return;
+    reply.raw.writeProcessing();
+    cancel = clock.after(processingMs, sendProcessing);
+  });
+  return master.files.archive(left.signal).finally(() => cancel());
 }
 
 async function sendBlobList(context: ApiContext, reply: FastifyReply): Promise<FastifyReply> {
@@ -107,6 +126,10 @@ async function send(
   return reply;
 }
 
+/** Released versions wait ten minutes for a response. */
+const processingMs = 4 * 60_000;
+/** After this long the disk is assumed to hang, and the reader is left to time out. */
+const copyMsMax = 12 * 3_600_000;
 const stalledMs = 60_000;
 const pieceBytes = 256 * 1024;
 const sliceHashes = 5_000;

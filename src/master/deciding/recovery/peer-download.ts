@@ -33,7 +33,7 @@ interface Part {
   readonly file: string;
 }
 
-/** The other master serves earlier requests, then copies and checks its entire archive, before it sends a byte. */
+/** A master copies its entire archive before it responds. Up to version 0.7.0 it is silent meanwhile. */
 const archiveBeginMs = 30 * 60_000;
 
 export class PeerDownload {
