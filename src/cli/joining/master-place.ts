@@ -22,7 +22,7 @@ export async function checkMasterPlace(
   const dir = mastersDir(dataDir);
   const ids = existsSync(dir) ? readdirSync(dir).filter((name) => !name.startsWith(".")) : [];
   const { takeFileLock } = await import("../../lib/files/file-lock.ts");
-  const { latestUsable } = await import("../../master/storage/snapshots/snapshots.ts");
+  const { latestUsableFile } = await import("../../master/storage/snapshots/snapshots.ts");
   const before = readJoinedMaster(dataDir);
   let isFit = before ? before.journalId === journalId : ids.length === 0;
   for (const id of ids) {
@@ -35,7 +35,7 @@ export async function checkMasterPlace(
     lock.release();
     // The machine that began the cluster has never joined. It needs to after another made a new key.
     if (isFit || readJournalUrl(dataDir) === undefined) continue;
-    isFit = (await latestUsable(join(dir, id, "snapshots"), { journalId })).found !== undefined;
+    isFit = (await latestUsableFile(join(dir, id, "snapshots"), { journalId })) !== undefined;
   }
   if (isFit) return;
   const next =

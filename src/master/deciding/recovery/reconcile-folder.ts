@@ -23,8 +23,8 @@ import type { Agreed } from "../../storage/archive/archive.ts";
 import { openArchive, type ArchiveFile } from "../../storage/archive/sqlite/sqlite-archive.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
 import { recoverInstall } from "../../storage/install.ts";
-import { decodeSnapshot } from "../../storage/snapshots/snapshot-state.ts";
-import { latestUsable, listSnapshots } from "../../storage/snapshots/snapshots.ts";
+import { loadLatest } from "../../storage/snapshots/snapshot-state.ts";
+import { listSnapshots } from "../../storage/snapshots/snapshots.ts";
 import { OwnHistory } from "./own-history.ts";
 import { DigestWitness, foldBatch } from "../state-machine/replay.ts";
 
@@ -181,8 +181,7 @@ async function stateAt(
 ): Promise<State | undefined> {
   const { journalId } = journal;
   const wanted = { journalId, indexMax: index };
-  const { found } = await latestUsable(join(dir, "snapshots"), wanted);
-  const state = found ? decodeSnapshot(found.snapshot) : createState(journalId);
+  const state = (await loadLatest(join(dir, "snapshots"), wanted)) ?? createState(journalId);
   if (state.index < (await journal.trimmed())) return undefined;
   const { check } = new DigestWitness();
   while (state.index < index) {

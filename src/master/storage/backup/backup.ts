@@ -20,7 +20,7 @@ import type { HistoryFile } from "../../deciding/recovery/peer-files.ts";
 import { peerFilePaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
 import { surveyArchives } from "../repair/peer-archives.ts";
 import { batchesIn } from "../repair/ranges.ts";
-import { readSnapshot } from "../snapshots/snapshots.ts";
+import { checkSnapshot } from "../snapshots/snapshots.ts";
 import { gapsOf, neededPayloads, optionalBlobs, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
 import { pack } from "./pack.ts";
@@ -122,7 +122,7 @@ async function collect(options: Source, work: string): Promise<BackedUp> {
   const { added, lacks: archiveGaps } = await inspectArchive({ path, journalId });
   files.set("archive.db", path);
   onStep("history");
-  const from = snapshot ? (await readSnapshot(snapshot)).index : 1;
+  const from = snapshot ? (await checkSnapshot(snapshot)).index : 1;
   for (const name of await takeHistory(options, join(work, "history"), from, added)) {
     files.set(`history/${name}`, join(work, "history", name));
   }

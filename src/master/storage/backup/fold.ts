@@ -10,8 +10,7 @@ import { feedArchive } from "../../deciding/feed.ts";
 import { listSegments } from "../history/history-folder.ts";
 import { readSegment } from "../history/segment.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
-import { decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { readSnapshot } from "../snapshots/snapshots.ts";
+import { loadSnapshot } from "../snapshots/snapshot-state.ts";
 
 export interface Folded {
   readonly state: State;
@@ -31,9 +30,7 @@ export interface FoldOptions {
 export async function foldAll(options: FoldOptions): Promise<Folded> {
   const { journalId, archive } = options;
   const state =
-    options.snapshot === undefined
-      ? createState(journalId)
-      : decodeSnapshot(await readSnapshot(options.snapshot));
+    options.snapshot === undefined ? createState(journalId) : await loadSnapshot(options.snapshot);
   if (state.journalId !== journalId)
     throw unusable(`its snapshot belongs to journal ${state.journalId}`);
   const witness = new DigestWitness();

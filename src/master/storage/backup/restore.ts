@@ -33,8 +33,8 @@ import { openArchive } from "../archive/sqlite/sqlite-archive.ts";
 import { restoreFolder } from "../disk/data-dir.ts";
 import { install } from "../install.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
-import { encodeSnapshot, decodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { latestUsable, writeSnapshot } from "../snapshots/snapshots.ts";
+import { loadLatest, snapshotChunks } from "../snapshots/snapshot-state.ts";
+import { writeSnapshot } from "../snapshots/snapshots.ts";
 import type { BackupEnd } from "./backup.ts";
 import { freeLeftOut, gapsOf, type Gap } from "./blobs.ts";
 import { foldAll } from "./fold.ts";
@@ -197,7 +197,7 @@ async function keepSnapshot(state: State, dir: string): Promise<void> {
   const { journalId, index, term, time, wall } = state;
   const header = { journalId, index, term, time, wall };
   const sum = digest(state, createDigestMemory());
-  await writeSnapshot(dir, { ...header, digest: sum, bytes: encodeSnapshot(state) });
+  await writeSnapshot(dir, { ...header, digest: sum, bytes: snapshotChunks(state) });
 }
 
 function firstBatch(last: StoredBatch, journalId: string) {
@@ -228,10 +228,7 @@ async function verified(dataDir: string, own: string): Promise<number> {
     history: { added: Infinity } as never, // The first master starts a new history.
     log: silentLog,
     incarnation: "",
-    snapshot: async (indexMax) => {
-      const { found } = await latestUsable(join(own, "snapshots"), { journalId, indexMax });
-      return found && decodeSnapshot(found.snapshot);
-    },
+    snapshot: (indexMax) => loadLatest(join(own, "snapshots"), { journalId, indexMax }),
   });
   if (doubts > 0) {
     throw new JournalHalt("corrupt", {

@@ -24,8 +24,8 @@ import { toError } from "../../deciding/loop/propose.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import { reconcileFolder } from "../../deciding/recovery/reconcile-folder.ts";
 import { StateMachine } from "../../deciding/state-machine/state-machine.ts";
-import { decodeSnapshot, encodeSnapshot } from "../snapshots/snapshot-state.ts";
-import { latestUsable, readSnapshot, recentSnapshots } from "../snapshots/snapshots.ts";
+import { loadLatest, loadSnapshot, snapshotChunks } from "../snapshots/snapshot-state.ts";
+import { latestUsableFile, recentSnapshots } from "../snapshots/snapshots.ts";
 import { snapshotName, writeSnapshot } from "../snapshots/snapshots.ts";
 
 export interface LastBatchOptions {
@@ -66,8 +66,8 @@ async function thoseThatReach(
   const trimmed = await journal.trimmed();
   const usable: string[] = [];
   for (const dir of dirs) {
-    const { found } = await latestUsable(join(dir, "snapshots"), { journalId: journal.journalId });
-    if ((found?.file.index ?? 0) >= trimmed) usable.push(dir);
+    const found = await latestUsableFile(join(dir, "snapshots"), { journalId: journal.journalId });
+    if ((found?.index ?? 0) >= trimmed) usable.push(dir);
   }
   const [first, ...others] = usable;
   if (first !== undefined) return [first, ...others];
@@ -91,10 +91,7 @@ async function catchUpFolder(dir: string, journal: Journal, log: Log): Promise<S
     snapshots: () => recentSnapshots(snapshots, journalId),
     log,
   });
-  const snapshot = async (indexMax: number) => {
-    const { found } = await latestUsable(snapshots, { journalId, indexMax });
-    return found && decodeSnapshot(found.snapshot);
-  };
+  const snapshot = (indexMax: number) => loadLatest(snapshots, { journalId, indexMax });
   const loaded = await loadState({ journal, archive, history, log, snapshot, incarnation: "" });
   if (loaded.doubts > 0) {
     throw new JournalHalt("corrupt", {
@@ -131,9 +128,9 @@ async function elect(machine: StateMachine, id: string, journal: Journal): Promi
 async function keepSnapshot(dir: string, machine: StateMachine): Promise<void> {
   const { journalId, index, term, time, wall } = machine.state;
   const header = { journalId, index, term, time, wall, digest: machine.digest() };
-  const bytes = encodeSnapshot(machine.state);
+  const bytes = snapshotChunks(machine.state);
   const { file } = await writeSnapshot(join(dir, "snapshots"), { ...header, bytes });
-  decodeSnapshot(await readSnapshot(file)); // Throws unless it gives the same state (A4).
+  await loadSnapshot(file); // Throws unless it gives the same state (A4).
 }
 
 function lastBatch(machine: StateMachine, own: string, to: LastBatchOptions["to"]): EncodedBatch {

@@ -7,7 +7,8 @@ import { decodeState, encodeState, encodeWithoutJobs, type Plain } from "../../.
 import type { State } from "../../../core/state.ts";
 import { ExactDecoder, ExactEncoder } from "../../../lib/msgpack.ts";
 import { ChunkReader, ChunkWriter } from "../../../lib/msgpack-chunks.ts";
-import { openSnapshot, roomFor, type OpenSnapshot, type Snapshot } from "./snapshots.ts";
+import { openLatest, openSnapshot, roomFor } from "./snapshots.ts";
+import type { OpenSnapshot, Snapshot, SnapshotFilter } from "./snapshots.ts";
 
 export function encodeSnapshot(state: State): Uint8Array {
   const encoder = new ExactEncoder({ maxDepth: 64, initialBufferSize: roomFor(state.bytes) });
@@ -42,6 +43,12 @@ export function* snapshotChunks(state: State): Generator<Uint8Array> {
 export async function loadSnapshot(file: string): Promise<State> {
   await using snapshot = await openSnapshot(file);
   return decodeOpen(snapshot);
+}
+
+/** Loads the newest usable snapshot in a folder, if there is one. */
+export async function loadLatest(dir: string, wanted: SnapshotFilter): Promise<State | undefined> {
+  await using snapshot = (await openLatest(dir, wanted)).found?.snapshot;
+  return snapshot && decodeOpen(snapshot);
 }
 
 /** Like `decodeSnapshot`. */

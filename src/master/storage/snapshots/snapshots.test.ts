@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "n
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { latestUsable, listSnapshots, readSnapshot, writeSnapshot } from "./snapshots.ts";
+import { listSnapshots, openLatest, readSnapshot, writeSnapshot } from "./snapshots.ts";
 import { latestUsableFile, snapshotName } from "./snapshots.ts";
 
 let dir = "";
@@ -57,7 +57,8 @@ test("any flipped bit and any cut is found, and the one before is used", async (
     writeFileSync(file, bytes);
     await expect(readSnapshot(file)).rejects.toMatchObject({ code: "data_unusable" });
   }
-  const { found, problems } = await latestUsable(dir, { journalId: "j1" });
+  const { found, problems } = await openLatest(dir, { journalId: "j1" });
+  await found?.snapshot[Symbol.asyncDispose]();
   expect(found?.file.file).toBe(older.file);
   expect(problems).toHaveLength(1);
   expect(problems[0]).toMatchObject({ trouble: "corrupt" });
@@ -89,11 +90,12 @@ test("a snapshot of another journal, of another name, or too new is not used", a
   await writeSnapshot(dir, draft(5), { keep: 9 });
   await writeSnapshot(dir, { ...draft(8), journalId: "other" }, { keep: 9 });
   writeFileSync(join(dir, snapshotName(9)), readFileSync(join(dir, snapshotName(5))));
-  const { found, problems } = await latestUsable(dir, { journalId: "j1" });
-  expect(found?.snapshot.index).toBe(5);
+  const { found, problems } = await openLatest(dir, { journalId: "j1" });
+  await using snapshot = found?.snapshot;
+  expect(snapshot?.index).toBe(5);
   expect(problems.map(({ trouble }) => trouble)).toEqual(["corrupt", "foreign"]);
-  expect((await latestUsable(dir, { indexMax: 4 })).found).toBeUndefined();
-  expect((await latestUsable(dir, { indexMax: 8 })).found?.snapshot.index).toBe(8);
+  expect(await latestUsableFile(dir, { indexMax: 4 })).toBeUndefined();
+  expect((await latestUsableFile(dir, { indexMax: 8 }))?.index).toBe(8);
 });
 
 test("what fails while it is made, or was left by a crash, does not stay", async () => {

@@ -158,7 +158,7 @@ export function parseSnapshot(file: string, all: Buffer): Snapshot {
 }
 
 /** Verifies a snapshot like `readSnapshot`, without holding the state in memory. */
-function checkSnapshot(file: string): Promise<SnapshotHeader> {
+export function checkSnapshot(file: string): Promise<SnapshotHeader> {
   return verify(file, prefixBytesMax);
 }
 
@@ -282,22 +282,17 @@ async function peekHeader(file: string): Promise<SnapshotHeader> {
   return parse(file, buffer.subarray(0, bytesRead));
 }
 
-interface SnapshotFilter {
+export interface SnapshotFilter {
   readonly journalId?: string;
   readonly indexMax?: number;
 }
 
-/** Reads this journal's newest snapshot up to `indexMax` that verifies. */
-export function latestUsable(dir: string, wanted: SnapshotFilter = {}): Promise<Usable<Snapshot>> {
-  return latest(dir, wanted, readSnapshot);
-}
-
-/** Opens the file that `latestUsable` would read. The caller must dispose of it. */
+/** Opens this journal's newest snapshot up to `indexMax` that verifies. The caller must dispose of it. */
 export function openLatest(dir: string, wanted: SnapshotFilter): Promise<Usable<OpenSnapshot>> {
   return latest(dir, wanted, openSnapshot);
 }
 
-/** Finds the file that `latestUsable` would read. */
+/** Finds the file that `openLatest` would open. */
 export async function latestUsableFile(
   dir: string,
   wanted: SnapshotFilter,
