@@ -19,7 +19,7 @@ test("a copy stops if the disk fills up meanwhile, and succeeds once there is sp
   });
   connection.db.exec("INSERT INTO inputs VALUES (1, 1, zeroblob(9000000))");
   const [store, path] = [new ArchiveStore(connection), join(dir, "copy")];
-  const withFree = (bavail: number) => ({ ...statfsSync(dir), bsize: 1, bavail });
+  const withFree = (bavail: number) => Object.assign(statfsSync(dir), { bsize: 1, bavail });
   vi.spyOn(fs, "statfs").mockResolvedValueOnce(withFree(1e9)).mockResolvedValueOnce(withFree(5e6));
   syncBuiltinESMExports();
 
