@@ -37,11 +37,11 @@ test.each([
     10,
     "archive",
   ],
-  ["a small disk", { disk: 8, free: 2, archive: 5 }, 6, "disk"],
-  ["a small disk during a backup", { disk: 8, free: 0, archive: 3, copy: 3 }, 5, "disk"],
-  ["a small disk with a backlog", { disk: 8, free: 2, archive: 5, state: 1 }, 3, "disk"],
-  ["a small disk that another program has filled", { disk: 8, free: 0, archive: 2 }, 2, "disk"],
-])("the archive's limit on %s", (_, given, size, by) => {
+  ["a small disk", { disk: 8, free: 2, archive: 5 }, 3, "disk"],
+  ["a small disk during a backup", { disk: 8, free: 0, archive: 3, copy: 3 }, 2.5, "disk"],
+  ["a small disk with a backlog", { disk: 8, free: 2, archive: 5, state: 1 }, 1.5, "disk"],
+  ["a small disk that another program has filled", { disk: 8, free: 0, archive: 2 }, 1, "disk"],
+])("the archive's limit leaves space for a copy on %s", (_, given, size, by) => {
   expect(limitWith(given)).toMatchObject({ bytes: size * gib, by });
 });
 

@@ -32,6 +32,8 @@ const diskShareMin = 1 / 4;
 const headroom = { share: 1 / 4, bytesMax: 2 ** 30 };
 /** The two snapshots that are kept, and the one that is being written. */
 const snapshotsOnDisk = 3;
+/** A backup, a new master and the repair of a gap each need a second archive on the disk. */
+const withCopyFactor = 2;
 /** On PostgreSQL, the disk also holds the copies from which a cluster checkpoint is made. */
 const withCheckpointFactor = 2.5;
 /** The timeline has four groups of rows. With this much space per row, they take a small part of the archive. */
@@ -43,10 +45,11 @@ export function archiveLimit(master: Master): ArchiveLimit {
   const { space } = troubles.disk;
   const stateBytes = loop.peek(({ bytes }) => bytes);
   const onDisk = space ? spaceOnDisk(space, extent, stateBytes) : Infinity;
+  const diskFactor = database ? withCheckpointFactor : withCopyFactor;
   const bounds = [
     { by: "archive", bytes: archiveBytesMax },
     { by: "database", bytes: jobBytesIn(database?.room.archiveFileBytesMax ?? Infinity, extent) },
-    { by: "disk", bytes: jobBytesIn(onDisk / (database ? withCheckpointFactor : 1), extent) },
+    { by: "disk", bytes: jobBytesIn(onDisk / diskFactor, extent) },
   ] as const;
   const lowest = bounds.reduce((low, next) => (next.bytes < low.bytes ? next : low));
   const endedBefore = database?.room.endedBefore ?? 0;
