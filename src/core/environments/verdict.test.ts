@@ -3,7 +3,9 @@ import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { Cluster, plainSpec } from "../cluster.fixture.ts";
 import { workerOf } from "../columns.ts";
 import { digestOf } from "../digest.ts";
+import { ServiceCluster } from "../services/services.fixture.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
+import type { Job } from "../state.ts";
 import type { Building } from "./verdict.ts";
 
 const environmentOf = (hash: string) => ({ layers: [{ name: "conda", files: [], hash }] });
@@ -147,7 +149,13 @@ test("workers whose slow builds overlap do not keep a job alive forever", () => 
   expect(job().stopping).not.toBeNull();
 });
 
-test("waiting jobs fail with the first that has their environment, unless they have more retries or hold their tasks", () => {
+/** Fails the build for the job that the worker has been given. */
+function failNext(cluster: Cluster, worker: number, jobs: readonly Job[]) {
+  const job = jobs.find(({ number }) => cluster.state.workers.get(worker)?.active.has(number));
+  if (job) cluster.report(worker, job, [{ task: 0, code: endReasons.noEnvironment.code }]);
+}
+
+test("waiting jobs fail together at the second failed build, unless they have more retries or hold their tasks", () => {
   const { cluster, job, fail } = start(["x"], 1);
   const submit = (spec: Partial<JobSpec> = {}, tasks = 1) =>
     cluster.submit({ tasks, spec: { environment: environmentOf("a"), ...spec } });
@@ -155,41 +163,66 @@ test("waiting jobs fail with the first that has their environment, unless they h
   const others = [
     submit({ retry: { ...plainSpec.retry, attempts: 2 } }),
     submit({ onFailure: "ask" }),
-    submit({ environment: environmentOf("b") }),
   ];
   fail();
+  expect(alike.map(({ ended }) => ended)).not.toContain("failed");
+  cluster.wait(30_000);
+  others.push(submit({ environment: environmentOf("b") }));
+  failNext(cluster, 1, alike);
   expect(new Set([job(), ...alike].map(({ ended }) => ended))).toEqual(new Set(["failed"]));
   expect(others.map(({ ended }) => ended)).toEqual(["", "", ""]);
 });
 
 test("waiting jobs outlast three broken workers while a fourth runs their environment", () => {
   const { cluster, job } = start(["x", "x", "x", "x"], 1);
-  const more = Array.from({ length: 6 }, () =>
+  const more = Array.from({ length: 12 }, () =>
     cluster.submit({ spec: { environment: environmentOf("a") } }),
   );
-  for (const one of [job(), ...more.slice(0, 2)])
-    cluster.report(workerOf(one.tasks, 0), one, [{ task: 0, code: endReasons.noEnvironment.code }]);
-  expect(more.map(({ ended }) => ended)).toEqual(["", "failed", "", "", "", ""]);
+  for (let round = 0; round < 2; round++) {
+    for (const worker of [1, 2, 3]) failNext(cluster, worker, [job(), ...more]);
+    cluster.wait(30_000);
+  }
+  expect(cluster.state.workers.get(3)?.failedBuilds).toMatchObject([{ count: 2 }]);
+  expect(more.at(-1)?.ended).toBe("");
 });
 
 test.each([
-  ["x", "b", "failed"],
-  ["y", "b", ""],
-  ["x", "a", ""],
+  [2, "x", "b", "failed"],
+  [1, "x", "b", ""],
+  [2, "y", "b", ""],
+  [2, "x", "a", ""],
 ])(
-  "beside a full worker on %s that runs the environment %s, a job whose builds keep failing ends as %j",
-  (platform, hash, ended) => {
+  "if %i workers keep failing beside a full one on %s that runs the environment %s, the job ends as %j",
+  (failing, platform, hash, ended) => {
     const { cluster } = start([platform], 1, { environment: environmentOf(hash) });
-    cluster.worker("w2", { cpu: 1_000 }, { platform: "x", protocol: 99 });
+    const workers = [2, 3].slice(0, failing);
+    for (const n of workers)
+      cluster.worker(`w${n}`, { cpu: 1_000 }, { platform: "x", protocol: 99 });
     const job = cluster.submit({ spec: { environment: environmentOf("a") } });
-    for (let i = 0; i < 6; i++) {
-      expect(job.ended).toBe("");
-      cluster.report(2, job, [{ task: 0, code: endReasons.noEnvironment.code }]);
-      if (i < 5) cluster.wait(30_000 << i);
+    for (let ms = 0; ms < 3_600_000; ms += 30_000) {
+      if (ms <= 600_000) expect(job.ended).toBe("");
+      for (const worker of workers) failNext(cluster, worker, [job]);
+      cluster.wait(30_000);
     }
     expect(job.ended).toBe(ended);
   },
 );
+
+test("one failing worker is enough if replicas fill the other", () => {
+  const cluster = new ServiceCluster();
+  cluster.state.featureLevel = 7;
+  cluster.host("w1", 1, { protocol: 99 });
+  cluster.serve(1);
+  cluster.host("w2", 1, { protocol: 99 });
+  const needs = { ...plainSpec.needs, amounts: { memory: 256_000 } };
+  const job = cluster.submit({ spec: { environment: environmentOf("a"), needs } });
+  for (let i = 0; i < 6; i++) {
+    expect(job.ended).toBe("");
+    failNext(cluster, 2, [job]);
+    if (i < 5) cluster.wait(30_000 << i);
+  }
+  expect(job.ended).toBe("failed");
+});
 
 test("a late report of a failed build pauses nobody", () => {
   const { cluster, job, fail } = start(["x", "x"], 1);

@@ -50,7 +50,8 @@ export function heedFailedBuild(
 
 /**
  * Call this when a job has failed permanently for its environment. The waiting jobs with the same environment fail with
- * it, as the tasks of one job would. Otherwise only a few of them would get their turn after each pause.
+ * it, as the tasks of one job would. Otherwise only a few of them would get their turn after each pause. A worker's
+ * first failure may be transient, so it does not have this effect.
  */
 export function failJobsAlike(
   turn: Turn,
@@ -60,6 +61,7 @@ export function failJobsAlike(
   building?: Building,
 ): void {
   const { state } = turn;
+  if ((failedBuildOf(failed, reporter)?.count ?? 0) < 2) return;
   const mayWork = (worker: Worker) =>
     !failedBuildOf(failed, worker) && usesEnvironment(state, worker, failed);
   if ([...state.workers.values()].some(mayWork)) return;
@@ -125,14 +127,19 @@ function mayBeRunning(job: Job, worker: Worker, building?: Building): boolean {
 
 /**
  * A worker that is filled by replicas or very long tasks may never get to try. The job stops waiting for it after a
- * while, unless it could do better than the reporter: it has another platform, or is using the environment.
+ * while, unless it could do better than the reporter: it has another platform, or is using the environment. A single
+ * failing worker may itself be broken, so it overrules only a worker whose work never ends.
  */
 function isOutOfReach(state: State, job: Job, reporter: Worker, untried: Worker): boolean {
   const hasWaited = state.time - job.createdTime >= limits.buildPauseMaxMs;
   if (!hasWaited || !keepsFailing(job, reporter) || job.gang) return false;
   if (untried.info.platform !== reporter.info.platform) return false;
   const hasTurnover = untried.ends.period * limits.aheadMs > job.createdTime;
-  return !hasTurnover && untried.active.size > 0 && !usesEnvironment(state, untried, job);
+  if (hasTurnover || untried.active.size === 0 || usesEnvironment(state, untried, job))
+    return false;
+  const isConfirmed = (other: Worker) => other !== reporter && keepsFailing(job, other);
+  const onlyServes = [...untried.active.keys()].every((one) => state.jobs.get(one)?.spec.serves);
+  return onlyServes || [...state.workers.values()].some(isConfirmed);
 }
 
 function usesEnvironment({ jobs }: State, { active }: Worker, { spec }: Job): boolean {
