@@ -21,10 +21,9 @@ export async function undoneTask({ origin, state, error, records }: UndoWork, re
   const ofType = (type: StepRecord["type"]) => records.filter((one) => one.type === type);
   const values: [name: string, value: unknown][] = [];
   // An event that was accepted belongs to the task, even if the task never read it. A step of the same name wins.
-  for (const { type, name, value } of [...ofType("event"), ...ofType("value")]) {
+  for (const { name, value } of [...ofType("event"), ...ofType("value")]) {
     const json = value.startsWith("@") ? await reader.port.load(value) : value;
-    const decode = type === "event" ? JSON.parse : reader.decode;
-    values.push([name, json === "" ? undefined : decode(json)]);
+    values.push([name, json === "" ? undefined : reader.decode(json)]);
   }
   const children = [...ofType("invoked"), ...ofType("child")];
   return {
