@@ -77,6 +77,24 @@ test.each([
   },
 );
 
+test("the next task of a slot reuses a shared folder, unless a command has changed it", async () => {
+  const files = [{ ...store.folder("kept", { path: "sub/a", text: "one" }), shared: true }];
+  const look = "stat -c '%i %z' kept/sub/a; ls kept/sub; cat kept/sub/a; {}";
+  const seen = (change: string) => printed(look, change, { files });
+  const first = await seen("true");
+  expect(await seen("touch $SKEIN_OUT/result")).toBe(first);
+  expect(await seen("true")).toBe(first);
+  for (const change of [
+    "touch kept/sub/b",
+    "cp -p kept/sub/a old; chmod u+w kept/sub/a; printf two > kept/sub/a; chmod u-w kept/sub/a; touch -r old kept/sub/a",
+    "mv kept/sub/a $SKEIN_OUT",
+    "mv kept other; mkdir kept",
+  ]) {
+    await seen(change);
+    expect(await seen("true")).toMatch(/^[^\n]+\na\none$/);
+  }
+});
+
 test("the folder that skein map sends to a task is a real folder too", async () => {
   const input = { [sentFileKey]: store.folder("sample", { path: "reads", text: "" }) };
   expect(await printed("find sample -type f", input)).toBe("sample/reads\n");

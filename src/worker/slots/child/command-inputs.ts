@@ -21,7 +21,7 @@ import { type FileRef, usualFileMode } from "../../../protocol/data/values.ts";
 import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { eachLimited } from "../common/each-limited.ts";
-import { mirrorInput, tryLink } from "./mirror-input.ts";
+import { AttemptMirrors, mirrorInput, tryLink } from "./mirror-input.ts";
 import type { SlotFiles } from "./slot-files.ts";
 
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
@@ -30,13 +30,18 @@ const copyBytesMax = 16 * 1_024 * 1_024;
 interface RequestedFile extends FileRef, Pick<CommandFile, "shared"> {
   /** Puts the file in order with the job's other files. */
   readonly dating?: MtimeOfAge;
-  /** The command gets the file's path in its input, and so does not depend on the name in the working folder. */
-  readonly isPassedByPath?: boolean;
+  /** Creates a shared file or folder at a path. Returns false if only a symbolic link is possible. */
+  readonly recreate?: typeof mirrorInput;
 }
 
 export type PlacedInput =
   /** `input` is plain JSON, with a path for each file. */
-  | { readonly kind: "placed"; readonly input: string; readonly notes: readonly string[] }
+  | {
+      readonly kind: "placed";
+      readonly input: string;
+      readonly notes: readonly string[];
+      readonly mirrors: AttemptMirrors;
+    }
   | { readonly kind: "failed"; readonly reason: EndReason; readonly error: TaskError };
 
 export async function placeFiles(
@@ -52,14 +57,14 @@ export async function placeFiles(
     void (wanted.has(keyOf(file)) || wanted.set(keyOf(file), file));
   const names = new FreeNames(work);
   const paths = new Map<string, { readonly name: string; readonly forCommand: string }>();
+  const mirrors = new AttemptMirrors();
   let failed: FileRef | undefined;
   const place = async (file: RequestedFile, nameOf: (wanted: string) => string) => {
     try {
       const name = nameOf(file.name);
       const forCommand = await (isShared(file) ? share : copy)(files, file, join(work, name));
       paths.set(keyOf(file), { name, forCommand });
-      if (forCommand !== join(work, name) && !file.isPassedByPath)
-        names.notes.push(linkedText(name));
+      if (forCommand !== join(work, name) && file.recreate) names.notes.push(linkedText(name));
     } catch (error) {
       failed ??= file;
       throw error;
@@ -67,9 +72,11 @@ export async function placeFiles(
   };
   try {
     const sent = await withLayout(files, ofJob);
-    for (const file of sent) if (!isWorkFolder(file)) want(file);
-    const isPassedByPath = !input.includes(JSON.stringify(sentFileKey));
-    toPlain(input, (file) => want({ ...file, shared: true, isPassedByPath }));
+    const recreate = mirrors.place.bind(mirrors);
+    for (const file of sent) if (!isWorkFolder(file)) want({ ...file, recreate });
+    // Other commands get the paths of these files in their input, and do not depend on the names.
+    const byName = input.includes(JSON.stringify(sentFileKey)) && { recreate: mirrorInput };
+    toPlain(input, (file) => want({ ...file, shared: true, ...byName }));
     for (const dir of sent.filter(isWorkFolder)) await place({ ...dir, shared: false }, () => ".");
     await eachLimited([...wanted.values()], (file) => place(file, (name) => names.take(name)));
     for (const result of layoutsIn(input)) {
@@ -81,7 +88,7 @@ export async function placeFiles(
       });
     }
     const plain = toPlain(input, (file) => paths.get(keyOf(file))?.forCommand);
-    return { kind: "placed", input: plain, notes: names.notes };
+    return { kind: "placed", input: plain, notes: names.notes, mirrors };
   } catch (error) {
     return failure(error as NodeJS.ErrnoException, failed);
   }
@@ -112,8 +119,7 @@ function isShared({ shared = false, encoding, size }: RequestedFile): boolean {
 /** Returns the path for the command. It is never a symbolic link, which `find` and `cp -r` do not follow. */
 async function share(files: SlotFiles, file: RequestedFile, path: string): Promise<string> {
   const shared = await files.path(file);
-  const isReal = file.isPassedByPath ? tryLink(shared, path) : mirrorInput(shared, path, file);
-  if (await isReal) return path;
+  if (await (file.recreate ?? tryLink)(shared, path, file)) return path;
   await symlink(shared, path);
   return shared;
 }
@@ -123,7 +129,7 @@ function linkedText(name: string): string {
 }
 
 async function copy(files: SlotFiles, wanted: RequestedFile, path: string): Promise<string> {
-  const { mode = usualFileMode, dating, shared, isPassedByPath: _, ...file } = wanted;
+  const { mode = usualFileMode, dating, shared, recreate: _, ...file } = wanted;
   if (file.encoding === "tar") {
     await unpackFolder(files.read(file, 0, file.size), path, { dating });
     return path;

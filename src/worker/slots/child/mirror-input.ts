@@ -1,12 +1,18 @@
 // Makes an input that all tasks of a worker share appear in a working folder as real files and folders. A symbolic
 // link would be cheaper, but `find`, `tar` and `cp -r` do not follow it, and then succeed with a wrong result.
+//
+// The mirrors of a job's files pass from one attempt of a slot to the next. Creating and removing a mirror costs many
+// times more than checking that the previous command has left it unchanged.
 
-import { constants, lstatSync, readdirSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { constants, lstatSync, readdirSync, renameSync } from "node:fs";
 import { copyFile, link, lutimes, mkdir, readlink, symlink, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import { eachLimited } from "../common/each-limited.ts";
+import { removeTree } from "../common/remove-tree.ts";
+import { slotFolder } from "./own-folder.ts";
 
 const mib = 1_024 * 1_024;
 /** Each new hard link changes a file's ctime, for which the tar of a concurrent task may fail. A copy does not. */
@@ -15,13 +21,87 @@ const folderCopyBytesMax = 64 * mib;
 const sandboxCopyBytesMax = 256 * mib;
 const entriesMax = 100_000;
 
+interface Mirror {
+  readonly key: string;
+  readonly path: string;
+  readonly ino: number;
+  readonly state: string | undefined;
+}
+
+/** The mirrors of the last attempt that had files. They are removed with the slot's folder at the latest. */
+const kept = new Set<Mirror>();
+let keptCount = 0;
+
+/** The mirrors of one attempt. */
+export class AttemptMirrors {
+  readonly #placed: Mirror[] = [];
+
+  /** Like `mirrorInput`. */
+  async place(from: string, to: string, file: FileRef): Promise<boolean> {
+    const key = `${file.hash} ${file.encoding} ${file.mode}`;
+    let state = await reuse(key, to);
+    if (state === undefined && !(await mirrorInput(from, to, file))) return false;
+    state ??= await stateOf(to);
+    this.#placed.push({ key, path: to, ino: lstatSync(to).ino, state });
+    return true;
+  }
+
+  /** Call this when the command's processes are dead, and before its folder is removed. */
+  keep(): void {
+    kept.forEach(discard);
+    kept.clear();
+    for (const mirror of this.#placed.splice(0)) {
+      const path = join(slotFolder, `mirror-${++keptCount}`);
+      try {
+        if (lstatSync(mirror.path).ino !== mirror.ino) continue;
+        renameSync(mirror.path, path);
+        kept.add({ ...mirror, path });
+      } catch {
+        // The command has removed or locked it, so the next attempt gets a new one.
+      }
+    }
+  }
+}
+
+/** Moves an unchanged mirror to `to`, and returns its state. */
+async function reuse(key: string, to: string): Promise<string | undefined> {
+  const mirror = [...kept].find((one) => one.key === key);
+  if (!mirror) return undefined;
+  kept.delete(mirror);
+  const state = await stateOf(mirror.path);
+  if (state === undefined || state !== mirror.state) {
+    discard(mirror);
+    return undefined;
+  }
+  renameSync(mirror.path, to);
+  return state;
+}
+
+/** A digest that changes with any entry. It is undefined if the mirror cannot be listed. */
+async function stateOf(root: string): Promise<string | undefined> {
+  const entries = await listTree(root).catch(() => undefined);
+  if (!entries) return undefined;
+  const digest = createHash("sha256");
+  for (const { name, stats } of entries) {
+    // Moving the root changes its ctime, and other slots change that of a file by linking to it.
+    const ctime = name !== "" && stats.nlink === 1 && stats.ctimeMs;
+    digest.update(`${name}\0${stats.ino} ${stats.mode} ${stats.size} ${stats.mtimeMs} ${ctime}\0`);
+  }
+  return digest.digest("hex");
+}
+
+function discard({ path }: Mirror): void {
+  // Anything left over is removed with the slot's folder.
+  removeTree(path).catch(() => {});
+}
+
 /** Returns false, and creates nothing, if the input is too large to be mirrored for each attempt. */
 export async function mirrorInput(
   from: string,
   to: string,
   { size, encoding }: FileRef,
 ): Promise<boolean> {
-  const entries = await list(from);
+  const entries = await listTree(from);
   if (!entries) return false;
   const isSmall = encoding === "tar" && size <= folderCopyBytesMax;
   const first = entries.find(({ stats }) => stats.isFile());
@@ -41,8 +121,8 @@ export async function mirrorInput(
   return true;
 }
 
-/** Lists a path and everything below it, with each folder before its entries. */
-async function list(root: string) {
+/** Lists a path and everything below it, with each folder before its entries. Undefined if there are too many. */
+async function listTree(root: string) {
   const names = [""];
   const entries = [];
   for (const name of names) {

@@ -23,6 +23,7 @@ import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
 import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
 import { watchForWrites } from "./discarded-files.ts";
+import type { AttemptMirrors } from "./mirror-input.ts";
 import { slotFolder } from "./own-folder.ts";
 import { sendProgress } from "./slot-context.ts";
 import type { Print } from "./slot-print.ts";
@@ -88,20 +89,20 @@ export class CommandPerformer implements AttemptPerformer {
     if (placed.kind === "placed") {
       for (const note of placed.notes)
         this.#options.print("stderr", Buffer.from(`skein: ${note}\n`));
-      return this.#start(attempt, folder, placed.input);
+      return this.#start(attempt, folder, placed.input, placed.mirrors);
     }
-    removeFolder(folder);
+    void removeFolder(folder);
     runner.end(attempt, placed.reason.code, errorJson(placed.error));
   }
 
-  #start(attempt: RunnerAttempt, folder: string, input: string): void {
+  #start(attempt: RunnerAttempt, folder: string, input: string, mirrors?: AttemptMirrors): void {
     try {
       writeFileSync(inputFile(folder), `${input}\n`);
     } catch (error) {
       return this.#cannotWrite(error);
     }
     const run = new CommandRun(this.#runner, attempt, { folder, ...this.#options });
-    run.start(this.#job, this.#code, input);
+    run.start(this.#job, this.#code, input, mirrors);
   }
 
   /** A full disk is the worker's problem. The command may succeed elsewhere or later. */
@@ -124,6 +125,7 @@ class CommandRun {
   #cwd: string | undefined;
   #path: string | undefined;
   #findWrites: (() => string[]) | undefined;
+  #mirrors: AttemptMirrors | undefined;
   #hasFiles = false;
   #isBuild = false;
   #ended = false;
@@ -139,11 +141,12 @@ class CommandRun {
     this.#options = options;
   }
 
-  start(job: SlotJob, code: Command, plainInput: string): void {
+  start(job: SlotJob, code: Command, plainInput: string, mirrors?: AttemptMirrors): void {
     const [program = "", ...args] = commandArguments(code, plainInput);
     const env = { ...job.variables, ...code.env };
     this.#path = env["PATH"];
     this.#cwd = code.cwd;
+    this.#mirrors = mirrors;
     this.#isBuild = code.isBuild === true;
     this.#hasFiles = code.files !== undefined;
     // Stdin is a file, as with `<` in a shell. It can be reopened as /dev/stdin and needs no writer.
@@ -247,7 +250,7 @@ class CommandRun {
     if (left.files.length + left.layout.length > 0)
       return void this.#endWithOutputs(stdout, { ...left, ...more });
     this.#ended = true;
-    removeFolder(this.#folder);
+    void this.#cleanUp();
     const result: CommandResult = { exitCode: 0, stdout, outputs: {}, ...more };
     endWithText(this.#runner, this.#attempt, JSON.stringify(result));
   }
@@ -266,7 +269,7 @@ class CommandRun {
       } catch (error) {
         return this.fail(endReasons.error, `the result could not be stored: ${String(error)}`);
       }
-      await removeTree(this.#folder).catch(() => {});
+      await this.#cleanUp();
     }
     runner.endWithOutputs(attempt, outputs);
   }
@@ -292,9 +295,14 @@ class CommandRun {
   fail(reason: EndReason, message: string, more: object = {}): void {
     if (this.#ended) return;
     this.#ended = true;
-    removeFolder(this.#folder);
+    void this.#cleanUp();
     const text = errorJson({ name: "CommandFailed", message, ...more });
     this.#runner.end(this.#attempt, reason.code, text);
+  }
+
+  #cleanUp(): Promise<void> {
+    this.#mirrors?.keep();
+    return removeFolder(this.#folder);
   }
 }
 
@@ -303,9 +311,9 @@ function hidePass(stream: Readable, pass: string): void {
   stream.on("data", (chunk: Buffer) => mask.hide(chunk));
 }
 
-function removeFolder(folder: string): void {
+function removeFolder(folder: string): Promise<void> {
   // Anything left over is removed with the slot's folder.
-  removeTree(folder).catch(() => {});
+  return removeTree(folder).catch(() => {});
 }
 
 function inputFile(folder: string): string {
