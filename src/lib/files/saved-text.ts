@@ -1,5 +1,5 @@
 // Decodes text as editors, shells and spreadsheets save it: UTF-8 or UTF-16, with or without a byte order mark, or
-// Windows-1252. Every text file that a user writes is read through these functions.
+// Windows-1252.
 
 import { isUtf8 } from "node:buffer";
 import { readFileSync } from "node:fs";

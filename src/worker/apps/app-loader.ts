@@ -11,7 +11,7 @@ import type { Manifest } from "../../protocol/model/apps.ts";
 import { type AppLaunch, hashOfNames } from "../slots/common/app-launch.ts";
 import { appFailed, type AppPlace, placeOf, type WorkerApp } from "./app-options.ts";
 import { describeApp, type SlotPlace } from "./describe.ts";
-import { readEnvFiles } from "./env-files.ts";
+import { envFileReader } from "./env-files.ts";
 import { listOwnFiles, type OwnFiles } from "./own-files.ts";
 
 export interface LoadedApp {
@@ -81,7 +81,7 @@ export class AppLoader {
       throw appFailed(`File not found: ${missing}.`, "Correct the path, or build the app first.");
     }
     const order = { file: files.entry };
-    const variables = readEnvFiles(envFiles, this.#slots.log);
+    const variables = envFileReader(envFiles, this.#slots.log);
     const launch = { dir, nodeFlags: nodeFlags(this.#place, files), variables, order };
     const [described, { manifestOf, checkSize }] = await Promise.all([
       describeApp(launch, this.#slots, signal),

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseEnv } from "node:util";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../../lib/log.ts";
-import { parseEnvFile, readEnvFiles } from "./env-files.ts";
+import { envFileReader, parseEnvFile, readEnvFiles } from "./env-files.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-env-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -49,6 +49,27 @@ test("a file to which PowerShell has appended is rejected", () => {
   expect(() => read(Buffer.concat([Buffer.from(text), wide]))).toThrow("mixes encodings");
 });
 
+test("each process gets the file's current values, or the last ones if the file is gone", () => {
+  const file = join(folder, "rotated.env");
+  writeFileSync(file, "PASSWORD=1");
+  const next = envFileReader([file], silentLog);
+  writeFileSync(file, "PASSWORD=2");
+  expect(next()).toEqual({ env: { PASSWORD: "2" }, nodeFlags: [] });
+  rmSync(file);
+  expect(next().env).toEqual({ PASSWORD: "2" });
+});
+
+test("a variable of the dynamic loader reaches the app, but does not affect Node's own start", async () => {
+  const file = join(folder, "loader.env");
+  writeFileSync(file, "LD_PRELOAD=/missing library.so\nLD_SDK_KEY=secret");
+  const { env, nodeFlags } = envFileReader([file], silentLog)();
+  expect(env).toEqual({ LD_SDK_KEY: "secret" });
+  vi.stubEnv("LD_PRELOAD", undefined);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const flag of nodeFlags) await import(flag.replace("--import=", ""));
+  expect(process.env["LD_PRELOAD"]).toBe("/missing library.so");
+});
+
 test("a later file overrides an earlier one, and an empty value takes nothing from the next line", () => {
   expect(read("A=1\nB=1", "B= \nC=2").variables).toEqual({ A: "1", B: "", C: "2" });
 });
@@ -80,6 +101,7 @@ test.for([
   ['B="secret', "never closed"],
   ['B="secret"s"', "after the closing quote"],
   ["B=“secret”", "typographic"],
+  ["\u200bB=secret", "invisible"],
 ] as const)("%s is reported by its line, and costs no other variable", ([line, why]) => {
   const found = parseEnvFile(`A='1\n2'\n${line}\nC=3`);
   expect(found.problems).toEqual([{ line: 3, problem: expect.stringContaining(why) }]);

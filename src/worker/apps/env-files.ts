@@ -3,13 +3,38 @@
 // line of spaces.
 
 import { readSavedText } from "../../lib/files/saved-text.ts";
-import type { Log } from "../../lib/log.ts";
+import { type Log, silentLog } from "../../lib/log.ts";
+import type { AppVariables } from "../slots/common/app-launch.ts";
 import { appFailed } from "./app-options.ts";
 
 export interface EnvFile {
   readonly variables: ReadonlyMap<string, string>;
   /** A problem never quotes the line, which may hold a secret. */
   readonly problems: readonly { readonly line: number; readonly problem: string }[];
+}
+
+/** These would change how Node itself is loaded. With Node's own option, they affect only its child processes. */
+const loaderVariable = /^(?:LD_(?:PRELOAD|LIBRARY_PATH|AUDIT)|DYLD_\w+|OPENSSL_CONF)$/;
+
+/**
+ * Checks the files now. The returned function reads them again for each process, which therefore gets rotated secrets.
+ * @throws SkeinError `app_failed`
+ */
+export function envFileReader(files: readonly string[], log: Log): () => AppVariables {
+  let variables = readEnvFiles(files, log);
+  return () => {
+    try {
+      variables = readEnvFiles(files, silentLog);
+    } catch (error) {
+      log.warn("failed to read the app's env files again; using their earlier values", { error });
+    }
+    const entries = Object.entries(variables);
+    const env = Object.fromEntries(entries.filter(([name]) => !loaderVariable.test(name)));
+    const late = entries.filter(([name]) => loaderVariable.test(name));
+    const code = `for (const [name, value] of ${JSON.stringify(late)}) process.env[name] ??= value;`;
+    const flag = `--import=data:text/javascript,${encodeURIComponent(code)}`;
+    return { env, nodeFlags: late.length > 0 ? [flag] : [] };
+  };
 }
 
 /** A later file overrides an earlier one. @throws SkeinError `app_failed` */
@@ -55,6 +80,8 @@ function unquoted(quoted: string): string {
 
 /** `rest` is what follows the name and the quoted value, if there are any. */
 function problemOf(name: string | undefined, quoted: string | undefined, rest: string) {
+  if (name !== undefined && /[\p{Cc}\p{Cf}]/u.test(name))
+    return "the name contains an invisible character";
   if (/^\s*(?:#|$)/.test(rest)) return undefined;
   if (name === undefined) return "the line is ignored, because it is not NAME=VALUE";
   if (quoted !== undefined) return `the text after the closing quote of ${name} is ignored`;

@@ -12,12 +12,19 @@ export interface AppLaunch {
   /** The slot's working directory. */
   readonly dir: string;
   readonly nodeFlags: readonly string[];
-  /** From the app's env files. The worker's own variables take precedence. */
-  readonly variables?: Readonly<Record<string, string>>;
+  /** Reads the app's env files. */
+  readonly variables?: () => AppVariables;
   readonly order: AppOrder;
   /** How long a process may take to clean up. */
   readonly graceMs?: number | undefined;
   readonly onOutput?: OnAppOutput | undefined;
+}
+
+/** The worker's own variables take precedence over these. */
+export interface AppVariables {
+  readonly env: Readonly<Record<string, string>>;
+  /** They set the variables that must wait until Node has started. */
+  readonly nodeFlags: readonly string[];
 }
 
 /** Receives what the app's processes print, in complete lines. */

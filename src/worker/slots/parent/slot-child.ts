@@ -224,14 +224,16 @@ function startProcess(options: SlotChildOptions): Piped {
   // Attempts that wait survive the young generation anyway, so a large one mostly takes memory. With less than
   // this, busy attempts spend a quarter of their time on collecting garbage.
   const [young, mode] = options.isShared ? [["--max-semi-space-size=8"], ["shared"]] : [[], []];
-  const flags = ["--enable-source-maps", ...heap, ...young, ...(app?.nodeFlags ?? [])];
+  const variables = app?.variables?.();
+  const appFlags = [...(variables?.nodeFlags ?? []), ...(app?.nodeFlags ?? [])];
+  const flags = ["--enable-source-maps", ...heap, ...young, ...appFlags];
   const ofApp = app && { [appEnvName]: JSON.stringify(app.order), [folderEnvName]: folder };
   const node = [process.execPath, ...flags, main, thread, ...memory, ...mode];
   const [program = "", ...args] = [...sandbox, ...node];
   return pipes.spawn(program, args, {
     folder,
     cwd: app?.dir ?? folder,
-    env: { ...app?.variables, ...slotEnvironment(cookie), ...options.env, ...ofApp },
+    env: { ...variables?.env, ...slotEnvironment(cookie), ...options.env, ...ofApp },
     detached: true,
     stdin: "ignore",
     more: rowsFd === undefined ? ["pipe", "pipe"] : ["pipe", "pipe", rowsFd],
