@@ -62,7 +62,7 @@ export function externals(names: readonly string[], imports: PackageImport[]): P
 
 interface Versioned {
   readonly imports: PackageImport[];
-  /** Those of all packages that the digests cover. */
+  /** The folders of all packages that the digests cover. */
   readonly folders: string[];
   /** The packages whose version says nothing about their code, because they are linked or not installed here. */
   readonly untracked: string[];

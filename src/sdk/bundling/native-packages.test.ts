@@ -265,7 +265,7 @@ test.each<[string, Files, object | undefined, boolean]>([
   ],
 ])(
   "the install scripts that are approved by %s reach the worker's npm",
-  async (_, files, approved, isStrict) => {
+  async (_, files, approved, warns) => {
     const at = await project({
       "node_modules/pic/package.json": {
         version: "1.0.0",
@@ -278,6 +278,6 @@ test.each<[string, Files, object | undefined, boolean]>([
     });
     const layer = npmLayer(at(), ["pic"]);
     expect(sent(layer)?.[1]).toEqual(approved);
-    expect(layer.prepare?.[2]?.includes("strict_allow_scripts")).toBe(isStrict);
+    expect(layer.prepare?.[2]?.includes("skips the install scripts of zip.")).toBe(warns);
   },
 );

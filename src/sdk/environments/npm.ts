@@ -12,6 +12,7 @@ import {
   needsOf,
   readJson,
 } from "../../files/installed-packages.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { checkNoPassword, invalid, type LayerPlan } from "./layer-plan.ts";
 import { approvalsOf } from "./npm-approvals.ts";
@@ -34,9 +35,6 @@ fs.symlinkSync("node_modules/.bin", "bin")'`;
 const approvalsFile = "allow-scripts.json";
 const addApprovals = `node -e 'fs.writeFileSync("package.json", JSON.stringify({ ...require("./package.json"), allowScripts: require("./${approvalsFile}") }))'
 `;
-/** Fails with a message that names `allowScripts`. Older versions of npm run all scripts, and need no approval. */
-const requireApprovals = `[ "$(npm -v | sed 's/[.].*//')" -lt 12 ] || export npm_config_strict_allow_scripts=true
-`;
 
 /**
  * `names` defaults to all production packages. `folders` has the real paths of those that the project itself may
@@ -56,7 +54,7 @@ export function npmLayer(
   const lockfile = lockfileOf(project, project);
   const packages = lockfile && lockedPart(wanted, lockfile);
   const { allowScripts } = lockfile ? manifestIn(dirname(lockfile.file)) : manifest;
-  const scripts = allowScripts ? undefined : scriptPolicy(wanted, packages, names !== undefined);
+  const scripts = allowScripts ? undefined : scriptPolicy(wanted, packages);
   const contents = {
     "package.json": { ...(packages?.[""] ?? pinned(wanted)), allowScripts },
     ...(packages && { "package-lock.json": { lockfileVersion: 3, packages } }),
@@ -67,7 +65,7 @@ export function npmLayer(
     source: JSON.stringify(value),
   }));
   for (const { name, source } of files) checkNoPassword(source, `The ${name} of ${project}`);
-  const before = scripts ? addApprovals + (scripts.isStrict ? requireApprovals : "") : "";
+  const before = scripts ? addApprovals + skipWarning(scripts.undecided) : "";
   return {
     name: "npm",
     files,
@@ -77,15 +75,22 @@ export function npmLayer(
 
 /**
  * For a project without `allowScripts`. If it has no approvals of another installer either, the packages that the user
- * has listed for installation count as approved, and the script of any other one must not be skipped in silence.
+ * has listed for installation count as approved, and the others are undecided.
  */
-function scriptPolicy(wanted: NpmRequest, lock: Lock | undefined, areListed: boolean) {
-  const scripted = lock ? scriptedIn(lock) : scriptedAmong(wanted);
+function scriptPolicy(wanted: NpmRequest, lock: Lock | undefined) {
+  const scripted = [...new Set(lock ? scriptedIn(lock) : scriptedAmong(wanted))].sort();
   if (scripted.length === 0) return undefined;
   const own = approvalsOf(wanted.project);
-  if (!own && !areListed) return undefined;
-  const names = scripted.filter((name) => (own ?? wanted.names).includes(name)).sort();
-  return { approved: Object.fromEntries(names.map((name) => [name, true])), isStrict: !own };
+  const names = scripted.filter((name) => (own ?? wanted.names).includes(name));
+  const undecided = own ? [] : scripted.filter((name) => !names.includes(name));
+  return { approved: Object.fromEntries(names.map((name) => [name, true])), undecided };
+}
+
+/** Most packages work without their scripts, so this is not an error. Older versions of npm run all scripts. */
+function skipWarning(names: readonly string[]): string {
+  if (names.length === 0) return "";
+  const warning = `skein: npm skips the install scripts of ${names.join(", ")}. If a package needs its script, approve it in "allowScripts" in package.json.`;
+  return `[ "$(npm -v | sed 's/[.].*//')" -lt 12 ] || echo ${shellWord(warning)} >&2\n`;
 }
 
 function scriptedIn(lock: Lock): string[] {

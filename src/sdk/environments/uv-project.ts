@@ -41,7 +41,7 @@ export function uvProjectLayer(given: string): LayerPlan {
   const packages = packagesIn(lock);
   const member = memberFor(given, path, lock);
   const locals = localsOf(packages, path);
-  // The project lies so deep that each "../" stays inside the layer.
+  // The project is nested so deep that each "../" stays inside the layer.
   const depth = Math.max(0, ...locals.map((local) => local.split("..").length - 1));
   const folder = `sent${"/project".repeat(depth)}`;
   const manifest = readText(join(root, "pyproject.toml"), path);
@@ -158,7 +158,7 @@ function localsOf(packages: readonly LockedPackage[], path: string): string[] {
   return locals;
 }
 
-/** Where the cache lies is a matter of each machine. */
+/** Omits `cache-dir`, which is specific to each machine. */
 function settingsIn(root: string): string | undefined {
   const file = join(root, "uv.toml");
   if (!existsSync(file)) return undefined;

@@ -2,6 +2,7 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { shellWord } from "../../protocol/command-line.ts";
 import { readText, type PlannedFile } from "./layer-plan.ts";
 
 export const neverSent = [".git", ".venv", ".env", ".npmrc", "__pycache__", "node_modules"];
@@ -31,26 +32,29 @@ export function virtualEnvironment(
   const file = places.map((place) => join(place, ".python-version")).find(existsSync);
   if (file === undefined) return { script: enter + create, files: [] };
   const source = readText(file);
-  const [, first = ""] = /^\s*([^\s#]+)/m.exec(source) ?? [];
-  // uv itself interprets any other request, such as "pypy@3.10".
-  const script = enter + (/^\d+(\.\d+){0,2}$/.test(first) ? createPinned(first) : create);
-  return { script, files: [{ name: `${folder}/.python-version`, source }] };
+  const [, request] = /^\s*([^\s#]+)/m.exec(source) ?? [];
+  if (request === undefined) return { script: enter + create, files: [] };
+  const files = [{ name: `${folder}/.python-version`, source }];
+  return { script: enter + createPinned(request), files };
 }
 
-/** pyenv pins a patch release, which few workers have and which selects the same packages as any other. */
-function createPinned(version: string): string {
-  const minor = version.split(".", 2).join(".");
-  return `has() { uv python find "$1" > /dev/null 2>&1; }
-if [ -n "$CONDA_PREFIX" ] && [ -x "$CONDA_PREFIX/bin/python" ] || has ${version}; then :
-elif has ${minor}; then echo ${minor} > .python-version
-else
-  echo ".python-version asks for Python ${version}, which this worker lacks. Install it there, or add --conda python=${minor}." >&2
-  exit 1
+/**
+ * pyenv pins a patch release, which few workers have and which selects the same packages as any other. A missing
+ * version is only a warning, because the file may be meant for the submitter's machine, as is the name of a virtualenv.
+ */
+function createPinned(request: string): string {
+  const minor = /^\d+\.\d+(?=\.\d+$)/.exec(request)?.[0] ?? request;
+  return `pin=${shellWord(request)} minor=${shellWord(minor)} met=
+has() { uv python find "$1" > /dev/null 2>&1; }
+if [ -n "$CONDA_PREFIX" ] && [ -x "$CONDA_PREFIX/bin/python" ]; then :
+elif has "$pin"; then met=1
+elif has "$minor"; then echo "$minor" > .python-version
+else rm .python-version
 fi
 ${create}found=$("$SKEIN_LAYER/bin/python" -V)
-case "$found." in
-  "Python ${version}."*) ;;
-  *) echo "skein: .python-version asks for Python ${version}, but this environment has $found." >&2 ;;
+case "$met$found." in
+  1* | "Python $pin."*) ;;
+  *) echo "skein: .python-version asks for Python $pin, but this environment has $found. Install it on the worker, or set --conda python=VERSION." >&2 ;;
 esac
 `;
 }

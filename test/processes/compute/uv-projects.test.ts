@@ -113,7 +113,7 @@ describe.skipIf(whySkipped)(`a uv project${whySkipped}`, () => {
       expect(pythonLayer(at(`app/packages/fit/${given}`)).prepare).toEqual(named.prepare);
   });
 
-  test("never runs on another minor version of Python than it pins", async () => {
+  test("warns if the worker lacks the Python that it pins, and uses another", async () => {
     const { at, printed } = await lockedProject({
       "app/pyproject.toml": manifest("app", ""),
       "app/requirements.txt": "",
@@ -125,10 +125,15 @@ describe.skipIf(whySkipped)(`a uv project${whySkipped}`, () => {
       stdout: own,
       stderr: expect.stringContaining(`asks for Python ${own}.99, but`),
     });
-    writeFileSync(at("app/.python-version"), "3.99");
-    for (const given of ["app/uv.lock", "app/requirements.txt"]) {
-      const stderr = expect.stringContaining("add --conda python=3.99");
-      await expect(printed(given, version)).rejects.toMatchObject({ stderr });
+    for (const [pin, given] of [
+      ["3.99", "app/uv.lock"],
+      ["my-virtualenv", "app/requirements.txt"],
+    ] as const) {
+      writeFileSync(at("app/.python-version"), pin);
+      const stderr = expect.stringContaining(`asks for Python ${pin}, but`);
+      expect(await printed(given, version)).toEqual({ stdout: own, stderr });
     }
+    writeFileSync(at("app/.python-version"), own);
+    expect((await printed("app/uv.lock", version)).stderr).not.toContain("asks for");
   });
 });
