@@ -46,13 +46,9 @@ async function startProxy(): Promise<number> {
 
 type Step = (text: string, isAnswer: boolean, id: string) => boolean;
 
-/** A batch travels as base64, in which a text has one of three forms. */
-const hasEncoded = (text: string, id: string) =>
-  [0, 1, 2].some((from) => text.includes(btoa(id.slice(from)).slice(0, -4)));
-
 const steps = {
   "gets the row": (text, isAnswer, id) => isAnswer && text.includes(id),
-  "appends the job": (text, isAnswer, id) => !isAnswer && hasEncoded(text, id),
+  "appends the job": (text, isAnswer, id) => !isAnswer && text.includes("PGCOPY") && text.includes(id),
   "deletes the row": (text, isAnswer) => !isAnswer && /delete from \S+outbox/i.test(text),
   "hears that the row is deleted": (text, isAnswer) => isAnswer && text.includes("DELETE 1\0"),
 } satisfies Record<string, Step>;

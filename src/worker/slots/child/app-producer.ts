@@ -66,17 +66,16 @@ export class AppProducer {
       job: (task, id) => {
         const changing = namedStandIn(task, id, (act) => this.#change(token, act));
         const waiting = namedStandIn(task, id, (act) => this.#call(token, act, { isWait: true }));
-        const { view, cancel, retry, change, send, delete: remove } = changing;
         return {
           task,
           id,
-          view,
-          cancel,
-          retry,
-          change,
-          send,
-          delete: remove,
-          result: waiting.result,
+          view: (...args) => changing.view(...args),
+          cancel: (...args) => changing.cancel(...args),
+          retry: (...args) => changing.retry(...args),
+          change: (...args) => changing.change(...args),
+          send: (...args) => changing.send(...args),
+          delete: (...args) => changing.delete(...args),
+          result: (...args) => waiting.result(...args),
         };
       },
     };
