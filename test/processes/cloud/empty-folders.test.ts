@@ -29,6 +29,9 @@ async function skein(env: Variables, ...args: string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, [cli, ...args], { env })).stdout;
 }
 
+/** A worker is ready only once it has a leader. */
+const startedTexts: Record<string, string> = { up: "First job", worker: "worker started" };
+
 async function daemon(given: Variables, command: string, ...args: string[]) {
   const env = container(given);
   const child = spawn(process.execPath, [cli, command, "--port", "0", ...args], { env });
@@ -44,7 +47,7 @@ async function daemon(given: Variables, command: string, ...args: string[]) {
     stream.on("data", (text: Buffer) => (started.output += text.toString()));
   await until(() => {
     if (hasEnded(child)) throw new Error(started.output);
-    return started.output.includes(command === "up" ? "First job" : `${command} ready`);
+    return started.output.includes(startedTexts[command] ?? `${command} ready`);
   });
   return started;
 }
