@@ -32,21 +32,21 @@ const files = {
     "test/incidents/round.test.ts",
     "src/{cli/up,journal/sqlite,testing/step-retries,testing/undos}.test.ts",
     "src/worker/{replicas/module-replica,slots/slot-outage}.test.ts",
+    "src/master/{storage/history/history,past/replay/what-if}.test.ts",
+    "test/past/damage.test.ts",
     "test/package.test.ts",
   ],
-  /** The simulator's mutants and longest runs. CI gives them only spare CPU time, so they must not depend on real time. */
+  /** The simulator's mutants and longest runs. */
   "simulator-long": [
     "test/{simulator,steps}/**/long-*.test.ts",
     "test/simulator/more-seeds.test.ts",
   ],
-  /** Seeds, long random histories, and other work that keeps a core busy for many seconds. */
+  /** Seeds and long random histories. CI gives both projects only spare CPU time, so they must not depend on real time. */
   simulator: [
     "test/{simulator,scaling,steps}/**/*.test.ts",
     "examples/film/film.test.ts",
     "src/core/*/histories.test.ts",
     "src/worker/agent/agent-property.test.ts",
-    "src/master/{storage/history/history,past/replay/what-if}.test.ts",
-    "test/past/damage.test.ts",
   ],
   /** The programs, types and data of each release. */
   releases: ["test/released/*.test.ts"],
@@ -125,7 +125,7 @@ export default defineConfig({
       project("processes", 20, { globalSetup: noProcessLeft }),
       project("releases", 20, { globalSetup: noProcessLeft }),
       // A seed cannot be interrupted, so this timeout only reports a slow run afterward.
-      project("simulator", 10, { testTimeout: 900_000 }),
+      project("simulator", 10, { testTimeout: 3_600_000 }),
       project("simulator-long", 10, { testTimeout: 3_600_000 }),
       project("clusters", 45, { globalSetup: noProcessLeft }),
       project("browser", 45, { globalSetup: noProcessLeft }),

@@ -16,7 +16,7 @@ describe("the simulator with blobs", () => {
     }
     expect(totals.get("outcomes")).toBeGreaterThan(500);
     expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
-  }, 300_000);
+  });
 
   it("does not bounce a long task and a less urgent short one that wait on the same worker", () => {
     expect(runSeed(1_000_098).failure).toBeUndefined();

@@ -16,5 +16,5 @@ describe("the simulator with the places of blobs", () => {
     }
     expect(totals.size).toBeGreaterThan(0);
     expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
-  }, 300_000);
+  });
 });
