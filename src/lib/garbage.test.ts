@@ -1,6 +1,6 @@
 import { setImmediate as pause } from "node:timers/promises";
 import { expect, test, vi } from "vitest";
-import { collectInSteps, collectNear, collectWhenIdle } from "./garbage.ts";
+import { bufferCollector, collectInSteps, collectNear, collectWhenIdle } from "./garbage.ts";
 import { HandClock } from "./hand-clock.fixture.ts";
 
 test.each([
@@ -54,3 +54,23 @@ test("a collection frees what is unreachable, and prints no warning", async () =
   expect(warn).not.toHaveBeenCalled();
   expect(process).toHaveProperty("emitWarning", warn);
 }, 60_000);
+
+test("a thread collects when its buffers have grown by 8 MiB, or by the size of a larger heap", async () => {
+  const mib = 2 ** 20;
+  const sizes = { heap: 5 * mib, buffers: 100 * mib };
+  const collect = vi.fn(async () => {});
+  const afterMessage = bufferCollector({ sizes: () => sizes, collect });
+  const collectionsAfter = async (growthMiB: number) => {
+    sizes.buffers += growthMiB * mib;
+    afterMessage();
+    afterMessage();
+    await pause();
+    return collect.mock.calls.length;
+  };
+  expect(await collectionsAfter(0)).toBe(0);
+  expect(await collectionsAfter(7)).toBe(0);
+  expect(await collectionsAfter(1)).toBe(1);
+  sizes.heap = 50 * mib;
+  expect(await collectionsAfter(49)).toBe(1);
+  expect(await collectionsAfter(1)).toBe(2);
+});

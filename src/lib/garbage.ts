@@ -2,6 +2,7 @@
 // allocates, so an idle master would keep the columns and inputs of its last job for minutes.
 
 import { performance } from "node:perf_hooks";
+import { getHeapStatistics } from "node:v8";
 import * as vm from "node:vm";
 import { systemClock, type Clock } from "./clock.ts";
 
@@ -74,6 +75,43 @@ export function collectNear(
   let cancel = clock.after(nearLookMs, look);
   return { [Symbol.dispose]: () => cancel() };
 }
+
+export interface Buffering {
+  sizes(): { readonly heap: number; readonly buffers: number };
+  collect(): Promise<unknown>;
+}
+
+const deadBufferBytesMin = 8 * 2 ** 20;
+
+/**
+ * Returns a function for a thread to call after each message. A thread that only passes bytes on allocates few
+ * objects, so V8 lets its dead buffers pile up, and the C library then keeps that peak for the thread.
+ */
+export function bufferCollector(thread: Buffering = ownBuffers): () => void {
+  let least = Infinity;
+  let isCollecting = false;
+  const collected = () => {
+    isCollecting = false;
+    least = thread.sizes().buffers;
+  };
+  return () => {
+    if (isCollecting) return;
+    const { heap, buffers } = thread.sizes();
+    least = Math.min(least, buffers);
+    // The cost of a collection grows with the heap.
+    if (buffers - least < Math.max(deadBufferBytesMin, heap)) return;
+    isCollecting = true;
+    thread.collect().then(collected, collected);
+  };
+}
+
+const ownBuffers: Buffering = {
+  sizes() {
+    const { used_heap_size: heap, external_memory: buffers } = getHeapStatistics();
+    return { heap, buffers };
+  },
+  collect: collectInSteps,
+};
 
 const ownThread: Collectable & Measurable = {
   sizes() {

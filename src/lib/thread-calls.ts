@@ -11,6 +11,7 @@
 
 import { parentPort, type MessagePort, type Worker } from "node:worker_threads";
 import { systemClock, type CancelTimer, type Clock } from "./clock.ts";
+import { bufferCollector } from "./garbage.ts";
 
 export type ArgsOf<Method> = Method extends (...args: infer Args) => unknown ? Args : never;
 export type ResultOf<Method> = Method extends (...args: never) => infer R ? Awaited<R> : never;
@@ -163,9 +164,11 @@ export function serveCalls<Methods, Failure>(
       post({ kind: "failure", id, failure: encodeError(error, request.method) });
     }
   };
+  const collectBuffers = bufferCollector();
   port().on("message", (request: Request<Methods>) => {
     if (request.id === undefined) run(request);
     else void respond(request.id, request);
+    collectBuffers();
   });
 }
 

@@ -48,7 +48,8 @@ type Step = (text: string, isAnswer: boolean, id: string) => boolean;
 
 const steps = {
   "gets the row": (text, isAnswer, id) => isAnswer && text.includes(id),
-  "appends the job": (text, isAnswer, id) => !isAnswer && text.includes("PGCOPY") && text.includes(id),
+  "appends the job": (text, isAnswer, id) =>
+    !isAnswer && text.includes("PGCOPY") && text.includes(id),
   "deletes the row": (text, isAnswer) => !isAnswer && /delete from \S+outbox/i.test(text),
   "hears that the row is deleted": (text, isAnswer) => isAnswer && text.includes("DELETE 1\0"),
 } satisfies Record<string, Step>;

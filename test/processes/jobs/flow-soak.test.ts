@@ -1,5 +1,6 @@
 // A short round of `npm run soak:apps`, with all faults at once. A release also runs each of them alone.
 import { expect, test } from "vitest";
+import { findEtcd } from "../../tools/find-etcd.ts";
 import { hasPostgres } from "../../tools/postgres.ts";
 import { isRelease } from "../../tools/run-mode.ts";
 import { weed } from "../../tools/seaweed.ts";
@@ -11,5 +12,17 @@ test.skipIf(!hasPostgres() || !weed.path)(
     const faults = isRelease ? { faults: 6 } : { faults: 1, kinds: ["all at once"] };
     const options = { ...faults, outageMs: 4_000, crashes: false, rate: 5, seed: "1" };
     expect(await soakFlows({ ...options, print: () => {} })).toEqual([]);
+  },
+);
+
+test.for([
+  ["SQLite", false],
+  ["etcd", true],
+] as const)(
+  "no effect is missing or doubled after rolling reboots past a trim on %s (release only)",
+  async ([, etcd], { skip }) => {
+    skip(etcd && !findEtcd(), "needs etcd");
+    const options = { faults: 1, kinds: ["rolling reboot"], outageMs: 0, crashes: false, etcd };
+    expect(await soakFlows({ ...options, rate: 3, seed: "1", print: () => {} })).toEqual([]);
   },
 );

@@ -16,18 +16,15 @@ export interface SnapshotCalls {
   /** Replaces the state with an encoded one. */
   replace(bytes: Uint8Array): void;
   /** Applies contiguous batches. Returns the new index. */
-  fold(batches: readonly StoredBatch[]): Promise<number>;
+  fold(batches: readonly StoredBatch[]): number;
   digest(): string;
   /** Writes the snapshot into `dir` and verifies it. This must be the last call. */
   finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
 }
 
 const collectAboveBytes = 1024 * 1024;
-/** Folded batches are collected when they reach this share of the state, and at least `bytesMin`. */
-const folded = { share: 1 / 4, bytesMin: 16 * 1024 * 1024 };
 
 let state: State = createState("");
-let uncollectedBytes = 0;
 
 const witness = new DigestWitness();
 
@@ -39,7 +36,12 @@ const handlers: SnapshotCalls = {
   replace(bytes) {
     state = decodeWhole(bytes);
   },
-  fold,
+  fold(batches) {
+    for (const batch of batches) {
+      if (batch.index > state.index) foldBatch(state, batch, witness.check);
+    }
+    return state.index;
+  },
   digest: digestOfAll,
   finish,
 };
@@ -47,19 +49,6 @@ const handlers: SnapshotCalls = {
 serveCalls<SnapshotCalls, string>(handlers, {
   encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
 });
-
-async function fold(batches: readonly StoredBatch[]): Promise<number> {
-  for (const batch of batches) {
-    if (batch.index > state.index) foldBatch(state, batch, witness.check);
-    uncollectedBytes += batch.encoded.length;
-  }
-  // V8 lets dead buffers pile up without regard to the process's limit, and newer versions allow more of them.
-  if (uncollectedBytes >= Math.max(state.bytes * folded.share, folded.bytesMin)) {
-    uncollectedBytes = 0;
-    await collectInSteps();
-  }
-  return state.index;
-}
 
 async function finish(dir: string) {
   const { journalId, index, term, time, wall } = state;
