@@ -39,7 +39,7 @@ test.each<[string, (n: number) => Partial<SubmitRequest>]>([
 });
 
 test("the limit is a third of what a master has beyond its reserve, and never zero", () => {
-  expect([1_024, 256].map((size) => roomIn(size * mib) / mib)).toEqual([256, 16]);
+  expect([1_056, 256].map((size) => roomIn(size * mib) / mib)).toEqual([256, 16]);
 });
 
 function loadedThrice(more: (n: number) => Partial<SubmitRequest>): State[] {

@@ -134,7 +134,7 @@ export const jobLimits = {
    * @reached The state limit is a sixteenth of the master's memory, if that is more than what remains.
    * @user
    */
-  masterReserveBytes: 256 * mib,
+  masterReserveBytes: 288 * mib,
   /**
    * Divides the rest of a master's memory to give the state limit. A snapshot needs a second copy of the state, and
    * accepted work may grow both copies.
