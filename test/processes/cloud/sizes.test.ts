@@ -219,7 +219,10 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     )
       groups++;
     expect(groups).toBeGreaterThan(20);
-    await expect.poll(() => cluster.rows()).toHaveLength(2);
+    // The database is at its largest when both checkpoints hold the whole backlog.
+    await cluster.nextDay();
+    await cluster.nextDay();
+    expect(await cluster.rows()).toHaveLength(2);
     await cluster.untilNoLeftovers();
     const [stored] = await cluster.query("select sum(length(bytes)) from parts");
     expect(Number(stored)).toBeLessThan(limits.databaseBytesMax);
