@@ -19,7 +19,7 @@ import type { FollowUp } from "./model/steps.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 import type { AttemptSuspension } from "./outcome-block.ts";
 
-export const protocolVersion = 5;
+export const protocolVersion = 6;
 export const protocolVersionMin = 1;
 /** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */
 export const clientProtocol = 1;

@@ -1,4 +1,4 @@
-// The schema that validates a worker's manifest and fills in the defaults of its tasks.
+// The schemas that validate a worker's manifest and a hosted worker's limits, and fill in the defaults of tasks.
 
 import { z } from "zod";
 import { name } from "../fields.ts";
@@ -31,6 +31,15 @@ export const manifestTaskSchema = jobSpecSchema
       .max(2)
       .optional(),
   });
+
+const placeLimits = z
+  .record(name, z.int().min(0).max(limits.placesMax))
+  .refine(
+    (all) => Object.keys(all).length <= limits.placeLimitsMax,
+    `at most ${limits.placeLimitsMax} limits`,
+  );
+
+export const hostedSchema = z.strictObject({ queues: placeLimits, tasks: placeLimits });
 
 export const manifestSchema = z.strictObject({
   app: label,

@@ -172,6 +172,40 @@ export const workerLimits = {
    */
   pausedKeysMax: 100_000,
 
+  // Hosted workers
+
+  /**
+   * Default number of attempts per queue that a hosted worker runs concurrently. `setConcurrency` overrides it.
+   * @reached Further jobs of the queue wait, or run on another worker.
+   * @user
+   */
+  placesPerQueue: 10,
+  /**
+   * Maximum concurrency of one queue or task on a hosted worker.
+   * @reached `invalid`.
+   * @user
+   */
+  placesMax: 10_000,
+  /**
+   * Maximum number of queues, and of tasks, for which a hosted worker sets a concurrency. Every registration is
+   * journaled with all of them.
+   * @reached `invalid`.
+   */
+  placeLimitsMax: 1_000,
+  /**
+   * Delay before each attempt of a task that is suspected of crashing its hosted worker. Other jobs run meanwhile.
+   * Journal replay depends on this value.
+   * @reached The task is ready again.
+   * @user
+   */
+  suspectDelayMs: 10_000,
+  /**
+   * How long a hosted worker that is lost or gone remains listed, in cluster time. Each start of an application has a
+   * new worker id.
+   * @reached The worker is removed.
+   */
+  lostHostedWorkerMs: 60_000,
+
   // Transfers between workers
 
   /**

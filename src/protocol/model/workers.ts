@@ -25,6 +25,12 @@ export interface Takes {
   readonly priorityMax?: number | undefined;
 }
 
+/** How many attempts a hosted worker runs concurrently, by queue and by task (see apps/places.ts). */
+export interface Hosted {
+  readonly queues: Readonly<Record<string, number>>;
+  readonly tasks: Readonly<Record<string, number>>;
+}
+
 export interface WorkerInfo {
   readonly id: WorkerId;
   readonly incarnation: Incarnation;
@@ -49,6 +55,8 @@ export interface WorkerInfo {
   readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once per version, not per worker. */
   readonly app?: { readonly name: string; readonly version: string };
+  /** Set if it runs inside the process of its app. It then has no amounts, devices or `slotsMax`. */
+  readonly hosted?: Hosted;
   readonly labels: Labels;
   readonly pool: string;
   readonly namespace: string;
