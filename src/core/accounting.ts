@@ -7,8 +7,10 @@
 // - `slotsUsed` counts the slots of the active attempts that are awake. Replicas do not count toward `slotsMax`.
 // - No attempt starts unless it fits. Only one that wakes can exceed `total` or `slotsMax` (F5).
 // - An attempt is promoted only when it is the first of those ahead and it fits.
+// - A hosted worker counts places instead (hosted/places.ts). Its attempts still count toward their queues' shares.
 
 import { timesReserved } from "../protocol/compute/mixing.ts";
+import { roomOnHosted, usePlaces } from "./hosted/places.ts";
 import { broken, present } from "./invariants.ts";
 import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
 import type { Amount, Job, State, Worker } from "./state.ts";
@@ -16,13 +18,14 @@ import type { Amount, Job, State, Worker } from "./state.ts";
 /** How many more of the job's attempts fit into what is free; at least 0. */
 export function fitCount(worker: Worker, job: Job, most: number): number {
   const slots = freeSlots(worker, job, most);
-  if (!isShared(job)) return slots;
+  if (!isShared(job) || worker.hosted) return slots;
   const places = openPlaces(worker, job) + slots * perSlotOf(job);
   return Math.min(most, places, placesByMemory(worker, job));
 }
 
 /** How many more slots with the job's needs fit into what is free. */
 export function freeSlots(worker: Worker, job: Job, most: number): number {
+  if (worker.hosted) return Math.min(most, roomOnHosted(worker, worker.hosted, job));
   const slots = job.spec.serves ? most : worker.slotsMax - worker.slotsUsed;
   return fitByAmounts(worker, job.amounts, Math.max(0, Math.min(most, slots)));
 }
@@ -57,7 +60,7 @@ export function roomNow(worker: Worker, job: Job, most: number): number {
 
 /** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
-  const fit = roomNow(worker, job, count);
+  const fit = worker.hosted ? count : roomNow(worker, job, count);
   if (fit > 0) activate(state, worker, job, fit);
   if (fit === count) return;
   const last = worker.ahead[worker.ahead.length - 1];
@@ -123,7 +126,7 @@ function use(state: State, worker: Worker, job: Job, change: number, only?: type
   for (const [name, amount] of job.amounts) {
     if (only && !only(name)) continue;
     const times = name === "memory" ? ofMemory : slots;
-    worker.used.set(name, (worker.used.get(name) ?? 0) + times * amount);
+    if (!worker.hosted) worker.used.set(name, (worker.used.get(name) ?? 0) + times * amount);
     queue.used.set(name, (queue.used.get(name) ?? 0) + change * amountEach(job, amount));
   }
 }
@@ -133,10 +136,31 @@ function memoryShares(worker: Worker, job: Job): number {
 }
 
 /** Changes the number of the job's awake attempts. Returns the change in slots. */
-export function useSlots(worker: Worker, job: Job, change: number): number {
+function useSlots(worker: Worker, job: Job, change: number): number {
+  if (worker.hosted) {
+    usePlaces(worker.hosted, job, change);
+    return 0;
+  }
   const slots = isShared(job) ? share(worker, job, change) : change;
   if (!job.spec.serves) worker.slotsUsed += slots;
   return slots;
+}
+
+/** Derives what the active attempts take. The worker must have counted no slots yet, unless it is hosted. */
+export function countActive(state: State, worker: Worker): void {
+  const limits = worker.info.hosted;
+  worker.hosted = limits ? { limits, taken: new Map(), suspected: new Set() } : null;
+  for (const number of worker.active.keys()) {
+    const job = state.jobs.get(number);
+    if (!job) continue;
+    useSlots(worker, job, awakeOn(worker, job));
+    noteActive(worker, job);
+  }
+}
+
+function noteActive(worker: Worker, job: Job): void {
+  if (!isShared(job)) worker.alone.add(job.number);
+  if (worker.hosted && job.suspects) worker.hosted.suspected.add(job);
 }
 
 export function unbookAll(state: State, worker: Worker): void {
@@ -151,7 +175,7 @@ export function unbookAll(state: State, worker: Worker): void {
 function activate(state: State, worker: Worker, job: Job, count: number): void {
   use(state, worker, job, count);
   worker.active.set(job.number, (worker.active.get(job.number) ?? 0) + count);
-  if (!isShared(job)) worker.alone.add(job.number);
+  noteActive(worker, job);
   worker.activeCount += count;
 }
 
@@ -164,6 +188,7 @@ function deactivate(state: State, worker: Worker, job: Job, count: number): void
   if (active > count) return void worker.active.set(job.number, active - count);
   worker.active.delete(job.number);
   worker.alone.delete(job.number);
+  worker.hosted?.suspected.delete(job);
 }
 
 /** Many small jobs may be ahead, so this stops at the last run that it needs. */

@@ -12,6 +12,8 @@ import { armWallWaits } from "./wall-waits.ts";
 import { armSteps } from "./steps/snapshot.ts";
 import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
+import { armForgetting } from "./workers/forget-worker.ts";
+import { isAway } from "./workers/worker.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -53,6 +55,7 @@ export function armTimers(state: State): void {
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
   armPauses(state);
   armBuilds(state);
+  for (const worker of state.workers.values()) if (isAway(worker)) armForgetting(state, worker);
   for (const [key, { expires }] of state.userKeys)
     addTimer(timers, { at: expires, kind: "key", key });
   for (const client of state.clients.keys())

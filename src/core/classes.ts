@@ -10,6 +10,7 @@ import { drillQueue } from "../protocol/model/drills.ts";
 import { present } from "./invariants.ts";
 import { byAge, insertJob, jobsIn, makeLine, removeJob } from "./job-line.ts";
 import { isCrowded } from "./flows/crowds.ts";
+import { suspectsKey, waitsAsSuspect } from "./hosted/suspects.ts";
 import { closeJob, openJob } from "./open-jobs.ts";
 import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
@@ -68,14 +69,19 @@ function makeClass(job: Job): TaskClass {
     priority: job.spec.priority,
     depth: job.spec.childOf?.depth ?? 0,
     belowKeeper: job.spec.childOf?.keeps ?? false,
-    // Classes of one shape share their candidate workers, which a drill shares with nobody.
-    shape: job.spec.queue === drillQueue ? job.classKey : JSON.stringify(needsOf(raisedSpec(job))),
+    shape: shapeOf(job),
     ...makeLine(),
     open: makeLine(),
     ready: 0,
     headSince: -1,
     reserved: 0,
   };
+}
+
+/** Classes of one shape share their candidate workers. A drill and a class of suspects share them with nobody. */
+function shapeOf(job: Job): string {
+  if (job.spec.queue === drillQueue) return job.classKey;
+  return waitsAsSuspect(job) ? keyOfClass(job) : JSON.stringify(needsOf(raisedSpec(job)));
 }
 
 function classOf(state: State, job: Job): TaskClass {
@@ -111,15 +117,28 @@ export function readyChanged(
 ): void {
   if (change === 0) return;
   if (change === now) {
-    const key = job.parentKey;
-    job.apartKey = state.classes.has(key) || isCrowded(state, job) ? key : null;
+    job.apartKey = apartKeyOf(state, job);
     // A job from a snapshot brings its ticket.
     if (job.ticket === 0) takeTicket(state, job, now, isBack);
   } else if (job.ticket > 0 && change > 0 && !isBack) extendTicket(state, job, change);
   changeClass(state, job, change, now);
+  if (now > 0 && job.suspects) regroup(state, job, now);
   if (now > 0) return;
   job.apartKey = null;
   if (job.ticket > 0) dropTicket(state, job);
+}
+
+function apartKeyOf(state: State, job: Job): string | null {
+  const key = job.parentKey;
+  return suspectsKey(job) ?? (state.classes.has(key) || isCrowded(state, job) ? key : null);
+}
+
+/** Moves the job when only suspects are left among its ready tasks, or when another task joins them. */
+function regroup(state: State, job: Job, ready: number): void {
+  if (waitsAsSuspect(job) === (suspectsKey(job) !== undefined)) return;
+  changeClass(state, job, -ready, 0);
+  job.apartKey = apartKeyOf(state, job);
+  changeClass(state, job, ready, ready);
 }
 
 /** The same for tasks that were assigned. With tenants, the job's other tasks then wait for their own turn. */

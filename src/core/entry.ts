@@ -290,7 +290,8 @@ export interface Reported {
 
 export interface WorkerRegistered {
   readonly kind: "workerRegistered";
-  readonly v: 1;
+  /** Version 2 is that of a hosted worker. It also changes how the worker's attempts and its loss are applied. */
+  readonly v: 1 | 2;
   readonly worker: WorkerNumber;
   readonly info: WorkerInfo;
 }

@@ -31,6 +31,7 @@ export type Note =
       readonly reason: string;
       /** Absent for a goodbye, and below feature level 7. */
       readonly cause?: LossCause;
+      readonly isHosted?: boolean;
       /** The number of tasks that will start elsewhere. */
       readonly tasks: number;
     }

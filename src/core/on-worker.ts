@@ -58,7 +58,7 @@ export function tasksOn(state: State, worker: Worker): TaskRange[] {
   return exact;
 }
 
-function isOnAny(tasks: Columns, task: number): boolean {
+export function isOnAny(tasks: Columns, task: number): boolean {
   return stateOf(tasks, task) === taskState.assigned || isHeld(tasks, task);
 }
 

@@ -3,7 +3,7 @@
 
 import { taskState } from "../protocol/model.ts";
 import { servicesQueue } from "../protocol/model/services.ts";
-import { awakeOn, countAhead, useSlots } from "./accounting.ts";
+import { countActive, countAhead } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
@@ -15,7 +15,6 @@ import { pairUp } from "./jobs/new-job.ts";
 import { featureLevels, appsLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
-import { isShared } from "./sharing.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
 import { isAway } from "./workers/worker.ts";
@@ -32,6 +31,7 @@ import type { Election, Job, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
+import { hasHosted } from "./apps/app.ts";
 import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 import { holdCallerId } from "./ids/caller-ids.ts";
 import { addReader } from "./deletion/readers.ts";
@@ -204,11 +204,12 @@ function encodeServices(state: State) {
 
 /** The version is the highest feature level that a part of the state needs: that of the entry which makes it. */
 function versionFor(state: State): number {
+  const hostedLevel = levelOf("workerRegistered", 2);
   let version = 1;
   const needs = (level: number) => (version = Math.max(version, level));
   for (const { role, shared } of state.tokens.values())
     needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
-  if (state.apps.size > 0) needs(levelOf("appSet"));
+  for (const app of state.apps.values()) needs(hasHosted(app) ? hostedLevel : levelOf("appSet"));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));
   if (state.names.size > 0) needs(levelOf("nameSet"));
@@ -229,6 +230,7 @@ function versionFor(state: State): number {
   for (const one of state.workers.values())
     if (one.failedBuilds) needs(levelOf("environmentFailed"));
   for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(appsLevel);
+  for (const { hosted } of state.workers.values()) if (hosted) needs(hostedLevel);
   for (const { settings } of state.schedules.values()) needs(scheduleLevel(settings));
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));
@@ -241,6 +243,7 @@ function versionFor(state: State): number {
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));
     if (job.waivesUndos) needs(levelOf("undosWaived"));
+    for (const one of job.suspects?.values() ?? []) if (one.hostLosses) needs(hostedLevel);
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }
@@ -340,12 +343,7 @@ function restoreJob(state: State, job: Job): void {
 
 function deriveSlots(state: State, worker: Worker): void {
   worker.slotsMax = slotsMaxOf(state, worker.info);
-  for (const number of worker.active.keys()) {
-    const job = state.jobs.get(number);
-    if (!job) continue;
-    useSlots(worker, job, awakeOn(worker, job));
-    if (!isShared(job)) worker.alone.add(number);
-  }
+  countActive(state, worker);
   for (const { job: number, count } of worker.ahead) {
     const job = state.jobs.get(number);
     if (job) countAhead(worker, job, count);

@@ -5,7 +5,7 @@ import type { SharedSlots } from "../protocol/compute/mixing.ts";
 import type { JobNumber, PayloadHash, WorkerNumber } from "../protocol/ids.ts";
 import type { EndState, JobSpec } from "../protocol/model.ts";
 import type { QueueSettings } from "../protocol/model/cluster.ts";
-import type { WorkerInfo } from "../protocol/model/workers.ts";
+import type { Hosted, WorkerInfo } from "../protocol/model/workers.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
 import type { Service } from "./services/service.ts";
 import { createTimers, type StepTimer, type Timers } from "./timers.ts";
@@ -333,10 +333,12 @@ export interface JobData {
   readonly lacks: Map<number, MissingInput>;
 }
 
-/** What has happened to the shared attempts of one task (see jobs/suspects.ts). */
+/** What has happened to the shared attempts of one task (see jobs/suspects.ts and hosted/suspects.ts). */
 export interface Suspect {
   readonly deaths: number;
   readonly wasLost: boolean;
+  /** Absent until a hosted worker was lost while it ran the task. */
+  readonly hostLosses?: number;
 }
 
 /** How often a task has been retried uncharged because it was told so, and the attempt that was told last. */
@@ -531,11 +533,22 @@ export interface Worker {
   slotsUsed: number;
   /** Derived: share key → the awake attempts that have it, by `perSlot`, and the slots that they take. */
   readonly sharing: Map<string, SharedSlots & { readonly amounts: readonly Amount[] }>;
+  /** Derived: null unless the worker is hosted. It then uses no amounts and no slots. */
+  hosted: HostedUse | null;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];
   ranged: number;
+}
+
+/** The places of a hosted worker (see hosted/places.ts). */
+export interface HostedUse {
+  readonly limits: Hosted;
+  /** The attempts that are awake, by the key of their places. */
+  readonly taken: Map<string, number>;
+  /** Among these active jobs are all that have a suspect here. */
+  readonly suspected: Set<Job>;
 }
 
 export interface RecentEnds {
@@ -554,6 +567,7 @@ export function idleWorker() {
     aheadIn: new Map<string, number>(),
     slotsUsed: 0,
     sharing: new Map<string, never>(),
+    hosted: null,
     ends: { period: 0, count: 0, before: 0, stalled: false },
     ranges: [],
     ranged: 0,

@@ -9,7 +9,7 @@ import { endReasons, taskState } from "../protocol/model.ts";
 import { endUnanswered, giveUp } from "./flows/asking.ts";
 import { settle, sweepSlice } from "./jobs/stop.ts";
 import { partOf } from "./parts.ts";
-import { forgetWorkers } from "./workers/forget-worker.ts";
+import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
 import { expireNames } from "./data/names.ts";
 import { freePayloads } from "./data/payloads.ts";
@@ -103,6 +103,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "rate") fireRate(turn, timer);
   else if (timer.kind === "pause") resumeKey(turn, timer.key);
   else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
+  else if (timer.kind === "forget") forgetHosted(turn, timer.worker);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
   // A "hook" timer only brings about a turn.
 }

@@ -13,6 +13,7 @@ export type Timer =
   | { readonly at: number; readonly kind: "hook" }
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
   | { readonly at: number; readonly kind: "build"; readonly worker: number }
+  | { readonly at: number; readonly kind: "forget"; readonly worker: number }
   | { readonly at: number; readonly kind: "key"; readonly key: string }
   | { readonly at: number; readonly kind: "pause"; readonly key: string }
   | { readonly at: number; readonly kind: "keys"; readonly client: string }

@@ -56,6 +56,8 @@ export interface EventFacts {
   readonly service?: string;
   /** With `worker.lost`: how the loss was found, and how many tasks the worker held. */
   readonly loss?: { readonly cause: LossCause; readonly tasks: number };
+  /** With `worker.lost`: the worker was hosted, so its application returns under another id. */
+  readonly isHosted?: boolean;
   /** With `queue.changed`: the queue was created, and came with no settings. */
   readonly isOnlyCreated?: boolean;
 }

@@ -4,6 +4,7 @@
 import { z } from "zod";
 import { workerStates } from "./model/workers.ts";
 import { counts } from "./views.ts";
+import { placeCountsSchema } from "./apps/place-views.ts";
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
 
@@ -24,6 +25,8 @@ export const overviewSchema = z.object({
   /** The number of services. Absent if there are none. */
   services: z.int().optional(),
   cpu: z.object({ used: z.number(), total: z.number() }),
+  /** The places of all hosted workers. Absent if there is no such worker. */
+  places: placeCountsSchema.optional(),
   /** How long the oldest ready task has waited, or 0 if none is ready. */
   oldestWaitMs: z.number(),
   workers: z.object({
@@ -35,6 +38,8 @@ export const overviewSchema = z.object({
         state: z.enum(workerStates),
         used: z.number(),
         total: z.number(),
+        /** Only a hosted worker has these. Its `used` and `total`, which count CPUs, are 0. */
+        places: placeCountsSchema.optional(),
         running: z.int(),
       }),
     ),

@@ -15,6 +15,7 @@ import { databaseSchema, storeSchema } from "./data/store-views.ts";
 import { historySchema, memorySchema } from "./data/usage-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
+import { placeCountsSchema, placesSchema } from "./apps/place-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -244,6 +245,8 @@ export const workerSchema = z.object({
   /** Absent if it accepts jobs of every queue and priority. */
   takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
+  /** Only a hosted worker has these, in place of amounts: its concurrency for each queue or task, and its use. */
+  places: z.array(placesSchema).optional(),
   amounts: z.record(z.string(), z.number()),
   /** The names of the amounts that it assigns as devices. */
   devices: devicesSchema.optional(),
@@ -367,6 +370,8 @@ export const statusSchema = z.object({
   survives: z.string(),
   workers: z.object({ active: z.int(), suspect: z.int(), draining: z.int(), lost: z.int() }),
   slots: z.object({ cpu: z.number(), used: z.number() }),
+  /** The places of all hosted workers that are neither lost nor gone. Absent if there is no such worker. */
+  places: placeCountsSchema.optional(),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
   /** The number of services in each state. Absent if there are none. `jobs` and `tasks` exclude services. */

@@ -128,16 +128,28 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
         format={percent}
         max={0.05}
       />
-      <Spark
-        {...common}
-        title="CPU reserved"
-        value={total === 0 ? "none" : percent(used / total)}
-        note={`${used} of ${total}`}
-        points={series.used.map((one, at) => share(one, series.total[at]))}
-        tone="run"
-        format={percent}
-        max={1}
-      />
+      {view.places && total === 0 ? (
+        <Spark
+          {...common}
+          title="Running"
+          value={count(view.tasks.assigned)}
+          note={`${count(view.places.used)} of ${count(view.places.total)} places`}
+          points={series.assigned}
+          tone="run"
+          format={count}
+        />
+      ) : (
+        <Spark
+          {...common}
+          title="CPU reserved"
+          value={total === 0 ? "none" : percent(used / total)}
+          {...(total > 0 && { note: `${used} of ${total}` })}
+          points={series.used.map((one, at) => share(one, series.total[at]))}
+          tone="run"
+          format={percent}
+          max={1}
+        />
+      )}
     </div>
   );
 }

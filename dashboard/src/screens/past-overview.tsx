@@ -27,9 +27,16 @@ export function PastOverview() {
           <Fact name="Leader">{leader ? <Name text={leader.id} /> : "none"}</Fact>
           <Fact name="Active workers">{count(workers.active)}</Fact>
           <Fact name="Lost workers">{count(workers.lost)}</Fact>
-          <Fact name="CPU reserved">
-            {count(slots.used)} <small>of {count(slots.cpu)}</small>
-          </Fact>
+          {slots.cpu === 0 ? null : (
+            <Fact name="CPU reserved">
+              {count(slots.used)} <small>of {count(slots.cpu)}</small>
+            </Fact>
+          )}
+          {status.places ? (
+            <Fact name="Places in use">
+              {count(status.places.used)} <small>of {count(status.places.total)}</small>
+            </Fact>
+          ) : null}
           <Fact name="Unfinished jobs">{count(jobs.unfinished)}</Fact>
         </dl>
       </Card>

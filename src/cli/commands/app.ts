@@ -9,7 +9,7 @@ import { clusterOptions, described, jsonOption } from "../invocation/options.ts"
 import { table } from "../text/render.ts";
 
 export function defineAppCommand(app: Command, cli: Cli): void {
-  described(app, "Show the apps that workers have loaded with --app.", ["skein app list"]);
+  described(app, "Show the apps that workers run.", ["skein app list"]);
   const list = described(app.command("list"), "List apps with their versions and tasks.", []);
   clusterOptions(jsonOption(list)).action(async (options: ClusterOptions) => {
     const { items } = await (await cli.client(options)).apps({ signal: cli.io.signal });

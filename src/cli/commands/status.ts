@@ -40,7 +40,7 @@ export function defineStatus(status: Command, cli: Cli): void {
 
 function statusPage(view: Status, cli: Cli): string {
   const style = cli.out;
-  const { journal, master, workers, slots, jobs } = view;
+  const { journal, master, workers, slots, places, jobs } = view;
   const ill = Object.entries({
     suspect: workers.suspect,
     draining: workers.draining,
@@ -53,7 +53,8 @@ function statusPage(view: Status, cli: Cli): string {
   const page = fieldList(
     [
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
-      ["cpu", `${slots.used} of ${slots.cpu} in use`],
+      ["cpu", slots.cpu > 0 ? `${slots.used} of ${slots.cpu} in use` : undefined],
+      ["places", places && `${count(places.used)} of ${count(places.total)} in use on hosted workers`],
       ["jobs", `${count(jobs.unfinished)} unfinished, ${count(jobs.finished)} finished`],
       ["tasks", jobCountsText({ counts: view.tasks, asks: view.asks }, style)],
       ["services", servicesText(view)],

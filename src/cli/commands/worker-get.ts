@@ -60,16 +60,18 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
   const offers = Object.entries(amounts).map(
     ([name, all]) => `${name} ${amount(name, used[name] ?? 0)}/${amount(name, all)}`,
   );
+  const places = worker.places?.map((one) => `${one.of} ${one.name} ${one.used}/${one.limit}`);
   const failed = lastHour && `${count(lastHour.failed)} of ${plural(lastHour.ended, "attempt")}`;
+  const ahead = places ? "" : `, ${count(worker.ahead)} sent ahead`;
   const address = worker.address === undefined ? "" : `, at ${worker.address}`;
   return fieldList(
     [
       ["worker", worker.id],
       ["state", `${state(worker.state, style)}${since}${reason === null ? "" : `: ${reason}`}`],
-      ["in use", offers.join(", ")],
+      ["in use", (places ?? offers).join(", ")],
       ["measured", worker.measured && measuredText(worker.measured, used)],
       ["devices", devicesText(worker.devices)],
-      ["running", `${count(worker.running)}, ${count(worker.ahead)} sent ahead`],
+      ["running", `${count(worker.running)}${ahead}`],
       ["tasks", tasks],
       ["failed", lastHour?.ended ? `${failed} in the last hour` : undefined],
       ["fault", fault ? style.red(`it ${fault}`) : undefined],
@@ -81,7 +83,7 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
       ],
       ["host", `${worker.hostname}, process ${worker.pid}${address}`],
       ["app", worker.app && `${worker.app.name}, version ${worker.app.version}`],
-      ["pool", worker.pool],
+      places ? ["hosted", "in the app's own process"] : ["pool", worker.pool],
       ["queues", worker.takes?.queues?.join(", ")],
       ["min priority", worker.takes?.priorityMin?.toString()],
       ["max priority", worker.takes?.priorityMax?.toString()],

@@ -39,6 +39,7 @@ import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
 import { tokenFileOf, withListenVariables, withSharedToken } from "../daemon/variables.ts";
+import { countPlaces } from "../../protocol/apps/places.ts";
 
 const lookMs = 500;
 
@@ -127,9 +128,14 @@ function defineList(list: Command, cli: Cli): void {
 function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
   const style = cli.out;
   const use = (name: string) => (worker: WorkerItem) =>
-    `${amount(name, worker.used[name] ?? 0)}/${amount(name, worker.amounts[name] ?? 0)}`;
-  const others = ({ amounts }: WorkerItem) =>
-    Object.entries(amounts)
+    worker.places ? "" : `${amount(name, worker.used[name] ?? 0)}/${amount(name, worker.amounts[name] ?? 0)}`;
+  const amounts = [
+    { title: "CPU", cell: use("cpu"), align: "right" },
+    { title: "MEMORY", cell: use("memory"), align: "right" },
+  ] as const;
+  const places = { title: "PLACES", cell: placesCell, align: "right" } as const;
+  const others = (worker: WorkerItem) =>
+    Object.entries(worker.amounts)
       .filter(([name]) => name !== "cpu" && name !== "memory")
       .map(([name, n]) => `${name}=${amount(name, n)}`)
       .join(" ");
@@ -154,12 +160,12 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
             ? style.yellow(" (not connected)")
             : ""),
       },
-      { title: "CPU", cell: use("cpu"), align: "right" },
-      { title: "MEMORY", cell: use("memory"), align: "right" },
+      ...(workers.some((one) => !one.places) ? amounts : []),
+      ...(workers.some((one) => one.places) ? [places] : []),
       { title: "RUNNING", cell: (worker) => count(worker.running), align: "right" },
       ...(workers.some((one) => one.measured) ? [measured] : []),
       ...(workers.some(({ app }) => app) ? [apps] : []),
-      { title: "POOL", cell: (worker) => worker.pool, shrinks: true },
+      { title: "POOL", cell: (worker) => (worker.places ? "" : worker.pool), shrinks: true },
       { title: "LABELS", cell: (worker) => labelText(worker.labels), shrinks: true, spare: true },
       { title: "MORE", cell: others, shrinks: true, spare: true },
       { title: "AHEAD", cell: (worker) => count(worker.ahead), align: "right", spare: true },
@@ -167,6 +173,12 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
     workers,
     style,
   );
+}
+
+function placesCell({ places }: WorkerItem): string {
+  if (!places) return "";
+  const { used, total } = countPlaces(places);
+  return `${count(used)}/${count(total)}`;
 }
 
 interface DrainOptions extends ClusterOptions {

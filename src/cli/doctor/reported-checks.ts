@@ -49,7 +49,10 @@ export function checkWorkers(
     const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
     return bad("workers", "none is active", why, start);
   }
-  const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
+  // A hosted worker returns under another id. The masters report it if its app has not returned.
+  const gone = of("lost", "suspect")
+    .filter(({ state, places }) => state !== "lost" || !places)
+    .map(({ id, state }) => `${id} (${state})`);
   if (gone.length > 0) {
     const what = `${listed(gone)}; ${count(active)} active`;
     const why = "They stopped unexpectedly or cannot be reached; their tasks restart elsewhere.";

@@ -73,17 +73,16 @@ function sparks(
   room: number,
   style: Style,
 ): string[] {
-  const { rates, tasks, cpu } = view;
+  const { rates, tasks, cpu, places } = view;
+  const assigned = `${plural(tasks.assigned, "task")} assigned`;
   const wait = view.oldestWaitMs > 0 ? `, the oldest ${duration(view.oldestWaitMs)}` : "";
   const failed = rates.failed > 0 ? style.red(`, ${rateText(rates.failed)} failed`) : "";
   const rows: readonly (readonly [string, readonly number[] | undefined, string])[] = [
     ["done", series?.succeeded, `${rateText(rates.succeeded)}${failed}`],
     ["waiting", series?.waiting, `${count(tasks.waiting)}${wait}`],
-    [
-      "cpu",
-      series?.used,
-      `${cpu.used} of ${cpu.total}, ${plural(tasks.assigned, "task")} assigned`,
-    ],
+    places && cpu.total === 0
+      ? ["places", series?.assigned, `${places.used} of ${places.total}, ${assigned}`]
+      : ["cpu", series?.used, `${cpu.used} of ${cpu.total}, ${assigned}`],
   ];
   return rows.map(([name, values, text]) => {
     const line = room >= 8 ? `${sparkline(values ?? [], room, style)}  ` : "";
@@ -175,11 +174,12 @@ function workerLines(
   const shown = sorted.slice(0, sorted.length > lines ? lines - 1 : lines);
   const wide = Math.min(24, Math.max(...shown.map(({ id }) => widthOf(id))));
   const barWidth = columns >= 100 ? 24 : 12;
-  const rows = shown.map(({ id, state: word, used, total, running }) => {
+  const rows = shown.map(({ id, state: word, places, running, ...cpu }) => {
+    const { used, total } = places ?? cpu;
     const name = truncate(id, wide, style).padEnd(wide);
     const load = bar(total === 0 ? 0 : used / total, barWidth, style);
     const said = state(word, style) + " ".repeat(Math.max(0, 8 - word.length));
-    return `${name}  ${said}  ${load}  ${used} of ${total} cpu  ${running} running`;
+    return `${name}  ${said}  ${load}  ${used} of ${total} ${places ? "places" : "cpu"}  ${running} running`;
   });
   const more = workers.total - shown.length;
   return [
@@ -195,7 +195,7 @@ function rank(word: string): number {
 
 /** Summarizes the cluster in one line, for a pipe. Rates are left out, because they change every second. */
 export function clusterLine(
-  { verdict, level, workers, cpu, tasks, running }: OverviewView,
+  { verdict, level, workers, cpu, places, tasks, running }: OverviewView,
   services: readonly ServiceView[] = [],
 ): string {
   const served = services.map((one) => `${one.name} ${one.state} ${replicasText(one)}`);
@@ -204,7 +204,8 @@ export function clusterLine(
     level,
     verdict,
     `workers ${workers.total}`,
-    `cpu ${cpu.used}/${cpu.total}`,
+    places && cpu.total === 0 ? "" : `cpu ${cpu.used}/${cpu.total}`,
+    places ? `places ${places.used}/${places.total}` : "",
     `waiting ${tasks.waiting}`,
     `assigned ${tasks.assigned}`,
     jobs.length === 0 ? "" : `jobs ${jobs.join(" ")}`,

@@ -15,6 +15,8 @@ export interface AppVersion extends NewVersion {
   readonly seenWall: number;
   /** When its last worker left, or 0 while it has one. */
   leftWall: number;
+  /** Set once a hosted worker has run it. */
+  isHosted?: true;
   /** Derived: the tasks by their names. A task's undo is offered as another task (Q17). */
   readonly byName: ReadonlyMap<string, ManifestTask>;
   /** Derived: the number of tasks, without their undos. */
@@ -34,7 +36,7 @@ export interface Definition {
   readonly app: App;
   readonly version: AppVersion;
   readonly task: ManifestTask;
-  /** Its version is current or live. Otherwise only the jobs that exist go by it. */
+  /** Its version is current or live, or its app `hasHosted`. Otherwise only the jobs that exist go by it. */
   readonly isOffered: boolean;
   /** The same objects for all jobs without options, so that their kind is found at once. */
   readonly code: AppCode;
@@ -76,4 +78,12 @@ interface CurrentNote {
 
 export function isLive({ leftWall }: AppVersion): boolean {
   return leftWall === 0;
+}
+
+/**
+ * Whether a hosted worker has run a kept version. The processes of such an app may handle different tasks, so a
+ * version without workers is not known to be obsolete, and its names stay open (U10).
+ */
+export function hasHosted({ versions }: App): boolean {
+  return [...versions.values()].some(({ isHosted }) => isHosted);
 }

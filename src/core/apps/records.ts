@@ -1,10 +1,11 @@
 // Applies `appSet`, stores apps in snapshots, and derives the definition of each task's name (U2).
 
 import type { ManifestTask } from "../../protocol/model/apps.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { byText } from "../classes.ts";
 import type { Effect } from "../effect.ts";
 import type { State } from "../state.ts";
-import { isLive, type App, type AppSet, type AppVersion } from "./app.ts";
+import { hasHosted, isLive, type App, type AppSet, type AppVersion } from "./app.ts";
 import { undoName } from "../../protocol/apps/undos.ts";
 
 type StoredVersion = Omit<AppVersion, "byName" | "exported">;
@@ -38,6 +39,14 @@ export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): voi
   effects.push({ kind: "note", note: { about: "app.changed", ...change } });
 }
 
+/** Called when a hosted worker registers. */
+export function markHosted(state: State, { app }: WorkerInfo): void {
+  const version = app && state.apps.get(app.name)?.versions.get(app.version);
+  if (!version || version.isHosted) return;
+  version.isHosted = true;
+  deriveDefinitions(state);
+}
+
 /** The text, and the objects that are parsed from it. */
 function bytesOf(version: Pick<AppVersion, "tasks"> | undefined): number {
   return 4 * (version?.tasks.length ?? 0);
@@ -53,16 +62,17 @@ function withTasks(version: StoredVersion): AppVersion {
 }
 
 /**
- * A name goes by a live version before a current one without workers, and by that before any other. Among the
- * versions of one app the newest wins, and among apps the one that had a worker last.
+ * A name goes by a live version before a current one without workers, then by an app that has hosted
+ * workers, and then by any other. Among the versions of one app the newest wins, and among apps the one that had a worker last.
  */
 function deriveDefinitions({ apps, definitions }: State): void {
-  const all = [...apps.values()].flatMap((app) =>
-    [...app.versions.values()].map((version, place) => {
-      const rank = isLive(version) ? 2 : Number(version.name === app.current);
+  const all = [...apps.values()].flatMap((app) => {
+    const ofOld = Number(hasHosted(app));
+    return [...app.versions.values()].map((version, place) => {
+      const rank = isLive(version) ? 3 : version.name === app.current ? 2 : ofOld;
       return { app, version, place, rank };
-    }),
-  );
+    });
+  });
   const best = all.toSorted(
     (a, b) =>
       b.rank - a.rank ||
@@ -106,6 +116,7 @@ export function describeApp({ name, current, versions }: App): unknown[] {
     one.tasks.length,
     one.seenTime,
     one.leftWall,
+    ...(one.isHosted ? ["hosted"] : []),
   ]);
   return [name, current, each];
 }

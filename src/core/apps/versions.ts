@@ -1,5 +1,6 @@
 // Decides which versions of an app are kept and which one is current, as its workers come and go (U1, U2).
 
+import { undoneName } from "../../protocol/apps/undos.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
@@ -9,7 +10,7 @@ import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
-import { isLive, type App, type AppVersion, type NewVersion } from "./app.ts";
+import { hasHosted, isLive, type App, type AppVersion, type NewVersion } from "./app.ts";
 
 /** Refuses the registration of the worker `id` with this manifest. */
 export function checkManifest(state: State, id: string, manifest: Manifest): Refusal | undefined {
@@ -71,7 +72,7 @@ export function announce(turn: Turn, info: WorkerInfo, manifest: Manifest): Work
   const versions = [...(app?.versions.values() ?? [])];
   const known = versions.find((one) => one.announced === announced && one.tasks === tasks);
   const version = known?.name ?? freeName(app, announced);
-  if (!known) addVersion(turn, name, { name: version, announced, tasks });
+  if (!known) addVersion(turn, manifest, { name: version, announced, tasks });
   return { ...info, app: { name, version } };
 }
 
@@ -81,24 +82,51 @@ function freeName(app: App | undefined, announced: string): string {
   return name;
 }
 
-function addVersion(turn: Turn, app: string, added: NewVersion): void {
+function addVersion(turn: Turn, { app, tasks }: Manifest, added: NewVersion): void {
   const { apps } = turn.state;
   const old = !apps.has(app) && apps.size >= limits.appsMax && longestAway(turn.state);
   if (old) {
     const nothing = { added: null, dropped: [...old.versions.keys()], live: [], current: "" };
     emit(turn, { kind: "appSet", v: 1, app: old.name, ...nothing });
   }
-  const before = [...(apps.get(app)?.versions.values() ?? [])];
+  const known = apps.get(app);
+  const before = [...(known?.versions.values() ?? [])];
   const live = [...before.filter(isLive).map(({ name }) => name), added.name];
-  const dropped = surplusOf(before.filter((one) => !isLive(one)));
+  const names = tasks.map(({ name }) => name);
+  const dropped = known ? surplusOf(known, isLive, names) : [];
   emit(turn, { kind: "appSet", v: 1, app, added, dropped, live, current: added.name });
 }
 
-/** Of these versions without workers, the names of those that are too many. */
-function surplusOf(away: readonly AppVersion[]): string[] {
+/** The names of the versions that are too many, among those that need not stay. `added` are the tasks of a new one. */
+function surplusOf(
+  app: App,
+  stays: (version: AppVersion) => boolean,
+  added: readonly string[] = [],
+): string[] {
+  const versions = [...app.versions.values()];
   const leftOf = (one: AppVersion) => one.leftWall || Number.MAX_SAFE_INTEGER;
-  const latestLast = away.toSorted((a, b) => leftOf(a) - leftOf(b));
-  return latestLast.slice(0, -limits.oldAppVersionsMax).map(({ name }) => name);
+  const away = versions.filter((one) => !stays(one)).toSorted((a, b) => leftOf(a) - leftOf(b));
+  const staying = [...added, ...versions.filter(stays).flatMap(taskNames)];
+  const ordered = hasHosted(app) ? redundantFirst(away, new Set(staying)) : away;
+  return ordered.slice(0, -limits.oldAppVersionsMax).map(({ name }) => name);
+}
+
+/**
+ * Moves the versions to the front whose tasks are all `covered` or in a later one. Otherwise the restarts of one
+ * kind of process would remove the names of another kind that is down (U10).
+ */
+function redundantFirst(versions: readonly AppVersion[], covered: Set<string>): AppVersion[] {
+  const redundant = new Set<AppVersion>();
+  for (const version of versions.toReversed()) {
+    const before = covered.size;
+    for (const name of taskNames(version)) covered.add(name);
+    if (covered.size === before) redundant.add(version);
+  }
+  return versions.toSorted((a, b) => Number(redundant.has(b)) - Number(redundant.has(a)));
+}
+
+function taskNames({ byName }: AppVersion): string[] {
+  return [...byName.keys()].filter((name) => undoneName(name) === undefined);
 }
 
 /** Called when a worker of the app has come or gone. Journals what that changes, if anything. */
@@ -110,16 +138,19 @@ export function settleApp(turn: Turn, { app: ran }: WorkerInfo): void {
   if (versions.every((one) => isLive(one) === running.has(one.name))) return;
   const live = versions.map(({ name }) => name).filter((name) => running.has(name));
   const current = live.at(-1) ?? app.current;
-  const dropped = surplusOf(versions.filter(({ name }) => !running.has(name) && name !== current));
+  const dropped = surplusOf(app, ({ name }) => running.has(name) || name === current);
   emit(turn, { kind: "appSet", v: 1, app: app.name, added: null, dropped, live, current });
 }
 
-/** A reservation for a name that the worker no longer has would keep all other work off it permanently (S4). */
+/**
+ * A reservation for a name that the worker no longer has would keep all other work off it permanently (S4). So would
+ * one that a hosted worker inherits with its id.
+ */
 export function freeIfUnoffered(turn: Turn, number: number): void {
   const { state } = turn;
   const [worker, own] = [state.workers.get(number), state.reserved.get(number)];
   if (!worker || own?.reserved !== number) return;
   const spec = frontOf(own)?.spec;
-  if (spec?.code.kind !== "app" || offers(state, worker, spec.task)) return;
+  if (!worker.hosted && (spec?.code.kind !== "app" || offers(state, worker, spec.task))) return;
   emit(turn, { kind: "reserved", v: 1, classKey: own.key, worker: 0 });
 }

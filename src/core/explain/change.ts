@@ -18,6 +18,8 @@ import {
 import { perSlotOf } from "../sharing.ts";
 import type { Job, State, Worker } from "../state.ts";
 import type { InLine } from "./in-line.ts";
+import type { Places } from "../../protocol/apps/places.ts";
+import { hostingApp, placesOf } from "../hosted/places.ts";
 
 export type Change =
   | { readonly kind: "resume"; readonly queue: string }
@@ -28,6 +30,10 @@ export type Change =
   | { readonly kind: "label"; readonly worker: string; readonly labels: Labels }
   /** Restart a worker with a higher limit of slots. */
   | { readonly kind: "slotsMax"; readonly worker: string; readonly to: number }
+  /** Raise the concurrency of a queue or task in the process of a hosted worker. */
+  | ({ readonly kind: "concurrency"; readonly app: string; readonly to: number } & Pick<Places, "of" | "name">)
+  /** Start a process of an app whose hosted workers handle the task. */
+  | { readonly kind: "host"; readonly app: string; readonly task: string }
   /** Add this many workers for parents, because enough like them sleep on all others. */
   | {
       readonly kind: "parentWorkers";
@@ -64,9 +70,11 @@ export function smallestChange(
   const all = refusalsOf(state, job, ailing);
   if (all.some(({ by }) => by.length === 0)) return steps;
   const able = all.filter((one) => isAble(one) && !drains(one.worker));
-  if (able.length === 0) return [...steps, changeOfWorkers(job, all)];
+  if (able.length === 0) return [...steps, changeOfWorkers(state, job, all)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;
-  const limit = changeOfLimit(job, able, line);
+  const ordinary = able.filter(({ worker }) => !worker.hosted);
+  if (ordinary.length === 0) return changeOfPlaces(job, able, line);
+  const limit = changeOfLimit(job, ordinary, line);
   if (limit) return [limit];
   // Other tasks are in the way. An extra worker helps immediately only if this task is next.
   return line.tasks > 0 ? [] : [{ kind: "worker", ...needsOf(job) }];
@@ -90,11 +98,22 @@ function refusalsOf(state: State, job: Job, ailing: UnhealthyWorkers): Refused[]
 }
 
 function isAble({ by }: Refused): boolean {
-  return !["app", "takes", "labels", "size"].some((name) => by.includes(name));
+  return !["hosted", "app", "takes", "labels", "size"].some((name) => by.includes(name));
 }
 
 function drains({ state }: Worker): boolean {
   return state === "draining" || state === "drained";
+}
+
+/** The change that helps if only hosted workers could run the task. Nothing but time helps behind a suspect. */
+function changeOfPlaces(job: Job, able: readonly Refused[], line: InLine): Change[] {
+  const { hosted, info } = able.find(({ by }) => by.join() === "places")?.worker ?? {};
+  if (!hosted || !info?.app) return [];
+  const { of, name, key, limit } = placesOf(hosted, job);
+  const to = (hosted.taken.get(key) ?? 0) + 1;
+  // With tasks ahead of it, waiting is enough unless none of them can start.
+  const helps = (limit === 0 || line.tasks === 0) && to <= limits.placesMax;
+  return helps ? [{ kind: "concurrency", app: info.app.name, of, name, to }] : [];
 }
 
 /** The change that helps if the workers have the amounts, and only a limit of processes holds the task back. */
@@ -118,11 +137,13 @@ function changeOfLimit(job: Job, able: readonly Refused[], line: InLine): Change
 }
 
 /** The change that is needed if no worker would take the task, however long it waited. */
-function changeOfWorkers(job: Job, all: readonly Refused[]): Change {
+function changeOfWorkers(state: State, job: Job, all: readonly Refused[]): Change {
   const idle = all.filter(({ worker }) => worker.activeCount === 0 && worker.aheadCount === 0);
   const drained = idle.find((one) => isAble(one) && drains(one.worker));
   if (drained) return { kind: "undrain", worker: drained.worker.info.id };
-  const unlabelled = idle.find(({ by }) => by.length === 1 && by[0] === "labels");
+  const app = hostingApp(state, job);
+  if (app !== undefined) return { kind: "host", app, task: job.spec.task };
+  const unlabelled = idle.find(({ by, worker }) => by.join() === "labels" && !worker.hosted);
   if (unlabelled) {
     const { info } = unlabelled.worker;
     // A worker finds its tools again by itself.

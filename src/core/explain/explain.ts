@@ -32,6 +32,8 @@ import { policyOf } from "../apps/policy.ts";
 import { unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { waitTexts, type WaitWords } from "./steps.ts";
+import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
+import { suspectText } from "./hosted.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -79,7 +81,9 @@ export function explain(
     byte === taskState.assigned
       ? assigned(state, job, task, time, said)
       : reasonsFor(state, job, task, time, said);
-  return { state: name, verdict: verdictOf(name, reasons), reasons };
+  const suspected = byte < taskState.succeeded ? suspectText(job, task) : undefined;
+  const more = suspected === undefined ? [] : [reason("suspect", suspected)];
+  return { state: name, verdict: verdictOf(name, reasons), reasons: [...reasons, ...more] };
 }
 
 function reasonsFor(
@@ -99,7 +103,12 @@ function reasonsFor(
   if (isSuspended(job, task))
     return waitTexts(state, job, task, said).map((text) => reason("suspended", text));
   if (awaitsRaise(job, task)) return [reason("memory", raiseText(state, job, task))];
-  if (byte === taskState.ready) return ready(state, job, time, said);
+  if (byte === taskState.ready) {
+    const reasons = ready(state, job, time, said);
+    if (!isSuspect(job, task) || waitsAsSuspect(job)) return reasons;
+    const last = reason("order", "It is a suspect, so the other ready tasks of its job start first.");
+    return reasons.map((one) => (one.rule === "order" ? last : one));
+  }
   const left = waitLeft(state, job, task, { time, wall });
   return byte === taskState.backoff
     ? [backoff(state, job, task, left, absent)]
@@ -216,6 +225,8 @@ function backoff(
   if (later !== undefined) return reason("later", later);
   const { attempts } = policyOf(state, job.spec).retry;
   if (job.gang) return reason("backoff", pauseText(job, attempts, seconds));
+  if (failures === 0 && isSuspect(job, task))
+    return reason("backoff", `It may have crashed its application, and will be retried in ${seconds} s.`);
   if (failures === 0 && job.spec.code.kind === "app") {
     const text = `Its last attempt does not count as a failure, and it will be retried in ${seconds} s.`;
     return reason("backoff", text);

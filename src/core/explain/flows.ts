@@ -2,6 +2,7 @@
 
 import { endReason } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
+import { workerOf } from "../columns.ts";
 import { words } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 
@@ -11,7 +12,9 @@ export function sleepText(state: State, job: Job, task: number): string | undefi
   const [first = 0] = waits ?? [];
   const child = state.jobs.get(first);
   if (!waits || !child) return undefined;
-  const lent = job.amounts.filter(([name]) => isLendable(name)).map((one) => words(...one));
+  const lent = state.workers.get(workerOf(job.tasks, task))?.hosted
+    ? ["its place"]
+    : job.amounts.filter(([name]) => isLendable(name)).map((one) => words(...one));
   const lends = lent.length > 0 ? ` and has released ${lent.join(" and ")} in the meantime` : "";
   const [whom, which] =
     waits.size === 1 ? ["a child", "The child"] : [`${waits.size} children`, "The first"];

@@ -7,6 +7,8 @@ import { slotCount } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { present } from "../invariants.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
+import { competeOn, placesOf } from "../hosted/places.ts";
+import { waitsAsSuspect } from "../hosted/suspects.ts";
 import { hasRoom } from "../placement/choose.ts";
 import { isEligible } from "../placement/filters.ts";
 import { roomBesideGang } from "../placement/gang-reservation.ts";
@@ -42,8 +44,10 @@ export function forecast(
   if (line.tasks === 0 && limit === Infinity && takers.some((worker) => hasRoom(worker, job))) {
     return { ms: 0, text: "It will start immediately." };
   }
-  const all = takers.reduce((sum, worker) => sum + slotCount(worker, job.amounts, 1_000_000), 0);
-  const slots = Math.max(1, Math.min(all * perSlotOf(job), limit));
+  const all = takers.reduce((sum, worker) => sum + capacityOf(worker, job), 0);
+  if (all === 0) return { ms: null, text: "No estimate: its concurrency is 0 on every worker." };
+  if (waitsAsSuspect(job)) return { ms: null, text: "No estimate: suspects run one at a time." };
+  const slots = Math.max(1, Math.min(all, limit));
   const known = runTimes(state, takers);
   const usual = meanMicros(job, known);
   let work = 0;
@@ -53,19 +57,27 @@ export function forecast(
     work += mean * tasks;
   }
   for (const worker of takers) {
-    const left = leftOn(state, worker, known, usual);
+    const left = leftOn(state, job, worker, known);
     if (left === undefined) return unmeasured(job);
     work += left;
   }
-  const share = shareOf(state, job);
+  // Queues do not compete for the places of a hosted worker.
+  const isHosted = takers.every(({ hosted }) => hosted);
+  const share = isHosted ? { own: 1, all: 1 } : shareOf(state, job);
   const ms = Math.ceil((work * share.all) / (slots * share.own) / 1_000);
   const first =
     line.tasks === 0 ? "no tasks queued ahead of it" : `${plural(line.tasks, "task")} ahead of it`;
   const others = share.all > share.own ? `, ${share.own} of ${share.all} shares` : "";
   return {
     ms,
-    text: `It will start in about ${lasting(ms)}: ${first}, ${plural(slots, "slot")}${others}, based on measured run times.`,
+    text: `It will start in about ${lasting(ms)}: ${first}, ${plural(slots, isHosted ? "place" : "slot")}${others}, based on measured run times.`,
   };
+}
+
+/** How many of the job's attempts the worker could run concurrently. */
+function capacityOf(worker: Worker, job: Job): number {
+  if (worker.hosted) return placesOf(worker.hosted, job).limit;
+  return slotCount(worker, job.amounts, 1_000_000) * perSlotOf(job);
 }
 
 /** The forecast for a task that becomes ready at a known time. */
@@ -118,15 +130,12 @@ function ownMean({ runMicros, runCount }: Job): number {
 }
 
 /** The work left on a worker, in microseconds: half of each running attempt plus everything sent ahead. */
-function leftOn(
-  state: State,
-  worker: Worker,
-  known: RunTimes,
-  own: number | undefined,
-): number | undefined {
+function leftOn(state: State, waiting: Job, worker: Worker, known: RunTimes): number | undefined {
+  const own = meanMicros(waiting, known);
   let micros = 0;
   const add = (number: number, attempts: number): boolean => {
     const job = state.jobs.get(number);
+    if (job && !competeOn(worker, waiting, job)) return true;
     const mean = (job && meanMicros(job, known)) ?? own;
     if (mean === undefined) return false;
     micros += mean * attempts;

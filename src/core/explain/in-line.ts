@@ -5,6 +5,7 @@ import { taskState } from "../../protocol/model.ts";
 import { keyOfClass } from "../classes.ts";
 import { stateOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
+import { competeOn } from "../hosted/places.ts";
 import { couldEverRun, isOvertakenBy } from "../placement/filters.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import { byTicket, frontOf, jobsIn } from "../job-line.ts";
@@ -34,7 +35,7 @@ export function inLine(state: State, job: Job, task: number, takers: readonly Wo
     if (own.queue !== job.spec.queue || lead < 0) continue;
     if (own.key !== keyOfClass(job) && looks > 0) {
       looks -= takers.length;
-      if (!wantsOneOf(state, own, takers)) continue;
+      if (!wantsOneOf(state, own, job, takers)) continue;
     }
     for (const other of jobsIn(own)) {
       if (other === job || isOvertakenBy(state, other, job)) continue;
@@ -70,11 +71,11 @@ export function orderText(state: State, own: TaskClass, job: Job): string {
     : `Tenants are served round-robin, and ${before} ${first}.`;
 }
 
-function wantsOneOf(state: State, own: TaskClass, takers: readonly Worker[]): boolean {
+function wantsOneOf(state: State, own: TaskClass, job: Job, takers: readonly Worker[]): boolean {
   const first = frontOf(own);
   if (!first) return false;
   return takers.some(
-    (worker) => couldEverRun(state, first, worker) && !hasEnoughAsleep(state, first, worker),
+    (worker) => competeOn(worker, job, first) && couldEverRun(state, first, worker) && !hasEnoughAsleep(state, first, worker),
   );
 }
 

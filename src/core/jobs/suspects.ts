@@ -28,17 +28,19 @@ export function runsAlone(job: Job, task: number): boolean {
 export function noteSlotDeath(state: State, job: Job, task: number): void {
   if (job.spec.perSlot === undefined) return;
   const before = job.suspects?.get(task) ?? cleared;
-  note(state, job, task, { ...before, deaths: before.deaths + 1 });
+  noteSuspect(state, job, task, { deaths: before.deaths + 1 });
 }
 
 /** The first loss is free. Otherwise each dead machine would spread its attempts over many small slots. */
 export function noteWorkerLoss(state: State, job: Job, task: number): void {
   const before = job.suspects?.get(task) ?? cleared;
-  note(state, job, task, { deaths: before.deaths + (before.wasLost ? 1 : 0), wasLost: true });
+  const deaths = before.deaths + (before.wasLost ? 1 : 0);
+  noteSuspect(state, job, task, { deaths, wasLost: true });
 }
 
-function note(state: State, job: Job, task: number, suspect: Suspect): void {
-  const before = (job.suspects ??= new Map()).get(task);
+export function noteSuspect(state: State, job: Job, task: number, change: Partial<Suspect>): void {
+  const before = (job.suspects ??= new Map<number, Suspect>()).get(task);
+  const suspect = { ...(before ?? cleared), ...change };
   if (before) sumSuspect(job, task, before, -1);
   else state.bytes += bytesPerSuspect;
   job.suspects.set(task, suspect);

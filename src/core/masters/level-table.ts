@@ -64,7 +64,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   undosWaived: { 1: 8 },
 
   // Workers
-  workerRegistered: { 1: 1 },
+  workerRegistered: { 1: 1, 2: 8 },
   workerChanged: { 1: 1 },
   workerLost: { 1: 1, 2: 7 },
   workerHolds: { 1: 7 },

@@ -85,6 +85,7 @@ export function getsOneAhead(state: State, job: Job): boolean {
 
 /** How many long attempts may still go ahead to the worker: one behind each attempt of the same class. */
 export function roomForOneAhead(state: State, job: Job, worker: Worker): number {
+  if (worker.hosted) return 0;
   if (worker.aheadCount >= worker.activeCount || needsWhatSleepersKeep(state, job, worker))
     return 0;
   if (worker.ahead.some((run) => state.jobs.get(run.job)?.classKey !== job.classKey)) return 0;

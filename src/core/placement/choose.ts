@@ -12,6 +12,8 @@ import { servicesQueue } from "../../protocol/model/services.ts";
 import { fitCount, freeSlots, roomNow, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
+import { freePlaces, placesOf } from "../hosted/places.ts";
+import { waitsAsSuspect } from "../hosted/suspects.ts";
 import { freesRoomSoon, isShared, openPlaces } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
@@ -39,11 +41,15 @@ export interface PlacementCapacity {
   readonly workers: readonly Worker[];
   /** Whether any of these workers accepts only certain queues or priorities. */
   readonly isSelective: boolean;
+  /** Whether any of them is hosted, and so may have room for a named job without any free amount. */
+  readonly hasHosted: boolean;
   /** The largest free quantity of each amount on any worker. A task that needs more fits nowhere. */
   readonly mostFree: ReadonlyMap<string, number>;
   readonly shapes: Map<string, Shape>;
   /** Null until a job with blobs is placed. */
   nearness: DataLocality | null;
+  /** An assignment has left a job with only suspects, whose class this call may not have tried. */
+  hasRegrouped: boolean;
   /** The remaining budget of this call. */
   looks: number;
 }
@@ -104,9 +110,11 @@ export function openRoom(
     weights,
     workers,
     isSelective,
+    hasHosted: isSelective && workers.some(({ hosted }) => hosted),
     mostFree,
     shapes: new Map(),
     nearness: null,
+    hasRegrouped: false,
     looks,
   };
 }
@@ -122,12 +130,12 @@ export function chooseWorker(
   const fits = mayFit(room, job);
   // A task that may have killed a worker is never sent ahead. It would be recalled immediately in favor of an
   // idle worker, which is the very worker that it avoids.
-  const depth = job.deaths.has(task) ? 0 : aheadDepth(room.state, job);
+  const depth = job.deaths.has(task) || waitsAsSuspect(job) ? 0 : aheadDepth(room.state, job);
   if (!fits && depth === 0) return undefined;
   const shape = shapeOf(room, job, own);
   const avoided = avoidedFor(room, shape, job, own, task);
   const free = fits ? chooseFree(room, shape, job, own, avoided, stuck) : undefined;
-  if (free && depth > 0 && goesInBulk(room.state, job, task)) {
+  if (free && depth > 0 && !free.hosted && goesInBulk(room.state, job, task)) {
     const slots = fitCount(free, job, 1_000_000);
     const more = Math.min(
       slots * orderDepth(room.state, job),
@@ -157,7 +165,7 @@ function goesInBulk(state: State, job: Job, task: number): boolean {
 }
 
 function mayFit(room: PlacementCapacity, job: Job): boolean {
-  if (isShared(job)) return true;
+  if (isShared(job) || (room.hasHosted && job.spec.code.kind === "app")) return true;
   return job.amounts.every(([name, amount]) => amount <= (room.mostFree.get(name) ?? 0));
 }
 
@@ -323,8 +331,12 @@ function appeal(job: Job, worker: Worker): number {
   return emptiness(job, worker) + (openPlaces(worker, job) > 0 ? 5_000 : 0);
 }
 
-/** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount on this worker. */
+/** A score from 1 to 1001: one plus the free thousandths of the job's scarcest amount, or of its places. */
 export function emptiness(job: Job, worker: Worker): number {
+  if (worker.hosted) {
+    const limit = Math.max(1, placesOf(worker.hosted, job).limit);
+    return Math.floor((freePlaces(worker.hosted, job) * 1000) / limit) + 1;
+  }
   let least = 1000;
   for (const [name] of job.amounts) {
     const total = worker.total.get(name) ?? 0;
@@ -386,7 +398,7 @@ export function roomAhead(
   job: Job,
   window: AheadWindow,
 ): number {
-  if (hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
+  if (worker.hosted || hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
   if (worker.ahead.length >= limits.aheadRunsMax) return 0;
   const slots = slotCount(worker, job.amounts, 1_000_000);
   const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);
@@ -414,7 +426,7 @@ function weightOf({ state }: PlacementCapacity, { spec }: Job): number {
 
 // ── reserving ────────────────────────────────────────────────────────────────────────────
 
-/** The suitable, unreserved worker with the most free capacity. */
+/** The suitable, unreserved worker with the most free capacity. On a hosted one, no task is larger than another. */
 export function chooseReserved(
   room: PlacementCapacity,
   job: Job,
@@ -425,7 +437,7 @@ export function chooseReserved(
   room.looks -= shape.suitable.length;
   let best: Worker | undefined;
   for (const worker of shape.suitable) {
-    if (room.state.reserved.has(worker.number)) continue;
+    if (worker.hosted || room.state.reserved.has(worker.number)) continue;
     if (!best || emptiness(job, worker) > emptiness(job, best)) best = worker;
   }
   shape.allKept = best === undefined;

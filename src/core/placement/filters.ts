@@ -2,7 +2,7 @@
 // (S5). `place` and `explain` use the same filters, so an explanation always matches the decision.
 
 import { limits } from "../../protocol/limits.ts";
-import { lasting } from "../../protocol/text.ts";
+import { lasting, plural } from "../../protocol/text.ts";
 import { fitByAmounts } from "../accounting.ts";
 import { classFor } from "../classes.ts";
 import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
@@ -25,6 +25,8 @@ import { areSideBySide, openPlaces } from "../sharing.ts";
 import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { offers } from "../apps/versions.ts";
 import { isTaken, notTakenText } from "./takes.ts";
+import { freePlaces, notHostedText, placesOf, runningSuspect } from "../hosted/places.ts";
+import { waitsAsSuspect } from "../hosted/suspects.ts";
 
 export interface WorkerFilter {
   readonly name: string;
@@ -47,6 +49,14 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: false,
     refuses: (_state, job, _own, worker) =>
       isOnSameSide(job, worker) ? undefined : "drill workers run only drill tasks, and vice versa",
+  },
+  {
+    name: "hosted",
+    passing: false,
+    refuses(_state, job, _own, { hosted, info }) {
+      const why = hosted ? notHostedText(job) : undefined;
+      return why && `runs inside the process of app ${info.app?.name}, and ${why}`;
+    },
   },
   {
     name: "app",
@@ -153,9 +163,28 @@ export const workerFilters: readonly WorkerFilter[] = [
     },
   },
   {
+    name: "places",
+    passing: true,
+    refuses(_state, job, _own, { hosted }) {
+      if (!hosted || freePlaces(hosted, job) > 0) return undefined;
+      const { key, limit } = placesOf(hosted, job);
+      if (limit === 0) return `has a concurrency of 0 for ${key}`;
+      return `runs ${hosted.taken.get(key)} of ${plural(limit, "job")} of ${key}`;
+    },
+  },
+  {
+    name: "suspects",
+    passing: true,
+    refuses(_state, job, _own, worker) {
+      const other = worker.hosted && waitsAsSuspect(job) && runningSuspect(worker, worker.hosted);
+      return other ? `already runs a suspect, of job ${other.id}` : undefined;
+    },
+  },
+  {
     name: "free",
     passing: true,
     refuses(_state, job, _own, worker) {
+      if (worker.hosted) return undefined;
       if (openPlaces(worker, job) + fitByAmounts(worker, job.amounts, 1) > 0) return undefined;
       for (const [name, amount] of job.amounts) {
         const total = worker.total.get(name) ?? 0;
@@ -172,7 +201,7 @@ export const workerFilters: readonly WorkerFilter[] = [
     name: "slots",
     passing: true,
     refuses(_state, job, _own, worker) {
-      if (job.spec.serves || worker.slotsUsed < worker.slotsMax) return undefined;
+      if (job.spec.serves || worker.hosted || worker.slotsUsed < worker.slotsMax) return undefined;
       if (openPlaces(worker, job) > 0) return undefined;
       const processes = worker.slotsMax === 1 ? "process" : "processes";
       return `at its limit of ${worker.slotsMax} ${processes} (--slots-max)`;
@@ -180,7 +209,7 @@ export const workerFilters: readonly WorkerFilter[] = [
   },
 ];
 
-/** Whether the worker passes every filter except "free" and "slots". */
+/** Whether the worker passes every filter except those about its free capacity. */
 export function isEligible(state: State, job: Job, own: TaskClass, worker: Worker): boolean {
   if (!isSuitable(state, job, worker) || hasEnoughAsleep(state, job, worker)) return false;
   return !isKept(state, own, worker);
@@ -190,6 +219,7 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
   const fits = isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
   if (!isTaken(worker.info.takes, job.spec)) return false;
+  if (worker.hosted && notHostedText(job) !== undefined) return false;
   if (isPausedFor(job, worker)) return false;
   return fits && isOnSameSide(job, worker) && hasCode(state, job, worker);
 }
@@ -226,6 +256,7 @@ export function partOfDevice(amounts: Job["amounts"], devices: Devices | undefin
 }
 
 function isLargeEnough(job: Job, worker: Worker): boolean {
+  if (worker.hosted) return true;
   if (partOfDevice(job.amounts, worker.info.devices)) return false;
   return job.amounts.every(([name, amount]) => amount <= (worker.total.get(name) ?? 0));
 }
@@ -265,7 +296,7 @@ export function keeps(state: State, own: TaskClass): boolean {
   return queue !== undefined && queueRoom(queue) > 0 && firstOf(own.open) !== 0;
 }
 
-/** Whether the worker passes the permanent filters: drill, app, labels and size. */
+/** Whether the worker passes the permanent filters, such as app, labels and size. */
 export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
   const own = classFor(state, job);
   return workerFilters.every(

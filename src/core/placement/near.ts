@@ -9,6 +9,7 @@ import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
 import { fitCount, slotCount } from "../accounting.ts";
 import { firstReady, readyRun } from "../columns.ts";
+import { isSuspect } from "../hosted/suspects.ts";
 import { present } from "../invariants.ts";
 import { isShared } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
@@ -50,6 +51,7 @@ interface Pair extends Task {
 /** Whether the task is placed here. Tiny tasks that have only returned a blob once keep going out in bulk. */
 export function goesNear(job: Job, task: number): boolean {
   if (job.data === null || isShared(job) || job.deaths.has(task)) return false;
+  if (isSuspect(job, task)) return false;
   return job.data.namesBlobs || job.spec.after.length > 0 || !isTiny(job);
 }
 
@@ -115,7 +117,7 @@ function slotsOf(worker: Worker, job: Job): number {
 
 /** A task that avoids a worker is placed by itself, when its turn has come, and is never sent ahead. */
 function hasHistory(job: Job, task: number): boolean {
-  return job.deaths.has(task) || job.data?.lacks.has(task) === true;
+  return job.deaths.has(task) || isSuspect(job, task) || job.data?.lacks.has(task) === true;
 }
 
 /** The free workers with the most preferred labels, the emptiest first. */

@@ -15,6 +15,7 @@ import { keyOfClass, reserve } from "../classes.ts";
 import { attemptOf, firstReady, readyRun } from "../columns.ts";
 import { noteService, type Effect } from "../effect.ts";
 import type { Assigned, Reserved } from "../entry.ts";
+import { firstUnsuspected, runWithoutSuspects, waitsAsSuspect } from "../hosted/suspects.ts";
 import { present, jobNumbered } from "../invariants.ts";
 import { firstOf, frontOf, jobsIn } from "../job-line.ts";
 import { holdsStarts, isFirstStart } from "../memory-limits.ts";
@@ -72,15 +73,15 @@ function placeClasses(turn: Turn, options: PlaceOptions): Placed {
   }
   const before = new Map(state.reserved);
   const kept = [...before].filter(([, own]) => keeps(state, own));
-  const budgetSpent = fill(turn, options, stuck);
+  const isUnfinished = fill(turn, options, stuck);
   // If reservations changed, the classes that were tried before the change need another try.
   const reservationsChanged =
     kept.some(([worker, own]) => state.reserved.get(worker) !== own || !keeps(state, own)) ||
     [...state.reserved.keys()].some((worker) => !before.has(worker));
-  return { more: budgetSpent || reservationsChanged, ...recallsFor(turn, stuck, options) };
+  return { more: isUnfinished || reservationsChanged, ...recallsFor(turn, stuck, options) };
 }
 
-/** Returns true if the budget ran out. Classes that found no room are added to `stuck`. */
+/** Returns true if classes may be left untried. Classes that found no room are added to `stuck`. */
 function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   const { state } = turn;
   const room = openRoom(turn, looksPerTurn, options.resting);
@@ -123,7 +124,7 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   if (room.looks > 0) state.passedOver.clear();
   else if (runs * looksPerRun * 2 >= looksForRuns) state.passedOver.clear();
   else passOver(state, stuck);
-  return room.looks <= 0;
+  return room.looks <= 0 || room.hasRegrouped;
 }
 
 /** False if the class is certain to get nothing in this call, not even a reservation. */
@@ -178,7 +179,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     if (spare === 0) continue;
     const most = Math.min(step.most, spare, queueRoom(queue), keyRoom(state, job), byRate);
     if (most === 0) return 0;
-    const first = firstReady(job.tasks);
+    const first = nextTask(job);
     if (first < 0) continue;
     const avoids = job.deaths.size > 0;
     if (avoids && looked >= limits.headTasksMax) continue;
@@ -187,7 +188,7 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     if (goesNear(job, first)) {
       const nearness = (room.nearness ??= new DataLocality(state, turn.blobs, room));
       const near = chooseNear({ room, nearness, job, task: first, own, stuck: step.stuck });
-      if (near) return assignRun(turn, near.job, near.task, near, countFor(near, most, step));
+      if (near) return assignRun(turn, room, { ...near, count: countFor(near, most, step) });
     } else choice = chooseWorker(room, job, own, first, step.stuck);
     if (!choice) {
       // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
@@ -197,9 +198,15 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
       continue;
     }
     const count = avoids ? 1 : readyRun(job.tasks, first, countFor(choice, most, step));
-    return assignRun(turn, job, first, choice, count);
+    return assignRun(turn, room, { job, task: first, worker: choice.worker, count });
   }
   return 0;
+}
+
+/** A job's suspects start after its other ready tasks. */
+function nextTask(job: Job): number {
+  const first = firstReady(job.tasks);
+  return job.suspects && !waitsAsSuspect(job) ? firstUnsuspected(job) : first;
 }
 
 function countFor(choice: Choice, most: number, step: PlacementRound): number {
@@ -207,7 +214,14 @@ function countFor(choice: Choice, most: number, step: PlacementRound): number {
   return Math.min(most, fair, limits.sliceTasksMax);
 }
 
-function assignRun(turn: Turn, job: Job, first: number, choice: Choice, count: number): number {
+interface Run extends Pick<Choice, "worker" | "count"> {
+  readonly job: Job;
+  readonly task: number;
+}
+
+function assignRun(turn: Turn, room: PlacementCapacity, run: Run): number {
+  const { job, task: first, worker } = run;
+  const count = job.suspects ? runWithoutSuspects(job, first, run.count) : run.count;
   emit(turn, {
     kind: "assigned",
     v: 1,
@@ -215,8 +229,9 @@ function assignRun(turn: Turn, job: Job, first: number, choice: Choice, count: n
     first,
     count,
     attempt: attemptOf(job.tasks, first) + 1,
-    worker: choice.worker.number,
+    worker: worker.number,
   });
+  if (waitsAsSuspect(job)) room.hasRegrouped = true;
   return count;
 }
 

@@ -158,16 +158,17 @@ function balance(
         looks -= helpAnother(state, helper, { from, next, looks }, recalls);
       continue;
     }
-    recalls.push(...laterHalf(state, worker, job));
+    recalls.push(...laterHalf(state, worker, job, helper));
     next++;
   }
 }
 
 /** Half of the last runs on the worker that are in the class of `last`, so that one helper can take them all. */
-function laterHalf(state: State, { number, ahead }: Worker, last: Job): Recall[] {
+function laterHalf(state: State, { number, ahead }: Worker, last: Job, helper: Worker): Recall[] {
   const other = ahead.findLastIndex(({ job }) => state.jobs.get(job)?.classKey !== last.classKey);
   const runs = ahead.slice(other + 1);
-  let left = Math.ceil(runs.reduce((sum, { count }) => sum + count, 0) / 2);
+  const backlog = runs.reduce((sum, { count }) => sum + count, 0);
+  let left = takenBy(helper, last, backlog);
   const recalls: Recall[] = [];
   for (const { job, count } of runs.toReversed()) {
     if (left <= 0) break;
@@ -190,12 +191,19 @@ function helpAnother(
   const others = from.slice(next + 1, next + 1 + looks);
   for (const [i, { number, ahead }] of others.entries()) {
     const run = present(ahead.at(-1), "attempts ahead");
-    if (!couldHelp(state, present(state.jobs.get(run.job), `job ${run.job}`), helper)) continue;
-    recalls.push({ worker: number, job: run.job, count: Math.ceil(run.count / 2) });
+    const job = present(state.jobs.get(run.job), `job ${run.job}`);
+    if (!couldHelp(state, job, helper)) continue;
+    recalls.push({ worker: number, job: run.job, count: takenBy(helper, job, run.count) });
     from.splice(next + 1 + i, 1);
     return i + 1;
   }
   return others.length;
+}
+
+/** A helper takes half of a backlog. A hosted one gets nothing ahead, so it takes no more than it can start. */
+function takenBy(helper: Worker, job: Job, backlog: number): number {
+  const half = Math.ceil(backlog / 2);
+  return helper.hosted ? fitCount(helper, job, half) : half;
 }
 
 function couldHelp(state: State, job: Job, helper: Worker): boolean {

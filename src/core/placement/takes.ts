@@ -22,8 +22,9 @@ export function notTakenText(
   return priority > priorityMax ? `does not accept priorities above ${priorityMax}` : undefined;
 }
 
+/** A hosted worker counts too, because its room depends on a job's queue. */
 export function anyIsSelective(workers: readonly Worker[]): boolean {
-  return workers.some(({ info }) => info.takes !== undefined);
+  return workers.some(({ info, hosted }) => info.takes !== undefined || hosted !== null);
 }
 
 /** Equal for classes that suit the same workers. Among choosy workers, equal needs are not enough for that. */

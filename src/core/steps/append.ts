@@ -12,6 +12,7 @@ import { dataOf } from "../data/job-data.ts";
 import { useStored } from "../data/payload-uses.ts";
 import type { Effect } from "../effect.ts";
 import { parentOf } from "../flows/families.ts";
+import { clearHostLosses } from "../hosted/suspects.ts";
 import { jobNumbered } from "../invariants.ts";
 import type { Job, State } from "../state.ts";
 import { setFailures, wake } from "../tasks.ts";
@@ -31,6 +32,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   append(state, job, { task, records }, effects);
   if (attempt === 0) return;
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
+  if (job.suspects && records.some(isFinished)) clearHostLosses(state, job, task);
   // A gang counts its failures by rounds, and one member's step says nothing about the others.
   if (job.gang) return;
   // The attempt's own end charges the try that has just failed.

@@ -6,6 +6,7 @@ import { present } from "../invariants.ts";
 import { tasksOn } from "../on-worker.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
+import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import { isAway } from "./worker.ts";
 
@@ -26,6 +27,19 @@ export function forgetWorkers(turn: Turn): void {
     emit(turn, { kind: "workerForgotten", v: 1, worker: number });
     if (++forgotten === forgottenPerTurn) return;
   }
+}
+
+/** Each start of an application has a new worker id, so a hosted worker that has left is soon forgotten. */
+export function armForgetting({ timers }: State, { hosted, lostTime, number }: Worker): void {
+  if (!hosted) return;
+  addTimer(timers, { at: lostTime + limits.lostHostedWorkerMs, kind: "forget", worker: number });
+}
+
+/** The worker may have returned since its timer was set, and may have been lost again. */
+export function forgetHosted(turn: Turn, number: number): void {
+  const worker = turn.state.workers.get(number);
+  if (!worker?.hosted || worker.lostTime + limits.lostHostedWorkerMs > turn.time) return;
+  forgetWorker(turn, { kind: "forgetWorker", worker: number, force: !worker.holdsData });
 }
 
 export interface ForgetWorkerRequest {

@@ -1,6 +1,6 @@
 // Declares a worker lost. Its tasks become ready again immediately (P4). Only attempts that could have been
 // running are charged with the death, and a task charged with three deaths is poison (W9). An attempt that
-// shared its slot only becomes a suspect.
+// shared its slot only becomes a suspect, and so does one on a hosted worker.
 
 import { limits } from "../../protocol/limits.ts";
 import { endReasons, taskState } from "../../protocol/model.ts";
@@ -19,7 +19,7 @@ import { clearTasksOn, tasksOn } from "../on-worker.ts";
 import { couldEverRun } from "../placement/filters.ts";
 import type { Answer } from "../refusal.ts";
 import type { Job, State, TaskRange, Worker } from "../state.ts";
-import { release, touch, unassignRange } from "../tasks.ts";
+import { release, touch, unassign, unassignRange } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { giveUp } from "../flows/asking.ts";
 import { holdsBrake, isMassSilence } from "./brake.ts";
@@ -27,6 +27,8 @@ import { dropIfUnused } from "../jobs/end-job.ts";
 import { noteWorkerLoss, runsAlone } from "../jobs/suspects.ts";
 import { keepsOut, type StartedAttempt } from "./worker.ts";
 import { settleApp } from "../apps/versions.ts";
+import { delayAfterLoss, lossesLeft, noteHostLoss } from "../hosted/suspects.ts";
+import { armForgetting } from "./forget-worker.ts";
 
 type TaskPair = readonly [job: number, task: number];
 
@@ -67,6 +69,7 @@ export function loseWorker(turn: Turn, worker: Worker, loss: Loss): void {
   const charged = running.filter(([job]) => !turn.state.jobs.get(job)?.spec.serves);
   const poisoned = charged.filter(([number, task]) => {
     const job = turn.state.jobs.get(number);
+    if (job && worker.hosted) return lossesLeft(job, task) === 1;
     // A gang is judged when its round is over (R7).
     if (!job || job.gang || !runsAlone(job, task)) return false;
     return isPoison(turn.state, number, [...(job.deaths.get(task) ?? []), worker.number]);
@@ -144,7 +147,8 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   for (const [number, task] of entry.charged) {
     const job = state.jobs.get(number);
     if (!job || !isAssignedTo(job, task, worker)) continue;
-    if (!runsAlone(job, task)) noteWorkerLoss(state, job, task);
+    if (worker.hosted) noteHostLoss(state, job, task);
+    else if (!runsAlone(job, task)) noteWorkerLoss(state, job, task);
     else ownDeaths(job).set(task, [...(job.deaths.get(task) ?? []), worker.number]);
   }
   effects.push({ kind: "note", note: lossOf(worker, entry) });
@@ -154,6 +158,7 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   worker.changedWall = state.wall;
   worker.lostTime = state.time;
   state.away.add(worker.number);
+  armForgetting(state, worker);
   for (const range of tasksOn(state, worker)) {
     requeue(state, worker, range, effects);
   }
@@ -165,7 +170,8 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
 function lossOf(worker: Worker, { gone, reason, cause }: WorkerLost): Note {
   const tasks = worker.activeCount + worker.aheadCount;
   const about = gone ? "worker.gone" : "worker.lost";
-  return { about, worker: worker.info.id, reason, ...(cause && { cause }), tasks };
+  const more = { ...(cause && { cause }), ...(worker.hosted && { isHosted: true }) };
+  return { about, worker: worker.info.id, reason, ...more, tasks };
 }
 
 function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect[]): void {
@@ -181,9 +187,12 @@ function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect
       continue;
     }
     const first = task;
-    while (task < over && !isHeld(job.tasks, task)) effects.push(lostAttempt(job, worker, task++));
+    // Any task on a hosted worker may be a suspect, so each is handled separately.
+    const end = worker.hosted ? task + 1 : over;
+    while (task < end && !isHeld(job.tasks, task)) effects.push(lostAttempt(job, worker, task++));
     const count = task-- - first;
-    unassignRange(state, job, first, count);
+    if (worker.hosted) unassign(state, job, first, state.time + delayAfterLoss(job, first));
+    else unassignRange(state, job, first, count);
     job.attemptsLost += count;
     state.totals.attemptsLost += count;
   }

@@ -4,10 +4,14 @@ import { limits } from "../../protocol/limits.ts";
 import { drillOf, drillQueue, isDrillWorker } from "../../protocol/model/drills.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
-import { byText } from "../classes.ts";
+import { countActive } from "../accounting.ts";
+import { markHosted } from "../apps/records.ts";
+import { byText, setApart } from "../classes.ts";
+import { hasEnoughAsleep } from "../flows/crowds.ts";
+import { levelOf } from "../masters/level-table.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";
-import { refuse, type Answer } from "../refusal.ts";
+import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import { idleWorker, type State, type Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { checkLevel, appsLevel } from "../masters/feature-level.ts";
@@ -44,15 +48,16 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
     return refuse("conflict", `Worker ${info.id} does not belong to a running drill.`);
   }
-  // An older master would give it any job.
-  const choosy = info.devices
-    ? "workers with devices"
-    : info.takes && "workers that choose their jobs";
-  const early = choosy && checkLevel(state, appsLevel, choosy);
-  const refusal = early ?? (manifest && checkManifest(state, info.id, manifest));
+  const refusal = checkWorkerLevel(state, info) ?? (manifest && checkManifest(state, info.id, manifest));
   if (refusal) return refusal;
   const known = state.workers.get(state.workerNumbers.get(info.id) ?? 0);
   const another = known !== undefined && known.info.incarnation !== info.incarnation;
+  // The attempts that it holds are booked either as amounts or as places.
+  if (known && !another && !known.hosted !== !info.hosted) {
+    return refuse("conflict", `Worker ${info.id} cannot change whether it is hosted.`, {
+      hint: "Restart it.",
+    });
+  }
   const isCordoned = known !== undefined && (known.cordoned || (another && keepsOut(known)));
   if (another) {
     const recent = known.changes.filter((time) => time > turn.time - limits.incarnationWindowMs);
@@ -71,7 +76,7 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
   const worker = known?.number ?? state.nextWorker;
   const before = known?.info;
   const now = manifest ? announce(turn, info, manifest) : info;
-  emit(turn, { kind: "workerRegistered", v: 1, worker, info: now });
+  emit(turn, { kind: "workerRegistered", v: info.hosted ? 2 : 1, worker, info: now });
   if (before && before.app?.name !== now.app?.name) settleApp(turn, before);
   settleApp(turn, now);
   freeIfUnoffered(turn, worker);
@@ -88,6 +93,13 @@ export function register(turn: Turn, request: RegisterRequest): Answer<{ worker:
     changeTo(turn, registered, "draining", { deadline: 0, exit: false, reason: known.drainReason });
   }
   return { ok: true, worker };
+}
+
+/** An older master would give such a worker any job. */
+function checkWorkerLevel(state: State, info: WorkerInfo): Refusal | undefined {
+  if (info.hosted) return checkLevel(state, levelOf("workerRegistered", 2), "hosted workers");
+  if (info.devices) return checkLevel(state, appsLevel, "workers with devices");
+  return info.takes && checkLevel(state, appsLevel, "workers that choose their jobs");
 }
 
 function isDrillOpen(state: State, id: string): boolean {
@@ -110,11 +122,13 @@ export function applyWorkerRegistered(
       .map((name) => [name, info.amounts[name] ?? 0]),
   );
   state.touched.workers.add(entry.worker);
+  if (info.hosted) markHosted(state, info);
   if (known && known.info.incarnation === info.incarnation) {
     known.info = info;
     known.slotsMax = slotsMaxOf(state, info);
     known.term = state.term;
     setTotal(known, total);
+    if (known.hosted) changeLimits(state, known);
     // A worker that was told to leave is still leaving when it returns from silence.
     const leaves = known.drainExit || known.drainDeadline > 0;
     if (known.state === "suspect") known.state = "active";
@@ -154,10 +168,20 @@ export function applyWorkerRegistered(
     slotsMax: slotsMaxOf(state, info),
     ...idleWorker(),
   };
+  countActive(state, made);
   state.away.delete(entry.worker);
   state.workers.set(entry.worker, made);
   state.workerNumbers.set(info.id, entry.worker);
   state.nextWorker = Math.max(state.nextWorker, entry.worker + 1);
+}
+
+/** Other limits may give the attempts other places, and may leave too many parents asleep (F8). */
+function changeLimits(state: State, worker: Worker): void {
+  countActive(state, worker);
+  for (const number of worker.active.keys()) {
+    const job = state.jobs.get(number);
+    if (job && hasEnoughAsleep(state, job, worker)) setApart(state, job.parentKey);
+  }
 }
 
 /**

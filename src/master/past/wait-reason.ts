@@ -69,6 +69,8 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
     return { rule: "needs", text: `for a worker whose app defines task ${job.spec.task}` };
   const suitable = all.filter((worker) => isSuitable(state, job, worker));
   if (suitable.length === 0) {
+    if (reasons.every(({ rule }) => rule === "hosted"))
+      return { rule: "needs", text: "for a worker that is not hosted" };
     if (all.some((worker) => isPausedFor(job, worker)))
       return { rule: "state", text: "for a worker to rebuild its environment" };
     return all.some((worker) => couldEverRun(state, job, worker))
@@ -85,6 +87,8 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
   if (has("order")) return { rule: "waking", text: "for the leader to start it" };
   if (has("reserved"))
     return { rule: "reserved", text: "for a worker that was not reserved for larger tasks" };
+  if (has("suspects")) return { rule: "suspects", text: "for another suspect to finish" };
+  if (has("places")) return { rule: "places", text: "on the concurrency limit of a hosted worker" };
   if (has("slots")) return { rule: "slots", text: "for a worker below its process limit" };
   if (!has("free")) return { rule: "asleep", text: "for similar sleeping tasks to wake up" };
   const free = ({ total, used }: Worker, name: string) =>

@@ -37,7 +37,7 @@ import { ServingReplicas } from "./serving.ts";
 import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-ports.ts";
 import { WorkersAhead } from "./workers-ahead.ts";
 import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
-import { verdictMessages, withData } from "./verdict.ts";
+import { isFinalRefusal, verdictMessages, withData } from "./verdict.ts";
 import { journalBytes, reportRequest } from "./report-request.ts";
 
 export class WorkerSessions {
@@ -378,7 +378,7 @@ export class WorkerSessions {
       if (!answer.ok) {
         if (answer.code === "not_leading") return;
         if (answer.code === "worker_id_in_use" && other) this.#clones.refuse(session, other);
-        else if (answer.code === "conflict" && message.manifest)
+        else if (isFinalRefusal(answer, message))
           this.#refuse(session, answer.code, `${answer.message} ${answer.hint}`);
         else session.connection.close(answer.message);
         return;

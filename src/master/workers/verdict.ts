@@ -4,6 +4,7 @@ import { positionOf } from "../../core/masters/elections.ts";
 import { forgotten, reconcile, type HeldRange } from "../../core/workers/reconcile.ts";
 import type { Effect } from "../../core/effect.ts";
 import { sleepersOn } from "../../core/flows/sleep.ts";
+import type { Refusal } from "../../core/refusal.ts";
 import type { State, Worker } from "../../core/state.ts";
 import type {
   MasterCancel,
@@ -55,6 +56,13 @@ export function registration({ info, manifest, reports, recorded, leaving }: Wor
     recorded,
     ...(leaving ? { leaving } : {}),
   } as const;
+}
+
+/** Whether the worker must be told of this refusal. After any other, it dials again. */
+export function isFinalRefusal({ code }: Refusal, { info, manifest }: WorkerRegister): boolean {
+  // An application must not wait silently at its start until somebody upgrades the masters.
+  if (code === "not_yet") return info.hosted !== undefined;
+  return code === "conflict" && manifest !== undefined;
 }
 
 /** The first blocks of the reports, up to a size that fits in a batch beside other decisions. */

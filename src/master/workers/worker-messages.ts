@@ -44,7 +44,7 @@ import {
   wrong,
   type Fields,
 } from "../access/sockets/message-fields.ts";
-import { manifestSchema } from "../../protocol/apps/manifest-schema.ts";
+import { hostedSchema, manifestSchema } from "../../protocol/apps/manifest-schema.ts";
 import { takesSchema } from "../../protocol/job-spec.ts";
 import { factsSchema } from "../../protocol/compute/facts.ts";
 import { isStepName } from "../../protocol/apps/step-name.ts";
@@ -118,6 +118,7 @@ export class WorkerMessages {
     const info = asFields(message["info"], "info");
     checkInfo(info);
     if (info["app"] !== undefined) asFields(message["manifest"], "manifest");
+    if (info["hosted"] !== undefined) checkHosted(message, info);
     const { id, incarnation } = lifeOf(info);
     if (id !== this.#life?.id || incarnation !== this.#life.incarnation) {
       throw new MessageError("the registration does not match the hello");
@@ -174,6 +175,15 @@ function checkInfo(info: Fields): void {
     const fits = typeof value === "string" && value.length <= limits.labelCharsMax;
     if (!namePattern.test(name) || !fits) throw wrong(`labels.${name}`, value, "a short string");
   }
+}
+
+/** A hosted worker runs the tasks of its app, and offers nothing else. */
+function checkHosted({ manifest, data }: Fields, { hosted, amounts, devices }: Fields): void {
+  if (!hostedSchema.safeParse(hosted).success)
+    throw wrong("hosted", hosted, `limits of 0 to ${limits.placesMax} by queue and by task`);
+  asFields(manifest, "manifest");
+  if (Object.keys(asFields(amounts, "amounts")).length > 0 || (devices ?? data) !== undefined)
+    throw new MessageError("a hosted worker cannot offer amounts, devices or blob storage");
 }
 
 function checkDevices(value: unknown): void {

@@ -10,6 +10,8 @@ export const hostedProtocol = 6;
 
 /** The places that one limit provides. */
 export interface Places {
+  readonly of: "queue" | "task";
+  readonly name: string;
   /** "task NAME" or "queue NAME". Attempts with the same key compete for the same places. */
   readonly key: string;
   readonly limit: number;
@@ -22,11 +24,20 @@ export function placesFor(
 ): Places {
   const task = undoneName(job.task) ?? job.task;
   const ofTask = limitIn(tasks, task);
-  if (ofTask !== undefined) return { key: `task ${task}`, limit: ofTask };
-  return { key: `queue ${job.queue}`, limit: limitIn(queues, job.queue) ?? limits.placesPerQueue };
+  if (ofTask !== undefined) return { of: "task", name: task, key: `task ${task}`, limit: ofTask };
+  const limit = limitIn(queues, job.queue) ?? limits.placesPerQueue;
+  return { of: "queue", name: job.queue, key: `queue ${job.queue}`, limit };
 }
 
 /** A queue or a task may be named "constructor". */
 function limitIn(all: Hosted["queues"], name: string): number | undefined {
   return Object.hasOwn(all, name) ? all[name] : undefined;
+}
+
+/** The sums over several limits. */
+export function countPlaces(all: readonly { readonly used: number; readonly limit: number }[]) {
+  return {
+    used: all.reduce((sum, { used }) => sum + used, 0),
+    total: all.reduce((sum, { limit }) => sum + limit, 0),
+  };
 }

@@ -21,7 +21,8 @@ export const flowLimits = {
   /**
    * Maximum number of sleeping parents of one kind per worker. Each one keeps its process.
    * @reached The worker gets no more parents with the same task name, queue, priority and needs. Other tasks are
-   * unaffected. The same applies while sleeping parents need a quarter of the worker's memory.
+   * unaffected. The same applies while sleeping parents need a quarter of the worker's memory. On a hosted worker, the
+   * limit is per place.
    * @user
    */
   asleepMax: 32,
@@ -136,7 +137,7 @@ export const flowLimits = {
   /**
    * Number of old versions retained per app, in addition to the current version and those that have a worker.
    * @reached The version that has been without workers the longest is removed. If it is deployed again, it is treated
-   * as new.
+   * as new. In an app with hosted workers, versions whose tasks all exist in later versions are removed first.
    */
   oldAppVersionsMax: 5,
   /**

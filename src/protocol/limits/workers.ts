@@ -176,6 +176,7 @@ export const workerLimits = {
 
   /**
    * Default number of attempts per queue that a hosted worker runs concurrently. `setConcurrency` overrides it.
+   * Leaders and workers must agree on this value.
    * @reached Further jobs of the queue wait, or run on another worker.
    * @user
    */

@@ -2,6 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { AnyItem, OverviewView } from "../../../../src/client/index.ts";
+import { countPlaces } from "../../../../src/protocol/apps/places.ts";
 import { percent } from "../../ui/format.ts";
 import { Command, Empty } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
@@ -11,11 +12,12 @@ type WorkerTile = OverviewView["workers"]["items"][number];
 export const tilesOf = (workers: readonly AnyItem<"workers">[]): WorkerTile[] =>
   workers
     .filter(({ state }) => state !== "gone")
-    .map(({ id, state, used, amounts, running }) => ({
+    .map(({ id, state, used, amounts, places, running }) => ({
       id,
       state,
       used: used["cpu"] ?? 0,
       total: amounts["cpu"] ?? 0,
+      ...(places && { places: countPlaces(places) }),
       running,
     }));
 
@@ -43,7 +45,8 @@ export function HeatMap({ workers }: { readonly workers: readonly WorkerTile[] }
 }
 
 function Tile({ worker, isDense }: { readonly worker: WorkerTile; readonly isDense: boolean }) {
-  const { id, state, used, total, running } = worker;
+  const { id, state, running } = worker;
+  const { used, total } = worker.places ?? worker;
   const load = total === 0 ? 0 : Math.min(1, used / total);
   const { tone, sign } = lookOf(state);
   const text = `${id}: ${state}, ${percent(load)} in use, ${running} running`;

@@ -58,7 +58,7 @@ export function Worker() {
 }
 
 function Shown({ worker }: { readonly worker: WorkerDetailView }) {
-  const { id, state, amounts, used, connected } = worker;
+  const { id, state, connected } = worker;
   return (
     <div className="page">
       <header className="job-head">
@@ -82,6 +82,21 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
         <Fault text={worker.fault ?? null} />
       </header>
       <div className="columns">
+        {worker.places ? <Places places={worker.places} /> : <Reserved worker={worker} />}
+        <Details worker={worker} />
+      </div>
+      {worker.asOf ? (
+        <OnlyNow what="Its attempts and its connection" />
+      ) : (
+        <WorkerAttempts worker={id} />
+      )}
+    </div>
+  );
+}
+
+function Reserved({ worker }: { readonly worker: WorkerDetailView }) {
+  const { amounts, used } = worker;
+  return (
         <Card title="Reserved by its tasks">
           <dl className="meters">
             {Object.entries(amounts).map(([name, total]) => (
@@ -104,14 +119,21 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
             slot.
           </p>
         </Card>
-        <Details worker={worker} />
-      </div>
-      {worker.asOf ? (
-        <OnlyNow what="Its attempts and its connection" />
-      ) : (
-        <WorkerAttempts worker={id} />
-      )}
-    </div>
+  );
+}
+
+function Places({ places }: { readonly places: NonNullable<WorkerDetailView["places"]> }) {
+  return (
+    <Card title="Places in use">
+      <dl className="facts tall">
+        {places.map(({ of, name, used, limit }) => (
+          <Fact key={`${of} ${name}`} name={`${of === "task" ? "Task" : "Queue"} ${name}`}>
+            {count(used)} of {count(limit)}
+          </Fact>
+        ))}
+      </dl>
+      <p className="dim">It runs inside the process of its app, and reserves no CPU or memory.</p>
+    </Card>
   );
 }
 
@@ -129,9 +151,16 @@ function Details({ worker }: { readonly worker: WorkerDetailView }) {
           </Fact>
         )}
         {worker.devices ? <Fact name="Devices">{devicesText(worker.devices)}</Fact> : null}
-        <Fact name="Pool">
-          <Name text={worker.pool} />
-        </Fact>
+        {worker.app ? (
+          <Fact name="App">
+            <Name text={worker.app.name} />, version <Name text={worker.app.version} />
+          </Fact>
+        ) : null}
+        {worker.places ? null : (
+          <Fact name="Pool">
+            <Name text={worker.pool} />
+          </Fact>
+        )}
         <Fact name="Version">
           {worker.version}, node {worker.node}
         </Fact>

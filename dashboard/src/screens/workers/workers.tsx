@@ -103,9 +103,12 @@ const columns: readonly Column<WorkerView>[] = [
     id: "cpu",
     head: "CPU reserved",
     width: "minmax(90px, 1fr)",
-    cell: ({ used, amounts }) => (
-      <Meter name="cpu" used={used["cpu"] ?? 0} total={amounts["cpu"] ?? 0} />
-    ),
+    cell: ({ used, amounts, places }) =>
+      places ? (
+        <span className="dim">hosted</span>
+      ) : (
+        <Meter name="cpu" used={used["cpu"] ?? 0} total={amounts["cpu"] ?? 0} />
+      ),
   },
   {
     id: "memory",
@@ -124,7 +127,7 @@ const columns: readonly Column<WorkerView>[] = [
     from: 830,
     head: "Used",
     width: "130px",
-    cell: ({ measured }) => measuredText(measured),
+    cell: ({ measured, places }) => (places ? null : measuredText(measured)),
   },
   {
     id: "running",

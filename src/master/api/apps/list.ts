@@ -3,6 +3,7 @@
 import type { App, Definition } from "../../../core/apps/app.ts";
 import { offers, workersOf } from "../../../core/apps/versions.ts";
 import { byText } from "../../../core/classes.ts";
+import { placesInUse, type PlacesInUse } from "../../../core/hosted/places.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import type { State } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
@@ -101,6 +102,14 @@ export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">
   );
   registry.gauge(
     {
+      name: "skein_app_places",
+      help: `Places of each app's hosted workers, used or free, by the queue or task that they are for. ${same}`,
+      labels: ["app", "of", "name", "state"],
+    },
+    () => loop.peek((state) => [...state.apps.values()].flatMap((app) => placeSamples(state, app))),
+  );
+  registry.gauge(
+    {
       name: "skein_app_unoffered_tasks",
       help: `Ready tasks of named jobs that no worker offers. ${same}`,
     },
@@ -112,6 +121,19 @@ export function addAppMetrics(registry: Registry, { loop }: Pick<Master, "loop">
         return [[unoffered.reduce((sum, [, ready]) => sum + ready, 0)]];
       }),
   );
+}
+
+/** Sums the places of the app's hosted workers by queue or task. */
+function placeSamples(state: State, { name: app }: App): GaugeSample[] {
+  const sums = new Map<string, PlacesInUse>();
+  for (const one of workersOf(state, app).flatMap((worker) => placesInUse(state, worker))) {
+    const { used = 0, limit = 0 } = sums.get(one.key) ?? {};
+    sums.set(one.key, { ...one, used: used + one.used, limit: limit + one.limit });
+  }
+  return [...sums.values()].flatMap(({ of, name, used, limit }): GaugeSample[] => [
+    [used, app, of, name, "used"],
+    [Math.max(0, limit - used), app, of, name, "free"],
+  ]);
 }
 
 function workerSamples(state: State, { name, current }: App): GaugeSample[] {

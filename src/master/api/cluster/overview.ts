@@ -11,11 +11,13 @@ import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { cpus, inQueues, oldestWait } from "../../health/metrics/series.ts";
+import { cpus, hostedPlaces, inQueues, oldestWait } from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { commandOf } from "../jobs/view.ts";
 import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
+import { placesInUse } from "../../../core/hosted/places.ts";
+import { countPlaces } from "../../../protocol/apps/places.ts";
 
 const sharedMs = 500;
 const workersMax = 1_000;
@@ -92,6 +94,7 @@ function seen(master: Master, state: State, time: number, wall: number): Overvie
     jobs: jobCounts(state),
     ...(state.services.size > 0 && { services: state.services.size }),
     cpu: { used: cpus(state, "used"), total: cpus(state, "total") },
+    ...hostedPlaces(state),
     oldestWaitMs: oldestWait(state, time),
     workers: workersOf(state),
     running,
@@ -107,6 +110,7 @@ function workersOf(state: State): OverviewView["workers"] {
     state: shownState(worker),
     used: (worker.used.get("cpu") ?? 0) / 1_000,
     total: (worker.total.get("cpu") ?? 0) / 1_000,
+    ...(worker.hosted && { places: countPlaces(placesInUse(state, worker)) }),
     running: worker.activeCount,
   }));
   return { total: all.length, items };

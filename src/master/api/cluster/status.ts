@@ -19,6 +19,7 @@ import { archiveLimit, isAtLimit } from "../../storage/disk/archive-limit.ts";
 import type { Master } from "../../wiring/parts.ts";
 import {
   cpus,
+  hostedPlaces,
   inQueues,
   isJobQueue,
   oldestWait,
@@ -83,6 +84,7 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
       lost: countIn(workers, "lost"),
     },
     slots: { cpu: cpus(state, "total"), used: cpus(state, "used") },
+    ...hostedPlaces(state),
     jobs: jobCounts(state),
     tasks: countTasks(state),
     ...(asks && { asks }),

@@ -2,6 +2,7 @@
 
 import { isAway, isDraining, shownState } from "../../../core/workers/worker.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
+import { placesInUse } from "../../../core/hosted/places.ts";
 import { tasksOn } from "../../../core/on-worker.ts";
 import type { State, Worker } from "../../../core/state.ts";
 import { delay } from "../../../lib/abort.ts";
@@ -56,7 +57,7 @@ function viewOf(master: Master, state: State, worker: Worker): WorkerView {
   // The worker's own address is on its loopback interface, which says nothing about another machine.
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
-  const view = { ...recordedWorker(worker), address, connected, lastHour: hour.lastHour, fault };
+  const view = { ...recordedWorker(state, worker), address, connected, lastHour: hour.lastHour, fault };
   const measured = sessions.conditions.loads.of(worker)?.measured;
   const owed = blobs.worker(number)?.owed;
   const isOut = isAway(worker) || (isDraining(worker) && view.state !== "cordoned");
@@ -177,8 +178,9 @@ async function numberOf(master: Master, id: string): Promise<number> {
 }
 
 /** What the state says about a worker. */
-export function recordedWorker(worker: Worker): AnyItem<"workers"> {
+export function recordedWorker(state: State, worker: Worker): AnyItem<"workers"> {
   const { info } = worker;
+  const places = placesInUse(state, worker).map(({ key: _, ...shown }) => shown);
   return {
     id: info.id,
     number: worker.number,
@@ -192,6 +194,7 @@ export function recordedWorker(worker: Worker): AnyItem<"workers"> {
     pool: info.pool,
     ...(info.takes && { takes: { ...info.takes, queues: info.takes.queues?.slice() } }),
     labels: ownLabels(info.labels),
+    ...(worker.hosted && { places }),
     amounts: info.amounts,
     ...(info.devices && { devices: info.devices }),
     used: Object.fromEntries(worker.used),

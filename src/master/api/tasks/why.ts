@@ -244,6 +244,16 @@ export function toStep(change: Change): WhyView["change"][number] {
         text: `Restart worker ${change.worker} with a limit of ${change.to} processes, if it has enough memory, or start another worker.`,
         command: `skein worker --id ${change.worker} --slots-max ${change.to}`,
       };
+    case "concurrency":
+      return {
+        text: `Raise the concurrency of ${change.of} "${change.name}" in the code of app ${change.app}.`,
+        command: `worker.setConcurrency({ ${change.of}: "${change.name}" }, ${change.to})`,
+      };
+    case "host":
+      return {
+        text: `Start a process of app ${change.app} that handles task ${change.task}. To see its tasks and workers:`,
+        command: "skein app list",
+      };
     case "parentWorkers":
       return {
         text: `Start ${change.count === 1 ? "another worker" : `${change.count} more workers`}. A flow that waits for days needs no process if it submits its next job with a delay and returns.`,

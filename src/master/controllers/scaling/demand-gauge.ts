@@ -1,5 +1,5 @@
 // Tells a scaler outside Skein, such as KEDA, how many workers a pool needs now. That scaler has its own delays
-// and names its workers as it likes, so a worker belongs to the pool by its --pool alone.
+// and names its workers as it likes, so a worker belongs to the pool by its --pool alone. Hosted workers belong to none.
 
 import { needOf } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
@@ -22,7 +22,7 @@ export class DemandGauge {
   read(asked: DemandAsked, { state, time, isStopped }: Omit<PoolContext, "actor">): DemandView {
     const { pool, max } = asked;
     const there = [...state.workers.values()]
-      .filter((worker) => worker.info.pool === pool && !isAway(worker))
+      .filter((worker) => worker.info.pool === pool && !worker.hosted && !isAway(worker))
       .toSorted((a, b) => b.registeredTime - a.registeredTime);
     const up = there.filter((worker) => !isDraining(worker));
     // A worker that has left says nothing: the next one may be larger, and work that needs it would wait forever.

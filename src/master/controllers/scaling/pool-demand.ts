@@ -4,6 +4,7 @@
 import type { Demand } from "../../../autoscaler/machines.ts";
 import type { ScalingTimes } from "../../../autoscaler/times.ts";
 import { awakeOn } from "../../../core/accounting.ts";
+import { hasHosted, type Definition } from "../../../core/apps/app.ts";
 import { failedBuildOf, isPausedFor } from "../../../core/environments/failed-builds.ts";
 import { isTooLarge, liveWorkers, roomEver } from "../../../core/explain/gangs.ts";
 import { nextStartAt } from "../../../core/rates/pace.ts";
@@ -29,7 +30,7 @@ import type { Pace } from "../../../core/rates/pace-state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { flowsProtocol, isHiddenLabel, taskState, type Labels } from "../../../protocol/model.ts";
 import { replicasProtocol } from "../../../protocol/model/services.ts";
-import type { Devices, Takes } from "../../../protocol/model/workers.ts";
+import type { Devices, Takes, WorkerInfo } from "../../../protocol/model/workers.ts";
 
 /** What one machine offers. */
 export interface Shape {
@@ -39,7 +40,7 @@ export interface Shape {
   readonly protocol?: number;
   readonly slotsMax?: number;
   readonly takes?: Takes | undefined;
-  readonly app?: string | undefined;
+  readonly app?: WorkerInfo["app"];
   readonly devices?: Devices | undefined;
 }
 
@@ -110,7 +111,7 @@ export function failsToBuild(
 
 export function shapeOf({ total, slotsMax, info }: Worker): Shape {
   const { labels, protocol, takes, devices, app } = info;
-  return { total: new Map(total), labels, protocol, slotsMax, takes, devices, app: app?.name };
+  return { total: new Map(total), labels, protocol, slotsMax, takes, devices, app };
 }
 
 export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolean {
@@ -119,7 +120,8 @@ export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolea
   if (spec.code.kind === "app") {
     // A new machine is expected to come with the app's current version.
     const definition = state.definitions.get(spec.task);
-    if (!definition?.isOffered || (isKnown && definition.app.name !== app)) return false;
+    if (!definition?.isOffered || (isKnown && definition.app.name !== app?.name)) return false;
+    if (isLeftToHosted(definition, spec.task, shape)) return false;
   }
   if (!isTaken(shape.takes, spec) || partOfDevice(amounts, shape.devices)) return false;
   if (spec.serves && isKnown && protocol < replicasProtocol) return false;
@@ -128,6 +130,15 @@ export function fits(state: State, { amounts, spec }: Job, shape: Shape): boolea
     ([name, value]) => labels[name] === value || (!isKnown && isHiddenLabel(name)),
   );
   return hasLabels && amounts.every(([name, amount]) => amount <= (total.get(name) ?? 0));
+}
+
+/** Whether only the app's own processes have the task. A machine comes with the newest version that machines have run. */
+function isLeftToHosted({ app }: Definition, task: string, shape: Shape): boolean {
+  if (!hasHosted(app)) return false;
+  const ofMachines = [...app.versions.values()].findLast(
+    ({ name, isHosted }) => !isHosted || name === shape.app?.version,
+  );
+  return ofMachines?.byName.has(task) !== true;
 }
 
 /** The share of a machine that one task takes. Tasks of 5 cores take all of a machine with 8. */

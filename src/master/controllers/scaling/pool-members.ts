@@ -35,6 +35,7 @@ export function membersOf(
   const prefix = `${pool}-`;
   for (const worker of state.workers.values()) {
     const { id } = worker.info;
+    if (worker.hosted) continue;
     if (!id.startsWith(prefix) || !/^[1-9]\d*$/.test(id.slice(prefix.length))) continue;
     const machine = Number(id.slice(prefix.length));
     if (machine > limits.poolMachinesMax) continue;

@@ -36,6 +36,8 @@ export interface Finding {
   readonly alsoDown?: readonly string[];
   /** When that leader or worker was back, or null if it is not. */
   readonly back?: number | null;
+  /** These workers were hosted, so none of them is expected back under its id. */
+  readonly isHosted?: boolean;
   /** No master stood by: when this leader died, or while this master was away. */
   readonly noStandby?: "before" | "meanwhile";
 }

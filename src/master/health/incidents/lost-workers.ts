@@ -42,6 +42,8 @@ function restartsIn(rows: readonly TimelineRow[]): number[] {
 
 function isPlanned(row: TimelineRow, before: TimelineRow | undefined, restarts: number[]): boolean {
   const { cause, tasks = 0 } = row.facts?.loss ?? {};
+  // An application may exit without closing its worker.
+  if (row.facts?.isHosted && tasks === 0) return true;
   // People drain a machine in order to switch it off.
   if (before?.kind === "worker.draining" && tasks === 0) return true;
   // A worker that was stopped while no master ran had nobody to say goodbye to.
@@ -67,6 +69,7 @@ function lossOf(row: TimelineRow, before?: TimelineRow, after?: TimelineRow): Fi
     proof: [`${sentenceTime(row.wall)} ${row.text}.`],
     fate: wasSilent ? (isBack ? "silent" : "gone") : "died",
     back: isBack ? after.wall : null,
+    ...(row.facts?.isHosted && { isHosted: true }),
   };
   return { ...finding, text: lossText(finding, 1) };
 }
@@ -82,12 +85,13 @@ export function mergeLosses(first: Finding, others: readonly Finding[]): Finding
     about: [...lastOf.keys()].toSorted(),
     fate: isAlike ? (first.fate ?? "gone") : "gone",
     back: back === Infinity ? null : back,
+    ...(first.isHosted && { isHosted: others.every(({ isHosted }) => isHosted) }),
   };
   return { ...merged, text: lossText(merged, all.length) };
 }
 
 function lossText(
-  { about, recorded, fate = "gone", back = null }: Finding,
+  { about, recorded, fate = "gone", back = null, isHosted }: Finding,
   losses: number,
 ): string {
   const isOne = about.length === 1;
@@ -101,5 +105,6 @@ function lossText(
   const why = whys[fate] ?? `${it.toLowerCase()} stopped responding`;
   const notBack = isOne ? "It has not come back" : "Not all of them are back";
   const end = back === null ? notBack : `${it} came back at ${sentenceTime(back)}`;
-  return `${lost} at ${sentenceTime(recorded)}: ${why}. ${end}.`;
+  const what = `${lost} at ${sentenceTime(recorded)}: ${why}.`;
+  return isHosted && back === null ? what : `${what} ${end}.`;
 }

@@ -9,6 +9,8 @@ import { drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { SeriesView } from "../../../protocol/picture-views.ts";
 import { frontOf } from "../../../core/job-line.ts";
+import { placesInUse } from "../../../core/hosted/places.ts";
+import { countPlaces } from "../../../protocol/apps/places.ts";
 
 export interface SeriesSample {
   readonly wall: number;
@@ -142,6 +144,13 @@ export function cpus(state: State, which: "total" | "used"): number {
     if (isHere(worker)) sum += worker[which].get("cpu") ?? 0;
   }
   return sum / 1_000;
+}
+
+/** Sums the places of the hosted workers that are neither lost nor gone. Empty if there are none. */
+export function hostedPlaces(state: State): { readonly places?: { used: number; total: number } } {
+  const hosted = [...state.workers.values()].filter((worker) => worker.hosted && isHere(worker));
+  if (hosted.length === 0) return {};
+  return { places: countPlaces(hosted.flatMap((worker) => placesInUse(state, worker))) };
 }
 
 export function isHere({ state }: Worker): boolean {

@@ -1,6 +1,9 @@
 // Finds the problems of workers: none takes work, or some are silent, lost or unable to start anything. The
 // workers of a drill are killed on purpose, so they do not count.
 
+import { hasHosted } from "../../../core/apps/app.ts";
+import { hostingApp } from "../../../core/hosted/places.ts";
+import { frontOf } from "../../../core/job-line.ts";
 import { mayHoldData } from "../../../core/data/holders.ts";
 import { brakeText, silenceOf } from "../../../core/explain/silence.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
@@ -34,10 +37,11 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
     const troubles = silences(state, silent, braked !== undefined);
     problems.push({ ...warn(text, null, placeOf(silent)), troubles });
   }
-  const lost = idsOf("lost");
-  if (lost.length > 0) {
+  const missed = workers.filter((one) => one.state === "lost" && !isRestarted(one, workers));
+  if (missed.length > 0) {
+    const lost = missed.map(({ info }) => info.id);
     const text = `${beingWorkers(lost)} lost: unfinished tasks will restart elsewhere.`;
-    const spare = workers.filter((one) => one.state === "lost" && !mayHoldData(state, one));
+    const spare = missed.filter((one) => !one.hosted && !mayHoldData(state, one));
     const ids = spare.slice(0, 5).map(({ info }) => info.id);
     const hint = ids.length === 0 ? "skein worker list" : `skein worker remove ${ids.join(" ")}`;
     problems.push(warn(text, hint, placeOf(lost)));
@@ -45,13 +49,28 @@ export function ofWorkers(state: State, time: number, isScaled = false): Problem
   return problems;
 }
 
+/** An application has a new worker id after a restart. That may register before the old one is declared lost. */
+function isRestarted({ hosted, info, lostTime }: Worker, workers: readonly Worker[]): boolean {
+  const isSuccessor = (other: Worker) =>
+    other.hosted !== null &&
+    other.state === "active" &&
+    other.info.app?.name === info.app?.name &&
+    other.registeredTime >= lostTime - 2 * limits.lostAfterMs;
+  return hosted !== null && workers.some(isSuccessor);
+}
+
 /** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
 function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
   const { waiting } = inQueues(state);
   const wait = tasksWait(waiting);
   const level = noWorkerLevel(waiting);
-  const text = `No worker is active, and ${wait}. Start one: "skein worker".`;
-  let problem: Problem = { level, text, hint: "skein worker", link: "/workers" };
+  const apps = appsToStart(state);
+  const [todo, command] =
+    apps.length > 0
+      ? [`Start the process of app ${listed(apps)}.`, "skein app list"]
+      : ['Start one: "skein worker".', "skein worker"];
+  const text = `No worker is active, and ${wait}. ${todo}`;
+  let problem: Problem = { level, text, hint: command, link: "/workers" };
   if (resting.length > 0) {
     const are = resting.length === 1 ? "is" : "are";
     const none = `No worker is accepting work: ${listed(resting)} ${are} draining or drained`;
@@ -65,6 +84,13 @@ function ofNone(state: State, resting: readonly string[], isScaled: boolean): Pr
   const isPlanned = resting.length > 0 || isScaled;
   const patienceMs = isPlanned ? pastLimits.troublePlannedMs : pastLimits.troubleReturnMs;
   return [asTrouble(problem, { name: "NoWorker", about: "", patienceMs })];
+}
+
+/** The apps whose hosted workers would run the ready tasks, or all such apps if no task is ready. */
+function appsToStart(state: State): string[] {
+  if (state.classes.size === 0) return [...state.apps.values()].filter(hasHosted).map(({ name }) => name);
+  const jobs = [...state.classes.values()].flatMap((own) => frontOf(own) ?? []);
+  return [...new Set(jobs.flatMap((job) => hostingApp(state, job) ?? []))];
 }
 
 /** A task that waits for its time, or in a paused queue, does not miss a worker yet. */

@@ -46,8 +46,8 @@ export function noteWords(
     case "worker.gone":
       return ofWorker(note.worker, kind, "info", `has left${held(note.tasks)}`);
     case "worker.lost": {
-      const { worker, reason, tasks, cause = oldLossCause(reason) } = note;
-      const facts = { loss: { cause, tasks } };
+      const { worker, reason, tasks, isHosted, cause = oldLossCause(reason) } = note;
+      const facts = { loss: { cause, tasks }, ...(isHosted && { isHosted }) };
       return { ...ofWorker(worker, kind, "bad", `is lost: ${reason}${held(tasks)}`), facts };
     }
     case "job.cancelled": {

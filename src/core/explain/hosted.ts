@@ -1,0 +1,13 @@
+// Sentences about tasks that are suspected of crashing a hosted worker.
+
+import { plural } from "../../protocol/text.ts";
+import { hostLosses, isSuspect, lossesLeft } from "../hosted/suspects.ts";
+import type { Job } from "../state.ts";
+
+/** Undefined unless the task is a suspect. */
+export function suspectText(job: Job, task: number): string | undefined {
+  if (!isSuspect(job, task)) return undefined;
+  const suspected = `It is suspected of crashing its application, which was lost ${hostLosses(job, task)} times while running it.`;
+  const left = plural(lossesLeft(job, task), "more loss", "more losses");
+  return `${suspected} A hosted worker runs one suspect at a time. It fails after ${left}, unless it finishes a step first.`;
+}

@@ -1,0 +1,95 @@
+// Counts the attempts of a hosted worker, which has places instead of amounts (S15).
+//
+// - Each attempt that is awake takes one place. One that sleeps lends it, and may exceed the limit when it wakes (F5).
+// - Nothing is sent ahead, so every assigned attempt is active.
+// - The counts are derived. A registration may change the limits, and with them the place that an attempt takes.
+
+import { placesFor, type Places } from "../../protocol/apps/places.ts";
+import { isHiddenLabel } from "../../protocol/model.ts";
+import { isLendable } from "../accounting.ts";
+import { workerOf } from "../columns.ts";
+import { isAsleep } from "../flows/sleep.ts";
+import { isOnAny } from "../on-worker.ts";
+import type { HostedUse, Job, State, Worker } from "../state.ts";
+import { isSuspect, waitsAsSuspect } from "./suspects.ts";
+
+
+/** Why no hosted worker can run the job, if that is so. Its cpu and memory are the application's concern. */
+export function notHostedText({ spec, amounts }: Job): string | undefined {
+  const { kind } = spec.code;
+  if (spec.serves) return "cannot run replicas";
+  if (kind === "webhook") return "cannot call webhooks";
+  if (kind === "command") return "cannot run commands";
+  if (kind === "function") return "cannot run submitted code";
+  if (spec.gang) return "cannot run gangs";
+  if (spec.environment ?? spec.cache) return "has no environments and no cache";
+  const other = amounts.find(([name]) => !isLendable(name));
+  return other && `has no ${other[0]}`;
+}
+
+/** The app whose own process would run the job. Undefined if the job needs an ordinary worker. */
+export function hostingApp({ definitions }: State, job: Job): string | undefined {
+  const definition = definitions.get(job.spec.task);
+  if (!definition?.version.isHosted || notHostedText(job) !== undefined) return undefined;
+  // A hosted worker has no labels of its own.
+  return Object.keys(job.spec.needs.required).every(isHiddenLabel) ? definition.app.name : undefined;
+}
+
+export function placesOf({ limits }: HostedUse, { spec }: Job): Places {
+  return placesFor(limits, spec);
+}
+
+/** Changes the number of the job's attempts that are awake on the worker. */
+export function usePlaces(hosted: HostedUse, job: Job, change: number): void {
+  const { key } = placesOf(hosted, job);
+  const count = (hosted.taken.get(key) ?? 0) + change;
+  if (count === 0) hosted.taken.delete(key);
+  else hosted.taken.set(key, count);
+}
+
+/** The places that are free for the job's queue or task. */
+export function freePlaces(hosted: HostedUse, job: Job): number {
+  const { key, limit } = placesOf(hosted, job);
+  return Math.max(0, limit - (hosted.taken.get(key) ?? 0));
+}
+
+/** How many of the job's ready tasks may start on the worker. A suspect needs a place like any other task. */
+export function roomOnHosted(worker: Worker, hosted: HostedUse, job: Job): number {
+  const free = freePlaces(hosted, job);
+  if (free === 0 || !waitsAsSuspect(job)) return free;
+  return runningSuspect(worker, hosted) ? 0 : 1;
+}
+
+/** The job of a suspect that is awake on the worker. One that sleeps may be waiting for another suspect. */
+export function runningSuspect({ number }: Worker, { suspected }: HostedUse): Job | undefined {
+  for (const job of suspected) {
+    for (const task of job.suspects?.keys() ?? []) {
+      const isHere = isOnAny(job.tasks, task) && workerOf(job.tasks, task) === number;
+      if (isHere && isSuspect(job, task) && !isAsleep(job, task)) return job;
+    }
+  }
+  return undefined;
+}
+
+export interface PlacesInUse extends Places {
+  readonly used: number;
+}
+
+/** The places of the worker's tasks and of its running jobs, which an enqueue or a hook may put in another queue. */
+export function placesInUse({ apps, jobs }: State, { info, hosted, active }: Worker): PlacesInUse[] {
+  if (!hosted) return [];
+  const version = info.app && apps.get(info.app.name)?.versions.get(info.app.version);
+  const defined = [...(version?.byName ?? [])].map(([task, { queue }]) => ({ task, queue }));
+  const running = [...active.keys()].flatMap((number) => jobs.get(number)?.spec ?? []);
+  const all = [...defined, ...running].map((one) => placesFor(hosted.limits, one));
+  return [...new Map(all.map((places) => [places.key, places])).values()].map((places) => ({
+    ...places,
+    used: hosted.taken.get(places.key) ?? 0,
+  }));
+}
+
+/** Whether the two jobs wait for the same capacity of the worker. */
+export function competeOn({ hosted }: Worker, a: Job, b: Job): boolean {
+  if (!hosted) return true;
+  return placesOf(hosted, a).key === placesOf(hosted, b).key;
+}

@@ -1,0 +1,73 @@
+// Finds the task that crashes an application, without failing the others that ran in the same process (H7).
+//
+// The first loss of a hosted worker is free, and the second makes its running tasks suspects. A worker runs one suspect
+// at a time, beside its ordinary tasks. Each further loss therefore counts against one suspect, until that is poison.
+//
+// Suspects would block the jobs behind them, so a job whose ready tasks are all suspects is in a class of its own.
+// A job that has other ready tasks stays in its class, and those start first.
+
+import { limits } from "../../protocol/limits.ts";
+import { taskState } from "../../protocol/model.ts";
+import { noteSuspect } from "../jobs/suspects.ts";
+import type { Job, State } from "../state.ts";
+
+/** The number of losses that makes a task a suspect. */
+const suspectFrom = 2;
+
+/** No task's name begins with a parenthesis, so no class of parents has such a key (see flows/crowds.ts). */
+const keySuffix = "\n(suspects)";
+
+/** How many hosted workers were lost while they ran the task, since it last finished a step. */
+export function hostLosses({ suspects }: Job, task: number): number {
+  return suspects?.get(task)?.hostLosses ?? 0;
+}
+
+export function isSuspect(job: Job, task: number): boolean {
+  return hostLosses(job, task) >= suspectFrom;
+}
+
+/** How many more losses make the task poison. */
+export function lossesLeft(job: Job, task: number): number {
+  return Math.max(1, suspectFrom + limits.deathsMax - hostLosses(job, task));
+}
+
+/** The application gets time to start and to run its other jobs, before a suspect may crash it again. */
+export function delayAfterLoss(job: Job, task: number): number {
+  return isSuspect(job, task) ? limits.suspectDelayMs : 0;
+}
+
+/** Only `apply` may call this, and only while the task is assigned. */
+export function noteHostLoss(state: State, job: Job, task: number): void {
+  noteSuspect(state, job, task, { hostLosses: hostLosses(job, task) + 1 });
+}
+
+/** A task that has finished a step makes progress, so a long flow outlives any number of restarts. */
+export function clearHostLosses(state: State, job: Job, task: number): void {
+  if (hostLosses(job, task) > 0) noteSuspect(state, job, task, { hostLosses: 0 });
+}
+
+/** The job's first ready task that is not a suspect, or -1. */
+export function firstUnsuspected(job: Job): number {
+  const { state, readyFrom, count } = job.tasks;
+  let task = state.indexOf(taskState.ready, readyFrom);
+  while (task >= 0 && isSuspect(job, task)) task = state.indexOf(taskState.ready, task + 1);
+  return task < count ? task : -1;
+}
+
+/** How many of the `count` tasks from `first` on may start together. A suspect starts alone. */
+export function runWithoutSuspects(job: Job, first: number, count: number): number {
+  if (isSuspect(job, first)) return 1;
+  let length = 1;
+  while (length < count && !isSuspect(job, first + length)) length++;
+  return length;
+}
+
+/** The key of the class for a job with ready tasks, if they are all suspects. */
+export function suspectsKey(job: Job): string | undefined {
+  return job.suspects && firstUnsuspected(job) < 0 ? job.classKey + keySuffix : undefined;
+}
+
+/** Whether the job is in a class of suspects. */
+export function waitsAsSuspect({ suspects, apartKey }: Job): boolean {
+  return suspects !== undefined && apartKey?.endsWith(keySuffix) === true;
+}
