@@ -251,7 +251,7 @@ function describeWorker(worker: Worker): string {
 function describeToken(token: Token): string {
   const { hash, name, role, untilWall, by, from, invitation, ended } = token;
   const terms = invitation && [invitation.uses, invitation.used, invitation.named];
-  const kind = token.shared ? "shared token" : "token";
+  const kind = token.scope ?? (token.shared ? "shared token" : "token");
   return JSON.stringify([kind, hash, name, role, untilWall, by, from, terms, ended?.wall]);
 }
 

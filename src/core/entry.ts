@@ -20,6 +20,7 @@ import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
+import type { AppScope } from "../protocol/access/app-scope.ts";
 
 export type { RequestKey };
 
@@ -365,9 +366,11 @@ export interface Reserved {
 
 export interface TokenMade {
   readonly kind: "tokenMade";
-  readonly v: 1 | 2;
+  readonly v: 1 | 2 | 3;
   /** Version 2: any number of workers or gateways may use the token. */
   readonly shared?: true;
+  /** Version 3: the limits of a token with the role `app`. No other role has them. */
+  readonly scope?: AppScope;
   /** The SHA-256 of the token's secret, in hex. */
   readonly hash: string;
   readonly name: string;

@@ -6,6 +6,10 @@ import { limits } from "./limits.ts";
 
 const nameRule = "letters, digits and _ . : @ # -, at most 128";
 export const name = z.string().regex(namePattern, nameRule);
+/** The name or version of an app. It may be the name of a package, such as @acme/shop. */
+export const appLabel = z
+  .string()
+  .regex(/^[!-~]{1,214}$/, "1 to 214 ASCII characters, without spaces");
 export const workerId = z.string().regex(workerIdPattern, nameRule);
 export const labels = z
   .record(name, z.string().max(limits.labelCharsMax))

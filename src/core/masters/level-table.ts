@@ -76,7 +76,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   reserved: { 1: 1 },
 
   // Access
-  tokenMade: { 1: 2, 2: 7 },
+  tokenMade: { 1: 2, 2: 7, 3: 8 },
   tokenEnded: { 1: 2 },
   keyed: { 1: 2 },
   asked: { 1: 2 },
@@ -172,6 +172,7 @@ export function scheduleLevel({ spec, bounds }: ScheduleSettings): number {
 
 /** The level that a state with a token of this role needs. */
 export function roleLevel(role: TokenRole): number {
+  if (role === "app") return levelOf("tokenMade", 3);
   return levelOf(role === "producer" ? "appSet" : "tokenMade");
 }
 

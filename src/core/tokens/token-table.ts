@@ -80,6 +80,7 @@ export function applyTokenMade(state: State, entry: TokenMade, effects: Effect[]
     untilWall,
     ended: null,
     ...(entry.shared && { shared: entry.shared }),
+    ...(entry.scope && { scope: entry.scope }),
   };
   const token = { hash, name, role, invitation, on, by, from, ...made };
   put(state, token);

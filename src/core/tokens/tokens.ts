@@ -23,6 +23,9 @@ export interface MakeTokenRequest {
   readonly role: TokenRole;
   readonly invitation: boolean;
   readonly shared?: boolean | undefined;
+  /** Only for the role `app`. They default to the token's name, and to no queues. */
+  readonly app?: string | undefined;
+  readonly queues?: readonly string[] | undefined;
   /** 0 is any number. That is the default for workers without a name, and 1 is for all others. */
   readonly uses?: number | undefined;
   /** By default an invitation lasts an hour, and a token has no end date. */
@@ -33,23 +36,29 @@ export interface MakeTokenRequest {
 
 type TokenAnswer = Answer<{ token: Token }>;
 
+/** The roles of programs, which get their tokens from their environment. */
+const uninvited: ReadonlySet<TokenRole> = new Set(["gateway", "producer", "app"]);
+
 export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const { hash, role, name = invitationName(hash), connected = false } = request;
   const by = request.actor.name;
   const named = request.name !== undefined;
   const level = role === "gateway" ? servicesLevel : roleLevel(role);
-  const what = role === "gateway" || role === "producer" ? `${role} tokens` : "tokens";
+  const what = uninvited.has(role) ? `${role} tokens` : "tokens";
   const shared = request.shared ? ({ shared: true } as const) : undefined;
   const early = shared && checkLevel(turn.state, levelOf("tokenMade", 2), "shared tokens");
   const refusal = early ?? checkLevel(turn.state, level, what) ?? checkShape(request);
   if (refusal) return refusal;
   const { uses = role === "worker" && !named ? 0 : 1 } = request;
   const invitation = request.invitation ? { uses, named } : null;
+  const { app = name, queues = [] } = request;
+  const scoped = role === "app" ? { scope: { app, queues } } : undefined;
   const known = turn.state.tokens.get(hash);
   if (known) {
     const sameOrigin = known.from === null && known.by === by && known.shared === shared?.shared;
     const sameTerms = known.role === role && known.invitation?.uses === invitation?.uses;
-    return repeated(turn, known, sameOrigin && sameTerms && known.name === name);
+    const sameScope = JSON.stringify(known.scope) === JSON.stringify(scoped?.scope);
+    return repeated(turn, known, sameOrigin && sameTerms && sameScope && known.name === name);
   }
   const taken = named ? checkName(turn, { name, role, selfChosen: false, ...shared }) : undefined;
   if (taken) return taken;
@@ -57,25 +66,24 @@ export function makeToken(turn: Turn, request: MakeTokenRequest): TokenAnswer {
   const untilWall = forMs === 0 ? 0 : turn.wall + forMs;
   return addToken(
     turn,
-    { hash, name, role, invitation, untilWall, on: "", by, from: null, ...shared },
+    { hash, name, role, invitation, untilWall, on: "", by, from: null, ...shared, ...scoped },
     connected,
   );
 }
 
-function checkShape({
-  invitation,
-  name,
-  role,
-  uses,
-  shared,
-}: MakeTokenRequest): Refusal | undefined {
+function checkShape(request: MakeTokenRequest): Refusal | undefined {
+  const { invitation, name, role, uses, shared, app, queues } = request;
+  if (role !== "app" && (app ?? queues) !== undefined) {
+    const message = `A token with the role ${role} cannot be limited to an app or to queues.`;
+    return refuse("bad_request", message, { hint: "Use --role app." });
+  }
   if (shared && (invitation || (role !== "worker" && role !== "gateway"))) {
     const hint = "Use `skein token create NAME --shared` with --role worker or --role gateway.";
     return refuse("bad_request", "Only workers and gateways can share a token.", { hint });
   }
-  if (invitation && (role === "gateway" || role === "producer")) {
+  if (invitation && uninvited.has(role)) {
     const hint = `Run \`skein token create NAME --role ${role}\`.`;
-    return refuse("bad_request", `A ${role} cannot join by invitation.`, { hint });
+    return refuse("bad_request", `${role === "app" ? "An" : "A"} ${role} cannot join by invitation.`, { hint });
   }
   if (invitation) return undefined;
   if (role === "master") {
@@ -157,7 +165,8 @@ export function addToken(
     const old = tokensNamed(turn.state, name).filter((one) => one.role === role && !one.invitation);
     endEach(turn, old, by, "replaced");
   }
-  emit(turn, { kind: "tokenMade", v: token.shared ? 2 : 1, ...token, forgets: room.forgets });
+  const v = token.scope ? 3 : token.shared ? 2 : 1;
+  emit(turn, { kind: "tokenMade", v, ...token, forgets: room.forgets });
   return { ok: true, token: present(turn.state.tokens.get(hash), "the new token") };
 }
 

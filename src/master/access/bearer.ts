@@ -92,6 +92,7 @@ export const partyWords: Readonly<Record<Party, string>> = {
   worker: "a worker",
   gateway: "a gateway",
   producer: "a producer",
+  app: "an app",
   pass: "a task or replica pass",
   invitation: "an invitation",
   master: "the cluster's own token",

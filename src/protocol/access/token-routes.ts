@@ -1,11 +1,16 @@
 // The routes that make, list and end tokens. The holder of a token makes its secret, and sends only the hash.
 
 import { z } from "zod";
-import { hash, milliseconds, name } from "../fields.ts";
+import { appLabel, hash, milliseconds, name } from "../fields.ts";
+import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
 import { may } from "./may.ts";
 import { endedTokensSchema, joinedSchema, roleSchema } from "./token-views.ts";
 import { tokenSchema, whoamiSchema } from "./token-views.ts";
+
+const queuePattern = z
+  .string()
+  .regex(/^[\w*][\w.:@#*-]{0,127}$/, "a queue name, in which * matches any characters");
 
 export const tokenRoutes = {
   whoami: {
@@ -63,6 +68,10 @@ export const tokenRoutes = {
       invitation: z.boolean().default(false),
       /** Any number of workers or gateways may use it, under any id that has no token of its own. */
       shared: z.boolean().optional(),
+      /** Only for the role "app": the app that it is limited to. Defaults to `name`. */
+      app: appLabel.optional(),
+      /** Only for the role "app": the queues whose settings it may change. Defaults to none. */
+      queues: z.array(queuePattern).max(limits.tokenQueuesMax).optional(),
       /** By default an invitation for workers without a name has no limit, and any other has one use. */
       uses: z.int().min(1).max(1_000_000).optional(),
       /** By default an invitation lasts one hour, and a token lasts until somebody ends it. */

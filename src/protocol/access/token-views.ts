@@ -13,6 +13,9 @@ export const tokenSchema = z.object({
   invitation: z.boolean(),
   /** Present if any number of workers or gateways may use the token. */
   shared: z.boolean().optional(),
+  /** Only for the role "app": its app, and patterns for the queues whose settings it may change. */
+  app: z.string().optional(),
+  queues: z.array(z.string()).optional(),
   /** The invitation's remaining uses. Null for a token, or if there is no limit. */
   usesLeft: z.int().nullable(),
   /** The machine that joined with this token. */
@@ -29,6 +32,7 @@ export type TokenView = z.output<typeof tokenSchema>;
 export const whoamiSchema = tokenSchema
   .pick({ name: true, role: true, invitation: true, shared: true, on: true, expires: true })
   .extend({
+    ...tokenSchema.pick({ app: true, queues: true }).shape,
     /** Whether this is the cluster's own token. */
     own: z.boolean(),
     /** Only for a pass: the attempt that it belongs to, with the id of its job. */

@@ -1,13 +1,10 @@
 // The schemas that validate a worker's manifest and a hosted worker's limits, and fill in the defaults of tasks.
 
 import { z } from "zod";
-import { name } from "../fields.ts";
+import { appLabel, name } from "../fields.ts";
 import { jobSpecSchema } from "../job-spec.ts";
 import { limits } from "../limits.ts";
 import type { FieldName } from "../model/job-fields.ts";
-
-/** It may be the name of a package, such as @acme/shop. */
-const label = z.string().regex(/^[!-~]{1,214}$/, "1 to 214 ASCII characters, without spaces");
 
 export const manifestTaskSchema = jobSpecSchema
   .pick({
@@ -42,8 +39,8 @@ const placeLimits = z
 export const hostedSchema = z.strictObject({ queues: placeLimits, tasks: placeLimits });
 
 export const manifestSchema = z.strictObject({
-  app: label,
-  version: label,
+  app: appLabel,
+  version: appLabel,
   tasks: z
     .array(manifestTaskSchema)
     .min(1)

@@ -87,6 +87,11 @@ export const apiLimits = {
    */
   tokensReserved: 1_000,
   /**
+   * Maximum number of queue patterns in a token with the role `app`.
+   * @reached `invalid`.
+   */
+  tokenQueuesMax: 100,
+  /**
    * Minimum time that an expired or revoked token is remembered. It then stays until its entry is needed. No request
    * is retried for this long, so a retry cannot revive the token.
    * @reached The token can be removed from a full table, once its invitation is also invalid.

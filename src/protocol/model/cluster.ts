@@ -36,6 +36,7 @@ export const roles = [
   "worker",
   "gateway",
   "producer",
+  "app",
 ] as const;
 export type Role = (typeof roles)[number];
 
@@ -49,9 +50,16 @@ export const ownTokenName = "token";
 /** The owner of the jobs that were enqueued in SQL. No token's name can begin with a colon. */
 export const outboxName = ":outbox";
 
-/** The owner of the jobs that an app enqueues outside its attempts. */
+const appOwnerPrefix = ":app:";
+
+/** The name under which an app acts: with a token of the role `app`, or outside its attempts. */
 export function appOwnerName(app: string): string {
-  return `:app:${app}`;
+  return appOwnerPrefix + app;
+}
+
+/** The inverse of `appOwnerName`. Undefined for any other owner. */
+export function appOfOwner(owner: string): string | undefined {
+  return owner.startsWith(appOwnerPrefix) ? owner.slice(appOwnerPrefix.length) : undefined;
 }
 
 /** The fields from which a trouble's sentences were written. `FactsOf` in past/troubles.ts has their names. */
