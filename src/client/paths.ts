@@ -15,8 +15,24 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   namedJob: "/v1/tasks/:task/jobs/:id",
   waitJobs: "/v1/jobs:wait",
   deleteJob: "/v1/jobs/:job",
+  jobs: "/v1/jobs",
+  jobCounts: "/v1/jobs:counts",
+  retryJobs: "/v1/jobs:retry",
+  deleteJobs: "/v1/jobs:delete",
+  queue: "/v1/queues/:queue",
+  schedules: "/v1/schedules",
 };
-type ProducerRoute = "enqueue" | "namedJob" | "waitJobs" | "deleteJob";
+type ProducerRoute =
+  | "enqueue"
+  | "namedJob"
+  | "waitJobs"
+  | "deleteJob"
+  | "jobs"
+  | "jobCounts"
+  | "retryJobs"
+  | "deleteJobs"
+  | "queue"
+  | "schedules";
 
 /** The method and the path of every route of the HTTP API, by name. */
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {

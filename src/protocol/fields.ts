@@ -13,6 +13,10 @@ export const labels = z
     (all) => Object.keys(all).length <= limits.labelsMax,
     `at most ${limits.labelsMax} labels`,
   );
+export const flag = z
+  .enum(["true", "false"])
+  .transform((word) => word === "true")
+  .optional();
 export const milliseconds = z
   .int()
   .min(0)

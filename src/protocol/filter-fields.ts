@@ -1,6 +1,6 @@
 // The fields that each list in the API can be filtered by, the values they accept, and how a term names them.
 
-import { attemptStates, jobStates, shownTaskStates } from "./model.ts";
+import { attemptStates, jobPhases, jobStates, shownTaskStates } from "./model.ts";
 import { workerStates } from "./model/workers.ts";
 
 export const labelPrefix = "label.";
@@ -29,6 +29,8 @@ const jobStateWords = [...jobStates, "unfinished"] as const;
 export const filterFields = {
   jobs: {
     state: words(...jobStateWords),
+    /** A job that has ended has none. */
+    phase: words(...jobPhases),
     queue: text,
     task: text,
     label: labels,

@@ -481,3 +481,10 @@ export interface StoredPayload {
 
 export const jobStates = ["open", "waiting", "running", ...endStates] as const;
 export type JobState = (typeof jobStates)[number];
+
+/**
+ * What an unfinished job is doing now. A job's `state` stays "running" between its attempts, and its phase does not.
+ * A delayed job waits for its time, a backoff, another job, more inputs or a manual retry.
+ */
+export const jobPhases = ["ready", "delayed", "running", "suspended"] as const;
+export type JobPhase = (typeof jobPhases)[number];

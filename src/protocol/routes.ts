@@ -8,7 +8,7 @@ import { tokenRoutes } from "./access/token-routes.ts";
 import { enqueueRoutes, namedRetryFields } from "./routes/enqueue-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
-import { workerId } from "./fields.ts";
+import { flag, workerId } from "./fields.ts";
 import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { incidentRoutes } from "./past/incident-routes.ts";
@@ -54,10 +54,14 @@ const bulkBody = {
   expectedCount: z.int().min(0).optional(),
   dryRun: z.boolean().default(false),
 };
-const flag = z
-  .enum(["true", "false"])
-  .transform((word) => word === "true")
-  .optional();
+/** With the `upTo` of a dry run, a request that is late or repeated spares the jobs that were created after that run. */
+const bulkRange = {
+  upTo: z.int().min(0).optional(),
+  limit: z.int().min(1).max(1_000).optional().meta({
+    description:
+      "Examines only this many jobs, newest first. To continue, pass the response's next as upTo.",
+  }),
+};
 const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);
 const workerPath = z.object({ worker: workerId });
@@ -146,6 +150,8 @@ export const routes = {
       sort: z.enum(["-created", "created"]).default("-created"),
       /** Adds `inputText` and `error` to the jobs. */
       preview: flag,
+      /** Adds `values` and `progress` to the jobs, which also makes a page smaller. */
+      values: flag,
     }),
     answer: page(jobSchema),
   },
@@ -196,12 +202,7 @@ export const routes = {
     only: ownJobs,
     summary:
       "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
-    // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
-    body: z.strictObject({
-      ...bulkBody,
-      fromStart: namedRetryFields.fromStart,
-      upTo: z.int().min(0).optional(),
-    }),
+    body: z.strictObject({ ...bulkBody, fromStart: namedRetryFields.fromStart, ...bulkRange }),
     answer: bulkSchema,
   },
   deleteJob: {
@@ -219,8 +220,14 @@ export const routes = {
     may: may.submit,
     only: ownJobs,
     summary: "Delete all jobs that match a filter, with their children and retries",
-    // With the `upTo` of a dry run, a request that comes late spares the jobs that came after that run.
-    body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
+    body: z.strictObject({
+      ...bulkBody,
+      ...bulkRange,
+      onlyMatching: z.boolean().optional().meta({
+        description:
+          "Skips a job that has been retried, or that no longer matches the filter when its turn comes.",
+      }),
+    }),
     answer: bulkSchema,
   },
   jobAttempts: {
@@ -508,8 +515,8 @@ export const routes = {
       weight: z.int().min(1).max(1_000_000).optional(),
       runningMax: z.int().min(0).optional(),
       queuedMax: z.int().min(0).optional(),
-      /** Null removes the rate. */
-      rate: rateSchema.nullable().optional(),
+      /** It can also be a string such as "100/1m". Null removes the rate. */
+      rate: z.union([rateSchema, z.string().max(64)]).nullable().optional(),
       /** Ended jobs are deleted after this long. Null leaves that to the archive's limits. */
       keepMs: keep.nullable().optional(),
       /** The same for failed jobs. With null they follow `keepMs`. */

@@ -20,6 +20,10 @@ const ended = { succeeded: z.int(), failed: z.int(), cancelled: z.int() };
 export const jobCountsSchema = z.object({
   total: z.int(),
   states: z.object({ open: z.int(), waiting: z.int(), running: z.int(), ...ended }),
+  /** With `phases=true`: the unfinished jobs by their phase. */
+  phases: z
+    .object({ ready: z.int(), delayed: z.int(), running: z.int(), suspended: z.int() })
+    .optional(),
 });
 export type JobCountsView = z.infer<typeof jobCountsSchema>;
 

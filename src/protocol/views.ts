@@ -5,7 +5,7 @@ import { measuredSchema } from "./compute/slot-samples.ts";
 import { eventKinds, eventLevels } from "./event.ts";
 import { devicesSchema } from "./fields.ts";
 import { archiveGapsSchema } from "./masters/master-views.ts";
-import { attemptStates, jobStates, shownTaskStates } from "./model.ts";
+import { attemptStates, jobPhases, jobStates, shownTaskStates } from "./model.ts";
 import { workerStates } from "./model/workers.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
@@ -30,6 +30,8 @@ export const jobSchema = z.object({
   id: z.string(),
   number: z.int(),
   state: z.enum(jobStates),
+  /** What an unfinished job is doing now. */
+  phase: z.enum(jobPhases).optional(),
   /** The reason that the job was stopped early, or null. */
   reason: z.string().nullable(),
   task: z.string(),
@@ -57,6 +59,8 @@ export const jobSchema = z.object({
    * The only retry of a named job, an invoked child, or a job with unfinished invokes. It takes over the caller-assigned id.
    */
   retriedBy: z.string().optional(),
+  /** The job that was enqueued with `reuseId` after this one had finished, and took over the caller-assigned id. */
+  idReusedBy: z.string().optional(),
   /** In the response to a retry: ways in which the new job may behave unexpectedly. */
   warnings: z.array(z.string()).optional(),
   after: z.array(
@@ -96,7 +100,7 @@ export const jobSchema = z.object({
   due: z.string().optional(),
   unique: z.string().optional(),
   tenant: z.string().optional(),
-  /** The latest progress of a running single-task job. Omitted in lists. */
+  /** The latest progress of a running single-task job. Lists include it only with `values`. */
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
   /** The maximum number of attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
@@ -118,6 +122,17 @@ export const jobSchema = z.object({
   inputText: z.string().optional(),
   /** In a list with `preview`: the first task that failed, or else the first failed attempt of an unfinished job. */
   error: jobFailureSchema.optional(),
+  /** In a list with `values`, for a single-task job. `error` is that of its outcome, or else of its latest failed attempt. */
+  values: z
+    .object({
+      input: z.unknown(),
+      result: z.unknown(),
+      error: z.unknown(),
+      /** The values that exist but are not included, because they are stored separately or are not JSON. */
+      omitted: z.array(z.enum(["input", "result"])),
+    })
+    .partial()
+    .optional(),
 });
 export type JobView = z.infer<typeof jobSchema>;
 
@@ -318,8 +333,10 @@ export const bulkSchema = z.object({
   dryRun: z.boolean(),
   /** Describes the matching jobs that are skipped: service versions, and jobs created in the meantime. */
   note: z.string().optional(),
-  /** For the dry run of a retry: the number of the newest job that matches. */
+  /** For the dry run of a retry or a deletion: the number of the newest job that matches. */
   upTo: z.int().optional(),
+  /** With `limit`: the `upTo` of the next request. Absent after the last one. */
+  next: z.int().optional(),
   items: z.array(
     z.object({
       id: z.string(),

@@ -264,6 +264,16 @@ export const jobLimits = {
    */
   namedResultsMax: 100,
   /**
+   * The most jobs in one page of a list that includes inputs and results.
+   * @user
+   */
+  valuesPageJobsMax: 100,
+  /**
+   * Such a page also ends before its values exceed this size.
+   * @user
+   */
+  valuesPageBytesMax: 4 * mib,
+  /**
    * Maximum body size of an enqueue request.
    * @reached `too_large`. The producer sends another request.
    * @user

@@ -24,6 +24,8 @@ type OptionName =
   | Exclude<FieldName<"plain" | "converted" | "policy">, "delayMs">
   | "input"
   | "id"
+  | "reuseId"
+  | "callKey"
   | "at"
   | "delay"
   | "traceparent";
@@ -35,6 +37,13 @@ export const enqueuedJobSchema = z
     id: z.union([z.string(), z.int()]).meta({
       description:
         "A caller-assigned id. While the job is retained, enqueuing the same id returns that job. Without an id, a repeated request creates a second job.",
+    }),
+    reuseId: z.boolean().meta({
+      description: "If the job that has this id has finished, a new job takes over the id.",
+    }),
+    callKey: name.meta({
+      description:
+        "Only for reuseId: a key that is unique to this call. A repeat with the same key returns its job even if that has finished.",
     }),
     at,
     delay: duration.meta({

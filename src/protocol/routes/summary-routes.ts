@@ -3,19 +3,17 @@
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobUseSchema } from "../compute/use-view.ts";
-import { jobRef, listQuery, pageQuery } from "../fields.ts";
+import { flag, jobRef, listQuery, pageQuery } from "../fields.ts";
 import type { Route } from "../route.ts";
 import { jobCountsSchema, jobErrorsSchema, queueActivitySchema } from "../summary-views.ts";
-
-const query = listQuery({ filter: pageQuery.filter });
 
 export const summaryRoutes = {
   jobCounts: {
     method: "GET",
     path: "/v1/jobs:counts",
     may: may.view,
-    summary: "The number of jobs that match a filter, by state",
-    query,
+    summary: "The number of jobs that match a filter, by state; phases=true also counts them by phase",
+    query: listQuery({ filter: pageQuery.filter, phases: flag }),
     answer: jobCountsSchema,
   },
   jobErrors: {
@@ -23,7 +21,7 @@ export const summaryRoutes = {
     path: "/v1/jobs:errors",
     may: may.view,
     summary: "The failed jobs that match a filter, grouped by error",
-    query,
+    query: listQuery({ filter: pageQuery.filter }),
     answer: jobErrorsSchema,
   },
   jobUse: {

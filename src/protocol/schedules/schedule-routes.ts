@@ -9,6 +9,7 @@ import { endStates, overlaps } from "../model.ts";
 import type { Route } from "../route.ts";
 import { jobSchema } from "../views.ts";
 import { givenSchema } from "../apps/given-options.ts";
+import { enqueuedJobSchema } from "../routes/enqueue-routes.ts";
 
 const missed = z.enum(["last", "none"]);
 const overlap = z.enum([...overlaps, "allow"]);
@@ -46,6 +47,11 @@ export const scheduleSettingsSchema = z.strictObject({
   task: name.optional(),
   /** Only for `task`: settings that override the task's defaults. */
   options: givenSchema.omit({ after: true, overlap: true }).optional(),
+  /** Instead of `options`: the same settings, written as in an enqueue. */
+  enqueueOptions: enqueuedJobSchema
+    .omit({ task: true, input: true, id: true, reuseId: true, callKey: true })
+    .omit({ at: true, delay: true, after: true, overlap: true, traceparent: true })
+    .optional(),
   /** Each run has one task for each input. The default is one task with the input null. */
   inputs: z.array(z.unknown()).min(1).optional(),
   /** Instead of `inputs`: the lines of a submit in NDJSON, which may refer to stored payloads. */
@@ -55,7 +61,7 @@ export const scheduleSettingsSchema = z.strictObject({
 });
 type AnyInput = z.input<typeof scheduleSettingsSchema>;
 
-export interface ScheduleInput extends Omit<AnyInput, "task" | "options"> {
+export interface ScheduleInput extends Omit<AnyInput, "task" | "options" | "enqueueOptions"> {
   spec: z.input<typeof specSchema>;
 }
 
