@@ -1,0 +1,124 @@
+// The library's side of the option `data`: runs `skein master --ensure`, which finds or starts the folder's master
+// (src/cli/launcher). Call it on the main thread, because a thread sees neither the test runner nor its own file.
+//
+// This file ends up in applications' bundles. It takes Node's modules from `getBuiltinModule`, because a bundler
+// would otherwise follow its search for the package, and copy the entire project into the build.
+
+import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
+
+const { execFile } = process.getBuiltinModule("node:child_process");
+const { existsSync, readFileSync } = process.getBuiltinModule("node:fs");
+const paths = process.getBuiltinModule("node:path");
+const { fileURLToPath } = process.getBuiltinModule("node:url");
+
+export interface LocalMasterOptions {
+  readonly dataDir: string;
+  readonly app: string;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface LocalMaster {
+  readonly url: string;
+  /** A token with the role `app`. */
+  readonly token: string;
+}
+
+/** What the launcher prints. */
+interface Printed extends Partial<LocalMaster> {
+  readonly error?: Problem;
+}
+
+/**
+ * Returns when the master has accepted the token. Both the address and the token may differ from the last call.
+ * @throws SkeinError `unreachable` if another call may succeed. Any other code needs a person.
+ */
+export async function ensureMaster(options: LocalMasterOptions): Promise<LocalMaster> {
+  const { app, signal } = options;
+  signal?.throwIfAborted();
+  const dataDir = paths.resolve(options.dataDir);
+  const cli = findCli([ownFile(), process.argv[1], process.cwd(), dataDir]);
+  const owner = isUnderTest() ? [`--owner=${process.pid}`] : [];
+  const args = [cli, "master", "--ensure", "--json", `--data=${dataDir}`, `--app=${app}`, ...owner];
+  return new Promise((resolve, reject) => {
+    const how = { env: launcherEnv(process.env), signal, windowsHide: true };
+    execFile(process.execPath, args, how, (failure, stdout, stderr) => {
+      const { url, token, error } = parsePrinted(stdout);
+      if (signal?.aborted) return reject(signal.reason as Error);
+      if (url && token) return resolve({ url, token });
+      if (error) return reject(fromProblem(error));
+      const said = stderr.trim() || failure?.signal || failure?.message;
+      const message = `${cli} could not start a master in ${dataDir}: ${said}`;
+      // Without an exit code, it was killed, or the system was out of resources.
+      if (typeof failure?.code !== "number") return reject(new SkeinError("unreachable", message));
+      const hint = `Reinstall the package skein. \`npx skein master --ensure --data ${dataDir}\` repeats the attempt.`;
+      reject(new SkeinError("invalid", message, { hint }));
+    });
+  });
+}
+
+/** Searches upward from each path, as Node does. A bundler would rewrite `require.resolve`. */
+export function findCli(starts: readonly (string | undefined)[]): string {
+  const known = starts.flatMap((start) => (start && paths.isAbsolute(start) ? start : []));
+  for (const dir of known.flatMap(ancestorsOf)) {
+    for (const root of [dir, paths.join(dir, "node_modules", "skein")]) {
+      const cli = paths.join(root, "dist", "cli", "main.js");
+      if (existsSync(cli) && isSkein(root)) return cli;
+    }
+  }
+  const message = `The option \`data\` needs the installed package skein, but there is no complete node_modules/skein in or above ${known.join(" or ")}.`;
+  throw new SkeinError("invalid", message, {
+    hint: "Run `npm install skein` where the application runs: a bundle does not contain the master. Or use `url` and `token` instead of `data`.",
+  });
+}
+
+function ancestorsOf(path: string): string[] {
+  const parent = paths.dirname(path);
+  return parent === path ? [path] : [path, ...ancestorsOf(parent)];
+}
+
+function isSkein(root: string): boolean {
+  try {
+    const text = readFileSync(paths.join(root, "package.json"), "utf8");
+    return (JSON.parse(text) as { readonly name?: unknown }).name === "skein";
+  } catch {
+    return false; // It is not a package.
+  }
+}
+
+/** Only the stack names this file in an ES module, in CommonJS and in a bundle alike. */
+function ownFile(): string | undefined {
+  const frame = /(?:\(|at )((?:file:|[A-Z]:)?[/\\].+):\d+:\d+\)?$/m;
+  const [, file] = frame.exec(String(new Error("here").stack)) ?? [];
+  return file?.startsWith("file:") ? fileURLToPath(file) : file;
+}
+
+/** A master that a test starts ends with the test's process. */
+function isUnderTest(): boolean {
+  const { env } = process;
+  // `node x.test.js` sets no variable.
+  const loaded: unknown = Reflect.get(process, "moduleLoadList");
+  return (
+    ["JEST_WORKER_ID", "VITEST", "NODE_TEST_CONTEXT"].some((name) => env[name]) ||
+    // In the form `env.NODE_ENV`, a bundler may replace it with the value at build time.
+    Reflect.get(env, "NODE_ENV") === "test" ||
+    /^test(:|$)/.test(env["npm_lifecycle_event"] ?? "") ||
+    ["describe", "it"].every((name) => typeof Reflect.get(globalThis, name) === "function") ||
+    (Array.isArray(loaded) && loaded.includes("NativeModule test"))
+  );
+}
+
+/** The application's loaders, debugger, coverage and tracing must not reach the launcher or the master. */
+function launcherEnv(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
+  const own = /^(NODE_OPTIONS$|WATCH_REPORT_DEPENDENCIES$|FORCE_COLOR$|SKEIN_|OTEL_)/;
+  const kept = Object.entries(env).filter(([name]) => !own.test(name));
+  // Node passes this one on unless it is set.
+  return { ...Object.fromEntries(kept), NODE_V8_COVERAGE: "" };
+}
+
+function parsePrinted(stdout: string): Printed {
+  try {
+    return JSON.parse(stdout) as Printed;
+  } catch {
+    return {}; // It failed before it could print anything.
+  }
+}
