@@ -290,6 +290,10 @@ export interface JobDescriptor extends JobKind {
   readonly labels: Labels;
   /** W3C trace context of the submit, if it had one. */
   readonly traceparent?: string;
+  /** When the job was created, by the wall clock. Masters before 0.8.0 omit this field and the next. */
+  readonly createdWall?: number | undefined;
+  /** The id of its enqueue, or "" if it was not enqueued. */
+  readonly callerId?: string | undefined;
 }
 
 /** The facts that many jobs have in common. */
@@ -321,6 +325,8 @@ export interface JobKind {
   readonly stepsVersion?: 2;
   /** Whether a hook made the job, so that the slot must fetch its real input. Masters before 0.8.0 do not say. */
   readonly isHook?: boolean | undefined;
+  /** Masters before 0.8.0 omit it. */
+  readonly queue?: string;
 }
 
 /** Attempts to run, in the order sent. `inputs` holds `count` lines (see lines.ts). */
@@ -378,6 +384,8 @@ export type RunRecord = readonly [
   fence: number,
   inputs: Uint8Array,
   extras: RunExtras | null,
+  createdWall?: number,
+  callerId?: string,
 ];
 
 /** The fields that most records lack. All but `traceparent` and `results` belong to the range. */

@@ -28,13 +28,15 @@ export function expandRun({ term, kinds, records }: MasterRun, texts: RunTexts):
   const parsed = kinds.map((text) => texts.kind(text));
   const jobs: JobDescriptor[] = [];
   const ranges: StartRange[] = [];
-  for (const [index, job, id, labels, first, count, attempt, fence, inputs, extras] of records) {
+  for (const record of records) {
+    const [index, job, id, labels, first, count, attempt, fence, inputs, extras] = record;
     const kind = parsed[index];
     if (!kind) throw new RangeError(`job ${job} has kind ${index} of ${parsed.length}`);
     const range: StartRange = { job, first, count, attempt, fence, inputs };
     ranges.push(extras ? withExtras(range, extras, texts) : range);
     if (jobs.at(-1)?.number === job) continue;
-    const own = { number: job, id, labels: texts.labels(labels) };
+    const [createdWall, callerId] = [record[10], record[11]];
+    const own = { number: job, id, labels: texts.labels(labels), createdWall, callerId };
     const traceparent = extras?.traceparent;
     jobs.push(Object.assign(own, kind, traceparent !== undefined && { traceparent }));
   }

@@ -33,7 +33,7 @@ interface SetupCalls {
 
 /** Passed to `run` with each input. In unit tests, create one with `fakeTaskContext` from skein/testing. */
 export interface TaskContext<Setup = undefined> extends SetupContext, Added<TaskCalls> {
-  /** Aborted when this attempt is cancelled or times out; its process is killed soon after. */
+  /** Aborted when this attempt is cancelled or times out. Its process is killed soon after, except in `skein/worker`. */
   readonly signal: AbortSignal;
   /** Reports progress from 0 to 100, with an optional status. It also resets the idle timeout. */
   progress(percent: number, message?: string): void;
@@ -63,6 +63,16 @@ export interface TaskContext<Setup = undefined> extends SetupContext, Added<Task
 interface TaskCalls extends StepContext {
   /** The name of the task. */
   readonly name: string;
+  /** The id of the enqueue: the one that you passed, or the random one. For a job that was not enqueued, it is `job`. */
+  readonly id: string;
+  /** The name of the job's queue. */
+  readonly queue: string;
+  /** When the job was created. */
+  readonly enqueuedAt: Date;
+  /** The failures that count against `maxAttempts` so far. A finished step resets it to 0. */
+  readonly failures: number;
+  /** The job's `retry.attempts`. */
+  readonly maxAttempts: number;
   /**
    * Stores a copy of a file, a directory, a string, bytes or a stream, and resolves once it is on this worker's disk.
    * The file outlives the attempt only if the result contains it.

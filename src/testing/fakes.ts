@@ -43,6 +43,11 @@ export function fakeTaskContext<Setup = undefined>(
   const own: Required<Omit<TaskContext, "skein">> = {
     name: "task",
     job: "0000000000000001",
+    id: given.job ?? "0000000000000001",
+    queue: "default",
+    enqueuedAt: new Date(),
+    failures: 0,
+    maxAttempts: 1,
     task: 0,
     attempt: 1,
     fence: 1,

@@ -131,7 +131,7 @@ async function runWith(
   const port = new MemorySteps({ events: eventsOf(options), runChild });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
   const skein = options.context?.skein ?? memorySkein(flow.enqueued);
-  const base = fakeTaskContext<unknown>({ name: task.name, ...options.context, skein });
+  const base = fakeTaskContext<unknown>({ name: task.name, queue: task.policy.queue ?? "default", ...options.context, skein });
   // The casts stand for the types that `defineTask` has checked.
   const setup = options.context?.setup ?? (await task.setup?.(base as never));
   const trial: Trial = {
@@ -292,9 +292,11 @@ function attempt(
       ...flow.watching(stepCallsOf(run)),
       attempt: number,
       fence: number,
+      maxAttempts: attemptsMax,
       signal,
     };
     Object.defineProperty(context, "isLastAttempt", { get: () => run.isLastTry ?? isLast() });
+    Object.defineProperty(context, "failures", { get: () => port.failures });
     (async () => task.run?.(input as never, context as never))()
       .then(
         (value) => run.finish({ value }),

@@ -50,8 +50,11 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
 };
 
-/** A task's `ctx.skein` is the SDK. No other file of the worker may import it. */
+/** A task's `ctx.skein` is the SDK. No other file of a slot may import it. */
 const slotSkein = "src/worker/slots/child/slot-skein.ts";
+
+/** `skein/worker` is also an entry point for applications, with `defineTask` and a producer. */
+const hosted = { folder: "src/worker/hosted/", layers: ["sdk", "client", "producer"] };
 
 /** The basic modules of `protocol`. They import only each other. */
 const words = ["ids", "model", "limits"];
@@ -128,6 +131,7 @@ function relativeBreach(path: string, name: string, one: Import): string | undef
   }
   if (other === name) return undefined;
   if (path === slotSkein && (other === "sdk" || other === "client")) return undefined;
+  if (path.startsWith(hosted.folder) && hosted.layers.includes(other)) return undefined;
   if (!layers[name]?.layers.includes(other)) return `${name} may not import ${other} (${target}).`;
   return name === "core" ? coreBreach(target, one) : undefined;
 }

@@ -130,6 +130,8 @@ function runMessages(
         fence,
         inputs,
         extras,
+        job.createdWall,
+        job.callerId,
       ] as const;
       records.push(record);
       bytes += bytesOf(record);
@@ -153,6 +155,8 @@ export function orderBytes(message: MasterRun | MasterStart): number {
 function bytesOf(record: RunRecord): number {
   const [, , , labels, , , , , inputs, extras] = record;
   let bytes = Buffer.byteLength(labels) + rangeBytes(inputs, extras?.round);
+  // A UTF-16 unit takes at most three bytes, and the time takes nine.
+  bytes += 3 * (record[11]?.length ?? 0) + 12;
   if (extras?.origin) bytes += JSON.stringify(extras.origin).length;
   for (const [id, values] of extras?.results ?? [])
     bytes += values.reduce((sum, { length }) => sum + length + 4, id.length + 8);
@@ -204,6 +208,7 @@ export function describeKind(job: Job, unseal = cannotOpen, policy: Policy = job
   const spec = raisedSpec(job);
   return {
     task: spec.task,
+    queue: spec.queue,
     code: spec.scheduled ? withScheduled(spec.code, spec.scheduled.wall) : spec.code,
     needs: spec.needs,
     timeouts: policy.timeouts,

@@ -24,7 +24,7 @@ import type {
 import { endReasons } from "../../protocol/model.ts";
 import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import type { FollowUp } from "../../protocol/model/steps.ts";
-import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import type { Hosted, WorkerInfo } from "../../protocol/model/workers.ts";
 import type { Blobs } from "../data/blobs.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
@@ -71,7 +71,7 @@ export interface AgentOptions {
 export class Agent {
   readonly #attempts: WorkerAttempts;
   readonly #ports: AgentPorts;
-  readonly #info: WorkerInfo;
+  #info: WorkerInfo;
   readonly #reports: Reports;
   readonly #outbox: ReportOutbox;
   readonly #hints: ProgressHints;
@@ -129,6 +129,7 @@ export class Agent {
       ...ports,
       slotsMax,
       amounts: info.amounts,
+      hosted: info.hosted,
       reports: this.#reports,
       outbox: this.#outbox,
       hints: this.#hints,
@@ -360,6 +361,13 @@ export class Agent {
   get #runsApp(): boolean | undefined {
     const { app, stepping } = this.#ports;
     return app && stepping && (!this.#leaving.handsOver || stepping.isAppStopping === true);
+  }
+
+  /** Changes the limits of a hosted worker. The leader learns of them from the next registration. */
+  setPlaces(hosted: Hosted): void {
+    this.#info = { ...this.#info, hosted };
+    this.#attempts.setPlaces(hosted);
+    this.#turnSoon();
   }
 
   /** Call this when the answer of `AgentPorts.port` has changed. */

@@ -14,6 +14,7 @@
 import type { JobId, JobNumber } from "../../protocol/ids.ts";
 import type { AttemptRange, MasterStart, StartRange } from "../../protocol/messages.ts";
 import { type Amounts, endReasons, unstartedCode } from "../../protocol/model.ts";
+import type { Hosted } from "../../protocol/model/workers.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { QueuedAttempt } from "../data/early-fetches.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
@@ -28,6 +29,7 @@ import { SlotLanes, type LanesOptions } from "./lanes.ts";
 import type { WorkerDrain } from "./worker-drain.ts";
 import { ResourceLender } from "./lending.ts";
 import { OrderQueue } from "./orders.ts";
+import { asHosted } from "./places.ts";
 import type { ProgressHints } from "./progress.ts";
 import { WorkerReplicas } from "./replicas.ts";
 import { SharedLanes } from "./shared-lanes.ts";
@@ -38,6 +40,8 @@ export interface AttemptsOptions extends Omit<
   "room" | "orders" | "events" | "placeShared"
 > {
   readonly amounts: Amounts;
+  /** The first limits of a hosted worker. */
+  readonly hosted?: Hosted | undefined;
   readonly app?: AppOffer | undefined;
   readonly reports: Reports;
   readonly outbox: ReportOutbox;
@@ -86,7 +90,7 @@ export class WorkerAttempts {
     };
     this.#lanes = new SlotLanes({ ...common, placeShared: (job) => this.#shared.place(job) });
     const { pool } = this.#lanes;
-    this.#shared = new SharedLanes({ ...common, pool });
+    this.#shared = new SharedLanes({ ...common, pool, hosted: options.hosted });
     this.lending = new ResourceLender({
       ...common,
       pool,
@@ -104,7 +108,9 @@ export class WorkerAttempts {
   // ── 1. accept ──────────────────────────────────────────────────────────────────────────
 
   accept({ jobs, ranges }: MasterStart): void {
-    for (const descriptor of jobs) this.#jobs.describe(descriptor);
+    const { hosted, app } = this.#o;
+    for (const descriptor of jobs)
+      this.#jobs.describe(hosted && app ? asHosted(descriptor, app.manifest.app) : descriptor);
     try {
       for (const range of ranges) this.#acceptRange(range);
     } finally {
@@ -112,10 +118,13 @@ export class WorkerAttempts {
     }
   }
 
-  #acceptRange(range: StartRange): void {
+  #acceptRange(sent: StartRange): void {
+    // A hosted worker has no other process in which a suspect could run.
+    const isSuspect = this.#o.hosted && sent.suspectPerSlot !== undefined;
+    const range = isSuspect ? withoutSuspicion(sent) : sent;
     const job = this.#jobs.get(range.job);
     if (!job) throw new RangeError(`received an order for job ${range.job} without its descriptor`);
-    const refusal = this.#refusal(job);
+    const refusal = this.#refusal(job, range);
     if (refusal !== undefined) return this.#decline(job, range, refusal);
     const known = this.#jobs.known(job.number);
     const line = job.descriptor.serves ? this.replicas : this.#orders;
@@ -136,10 +145,12 @@ export class WorkerAttempts {
   }
 
   /** Why this job's attempts cannot be accepted now, or undefined if they can. */
-  #refusal(job: WorkerJob): string | undefined {
+  #refusal(job: WorkerJob, { round }: StartRange): string | undefined {
     if (this.#o.leaving.rests) return "the worker is not accepting tasks";
     if (this.#o.reports.full) return "too many outcomes are waiting to be recorded";
     const { code, task } = job.descriptor;
+    if (this.#o.hosted && (code.kind !== "app" || round))
+      return "a hosted worker runs only the named jobs of its app, and no gangs";
     // The leader may have sent the order before it learned that this worker runs a new version of the app.
     if (code.kind === "app" && !this.#o.app?.offers(task))
       return `no app on this worker has the task ${task}`;
@@ -166,6 +177,10 @@ export class WorkerAttempts {
     if (this.replicas.dispatch()) this.#lanes.dispatch();
     this.#shared.fill();
     if (this.lending.clearQueue(this.#o.reports.returned)) this.#o.onChange();
+  }
+
+  setPlaces(limits: Hosted): void {
+    this.#shared.places?.setLimits(limits);
   }
 
   // ── 3. end: finished, cancelled, or returned ───────────────────────────────────────────
@@ -315,4 +330,8 @@ export class WorkerAttempts {
     this.#shared.stop();
     this.replicas.stop();
   }
+}
+
+function withoutSuspicion({ suspectPerSlot: _, ...range }: StartRange): StartRange {
+  return range;
 }

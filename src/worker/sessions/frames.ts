@@ -215,11 +215,14 @@ const kindChecks: Readonly<Record<string, Check>> = {
   finalErrors: listOf(isString),
   passes: maybe(isBoolean),
   isHook: maybe(isBoolean),
+  queue: maybe(isString),
   stepsVersion: maybe(isPositive),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),
 };
-const descriptor = fields({ ...kindChecks, number: isCount, id: jobId, labels }) as (
+const createdWall = maybe((value) => typeof value === "number");
+const callerId = maybe(isString);
+const descriptor = fields({ ...kindChecks, number: isCount, id: jobId, labels, createdWall, callerId }) as (
   value: unknown,
 ) => value is JobDescriptor;
 
@@ -235,7 +238,8 @@ const runRecord: Check = (value) => {
   const [kind, job, id, own, first, count, attempt, fence, inputs, more] = value as unknown[];
   const isJob = isCount(kind) && isCount(job) && jobId(id) && isString(own);
   const isRange = task(first) && task(count) && isCount(attempt) && isCount(fence);
-  return isJob && isRange && isBytes(inputs) && (more === null || extras(more));
+  const isDescribed = createdWall(value[10]) && callerId(value[11]);
+  return isJob && isRange && isDescribed && isBytes(inputs) && (more === null || extras(more));
 };
 
 const peer = fields({

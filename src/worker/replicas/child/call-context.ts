@@ -29,6 +29,11 @@ export class CallContext {
   readonly worker: string;
   readonly setup: unknown;
   readonly traceparent: string | undefined;
+  /** A call has no queue, and runs once. */
+  readonly queue = "";
+  readonly failures = 0;
+  readonly maxAttempts = 1;
+  readonly #receivedWall = Date.now();
   readonly log: SlotTaskLog = taskLog;
   /** All calls share the replica's connection. */
   readonly skein: SlotSkein["skein"];
@@ -54,6 +59,14 @@ export class CallContext {
     this.traceparent = typeof traceparent === "string" ? traceparent : undefined;
     this.#files = files;
     this.skein = skein;
+  }
+
+  get id(): string {
+    return this.job;
+  }
+
+  get enqueuedAt(): Date {
+    return new Date(this.#receivedWall);
   }
 
   /** Aborted when the caller leaves, or `timeouts.run` is over. */

@@ -9,6 +9,7 @@ import {
   type RetryAfterOptions,
   type RetryTime,
 } from "../../../protocol/data/retry-after.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Labels } from "../../../protocol/model.ts";
 import { SlotGang } from "../gang/gang.ts";
 import {
@@ -96,6 +97,26 @@ export class SlotTaskContext {
 
   get name(): string {
     return this.#definition.name;
+  }
+
+  get id(): string {
+    return known("id", this.#attempt.job.callerId) || this.job;
+  }
+
+  get queue(): string {
+    return known("queue", this.#attempt.job.queue);
+  }
+
+  get enqueuedAt(): Date {
+    return new Date(known("enqueuedAt", this.#attempt.job.createdWall));
+  }
+
+  get failures(): number {
+    return this.#attempt.failures;
+  }
+
+  get maxAttempts(): number {
+    return known("maxAttempts", this.#attempt.job.attemptsMax);
   }
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */
@@ -222,6 +243,13 @@ export class SlotTaskContext {
   get kept(): (name: string) => Promise<unknown> {
     return (name) => this.#withFiles((files) => files.kept(name));
   }
+}
+
+/** @throws SkeinError `not_yet` */
+function known<T>(member: string, value: T | undefined): T {
+  if (value !== undefined) return value;
+  const message = `ctx.${member} requires version 0.8.0 on the leader and on this worker.`;
+  throw new SkeinError("not_yet", message, { hint: "Upgrade them, and restart the worker." });
 }
 
 /** The context of `setup`. Its result outlives the first attempt, so the signal is the slot's. */

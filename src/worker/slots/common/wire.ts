@@ -47,6 +47,10 @@ export interface SlotJob {
   readonly isHook?: boolean | undefined;
   /** It is 2 if the masters and the worker's own process all know the steps of 0.8.0. */
   readonly stepsVersion?: number | undefined;
+  /** These three are unknown under the same condition as `isHook`. They are as in `JobDescriptor`. */
+  readonly queue?: string | undefined;
+  readonly createdWall?: number | undefined;
+  readonly callerId?: string | undefined;
 }
 
 /** Attempts first … first + tasks.length - 1, to run in this order. */
@@ -81,6 +85,9 @@ export type GivenJob = readonly [
   attemptsMax?: number,
   isHook?: boolean | null,
   stepsVersion?: number,
+  queue?: string | null,
+  createdWall?: number | null,
+  callerId?: string | null,
 ];
 
 /** The jobs in a message, each with its number of attempts. `last` is the last `job` message. */
@@ -105,6 +112,9 @@ export function jobsOf({ jobs, tasks }: SlotGive, last: SlotJob): [SlotJob, numb
       isCached,
       isHook: isHook ?? undefined,
       stepsVersion,
+      queue: given[9] ?? undefined,
+      createdWall: given[10] ?? undefined,
+      callerId: given[11] ?? undefined,
     } as const;
     all.push([job, count]);
   }

@@ -102,7 +102,8 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
     const { id, task, labels, finalErrors, traceparent = null, attemptsMax, isHook = null } = job;
     const from = at;
     while (sent[at]?.job.id === id) at++;
-    const later = [attemptsMax, isHook, job.stepsVersion ?? 1] as const;
+    const { stepsVersion = 1, queue = null, createdWall = null, callerId = null } = job;
+    const later = [attemptsMax, isHook, stepsVersion, queue, createdWall, callerId] as const;
     jobs.push([at - from, id, task, labels, finalErrors, traceparent, ...later]);
   }
   return jobs;

@@ -1,0 +1,78 @@
+// The places of a hosted worker's attempts (protocol/apps/places.ts). The leader counts them in the same way, so an
+// attempt waits here only if its order has crossed a lowered limit, or if an attempt that the leader has given up
+// still runs. It then holds up no attempt of other places.
+
+import { placesFor } from "../../protocol/apps/places.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import type { Hosted } from "../../protocol/model/workers.ts";
+
+/** More than any worker has places. */
+const everyAttempt = 2 ** 30;
+const noNeeds = { amounts: {}, required: {}, preferred: {} };
+
+/** Describes a job so that the agent puts it into the one shared slot of a hosted worker, and books no amounts. */
+export function asHosted(job: JobDescriptor, app: string): JobDescriptor {
+  const code = job.code.kind === "app" ? { kind: job.code.kind, app } : job.code;
+  return { ...job, code, needs: noNeeds, perSlot: everyAttempt, depth: 0 };
+}
+
+export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
+  #limits: Hosted;
+  #waiting = new Set<Attempt>();
+  /** The attempts that are awake, each with the key of its place. */
+  readonly #awake = new Map<Attempt, string>();
+  readonly #taken = new Map<string, number>();
+
+  constructor(limits: Hosted) {
+    this.#limits = limits;
+  }
+
+  /** Running attempts continue, and count toward the new limits. */
+  setLimits(limits: Hosted): void {
+    const awake = [...this.#awake.keys()];
+    for (const attempt of awake) this.free(attempt);
+    this.#limits = limits;
+    for (const attempt of awake) this.take(attempt);
+  }
+
+  /** The attempt gets a place from one of the next calls of `admit`. */
+  add(attempt: Attempt): void {
+    this.#waiting.add(attempt);
+  }
+
+  /** Hands out free places in order. `onClosed` gets the attempts whose limit is 0, which could wait forever. */
+  admit(onPlaced: (attempt: Attempt) => void, onClosed: (attempt: Attempt) => void): void {
+    if (this.#waiting.size === 0) return;
+    const waiting = this.#waiting;
+    this.#waiting = new Set();
+    for (const attempt of waiting) {
+      const { key, limit } = this.#placesOf(attempt);
+      if (limit === 0) onClosed(attempt);
+      else if ((this.#taken.get(key) ?? 0) >= limit) this.#waiting.add(attempt);
+      else {
+        this.take(attempt, key);
+        onPlaced(attempt);
+      }
+    }
+  }
+
+  /** An attempt that wakes takes its place even beyond the limit (F5). */
+  take(attempt: Attempt, key = this.#placesOf(attempt).key): void {
+    this.#awake.set(attempt, key);
+    this.#taken.set(key, (this.#taken.get(key) ?? 0) + 1);
+  }
+
+  /** Call this when an attempt ends or falls asleep. */
+  free(attempt: Attempt): void {
+    const key = this.#awake.get(attempt);
+    if (key === undefined) return void this.#waiting.delete(attempt);
+    this.#awake.delete(attempt);
+    const left = (this.#taken.get(key) ?? 0) - 1;
+    if (left > 0) this.#taken.set(key, left);
+    else this.#taken.delete(key);
+  }
+
+  #placesOf({ job: { task, queue = "default" } }: Attempt) {
+    return placesFor(this.#limits, { task, queue });
+  }
+}

@@ -1,0 +1,27 @@
+/**
+ * Runs jobs inside your application's own process.
+ *
+ * @example
+ * import { createWorker, defineTask } from "skein/worker";
+ *
+ * const worker = createWorker({ app: "shop", data: ".skein" });
+ * worker.handle(defineTask({ name: "send", run: (to: string) => mailer.send(to) }));
+ * await worker.start();
+ * await worker.jobs.enqueue("send", "ada");
+ * process.once("SIGTERM", () => worker.close());
+ */
+export { createWorker } from "./create-worker.ts";
+export type {
+  HostedWorker,
+  HostedWorkerOptions,
+  JobEvent,
+  WorkerEvents,
+  WorkerListener,
+  WorkerProblem,
+} from "./types.ts";
+export { defineTask } from "../../sdk/define-task.ts";
+export type { TaskOptions } from "../../sdk/define-task.ts";
+export type { Task } from "../../sdk/task.ts";
+export type { SetupContext, TaskContext } from "../../sdk/task-context.ts";
+export type { Producer } from "../../producer/producer.ts";
+export { SkeinError } from "../../protocol/errors.ts";

@@ -1,0 +1,118 @@
+// The public types of `skein/worker`.
+
+import type { LogFields, LogLevel } from "../../lib/log.ts";
+import type { Producer, ProducerOptions } from "../../producer/producer.ts";
+import type { Duration } from "../../protocol/policy/units.ts";
+import type { AppOptions } from "../../sdk/define-app.ts";
+import type { Task } from "../../sdk/task.ts";
+
+/** The options of `createWorker`. */
+export interface HostedWorkerOptions
+  extends Pick<ProducerOptions, "callTimeout" | "schema">, Pick<AppOptions, "wrap"> {
+  /** The name of the app. All processes of an application use the same one. */
+  readonly app: string;
+  /** A directory for the jobs. The worker finds or starts the master of that directory. It excludes `url` and `token`. */
+  readonly data?: string | undefined;
+  /** The address of a proxy, or those of all masters, with commas between them. Defaults to `$SKEIN_URL`. */
+  readonly url?: string | undefined;
+  /** A token from `skein token create NAME --role app`. Defaults to `$SKEIN_TOKEN`. */
+  readonly token?: string | undefined;
+  /** The version of the app, such as its commit. Defaults to a hash of the names and settings of its tasks. */
+  readonly version?: string | undefined;
+  /** The worker's labels, which `needs.labels` of a task can select. */
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+}
+
+/** A worker inside the application's process. `App` is the type of an object or a module that has its tasks. */
+export interface HostedWorker<App = unknown> extends AsyncDisposable {
+  /** A producer for the worker's cluster. It also works before `start` and after `close`. */
+  readonly jobs: Producer<App>;
+  /**
+   * Runs the jobs of a task in this process, also after `start`. Returns the same worker, with a type whose `jobs`
+   * knows the task.
+   *
+   * @throws SkeinError `invalid` if the name is already handled, the task needs its own process, or the worker is closed
+   */
+  handle<Input, Output, Name extends string>(
+    task: Task<Input, Output, Name>,
+  ): HostedWorker<App & { readonly [Key in Name]: Task<Input, Output, Name> }>;
+  /**
+   * Sets how many jobs of a queue or a task this process runs concurrently. Each queue defaults to 10. The jobs of a
+   * task that has its own limit do not count toward that of their queue. With 0, none starts.
+   *
+   * @throws SkeinError `invalid` unless the limit is an integer from 0 to 10,000
+   */
+  setConcurrency(of: { readonly queue: string } | { readonly task: string }, limit: number): this;
+  /** Adds a listener. Events describe only the attempts of this process, and are not durable. */
+  on<Name extends keyof WorkerEvents>(name: Name, listener: WorkerListener<Name>): this;
+  /** Removes a listener. */
+  off<Name extends keyof WorkerEvents>(name: Name, listener: WorkerListener<Name>): this;
+  /**
+   * Resolves when the cluster knows the worker's tasks. It waits out an outage.
+   *
+   * @throws SkeinError `unauthorized`, `forbidden`, `conflict`, `not_yet`, `invalid` …
+   */
+  start(): Promise<void>;
+  /**
+   * Starts no more jobs, and waits for the running ones. After `grace`, which defaults to "10s", it aborts them, and
+   * waits at most 5 s more. Aborted jobs run again without using an attempt. It never exits the process.
+   */
+  close(options?: { readonly grace?: Duration | undefined }): Promise<void>;
+}
+
+/** A listener of `worker.on`. If it throws or rejects, the worker emits `problem`. */
+export type WorkerListener<Name extends keyof WorkerEvents> = (
+  event: WorkerEvents[Name],
+) => unknown;
+
+/** The events of a worker, by name. */
+export interface WorkerEvents {
+  /** The task's function is about to be called. A job that is suspended starts again when it resumes. */
+  readonly started: JobEvent;
+  readonly succeeded: JobEvent & { readonly result: unknown };
+  /** The attempt has thrown, timed out or been cancelled. A suspension or a drain is not a failure. */
+  readonly failed: JobEvent & {
+    readonly error: Error;
+    /** The end reason, such as "error", "run_timeout" or "cancelled". */
+    readonly reason: string;
+    /** Whether the job will not be retried automatically. */
+    readonly isLast: boolean;
+  };
+  readonly progress: JobEvent & { readonly percent: number; readonly message: string | undefined };
+  /** A call of `ctx.log`, or a warning of Skein about a job. Outside an attempt, it names no job. */
+  readonly log: Partial<JobEvent> & {
+    readonly level: LogLevel;
+    readonly message: string;
+    readonly fields: LogFields | undefined;
+  };
+  /** Something that an operator should know. The worker prints nothing, so pass these to your logger. */
+  readonly problem: WorkerProblem;
+}
+
+/** The attempt that an event is about. */
+export interface JobEvent {
+  /** The id of the enqueue, as in `ctx.id`. */
+  readonly id: string;
+  /** The id that Skein assigned, which `skein job get` accepts. */
+  readonly jobId: string;
+  /** The name of the task. */
+  readonly task: string;
+  readonly queue: string;
+  readonly attempt: number;
+  readonly input: unknown;
+}
+
+/** The value of a `problem` event. */
+export interface WorkerProblem {
+  /**
+   * - "warning": the worker handles it, such as a lost connection.
+   * - "refused": the cluster has rejected a `handle` or `setConcurrency` after `start`, which is now undone.
+   * - "abortIgnored": a function is still running 30 s after its abort, and its job may now run beside it.
+   * - "listener": a listener has thrown.
+   * - "restarted": the running attempts were aborted, and the worker connects again.
+   * - "stopped": the running attempts were aborted, and the worker runs no jobs until `start` is called again.
+   */
+  readonly kind: "warning" | "refused" | "abortIgnored" | "listener" | "restarted" | "stopped";
+  readonly message: string;
+  readonly error?: Error;
+}
