@@ -6,6 +6,8 @@ import { tasksOn } from "../../src/core/on-worker.ts";
 import { amountEach } from "../../src/core/sharing.ts";
 import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
 import type { Pace } from "../../src/core/rates/pace-state.ts";
+import { placesFor } from "../../src/protocol/apps/places.ts";
+import type { Hosted } from "../../src/protocol/model/workers.ts";
 import { holds, same, type Counted } from "./counted.ts";
 
 export function checkWorker(state: State, worker: Worker, counted: Counted): void {
@@ -25,6 +27,26 @@ export function checkWorker(state: State, worker: Worker, counted: Counted): voi
   same(ranges.size, here.size, `${name} jobs in ranges`);
   const ranged = worker.ranges.reduce((sum, { count }) => sum + count, 0);
   same(worker.ranged, ranged, `${name} ranged`);
+  if (worker.info.hosted) checkPlaces(state, worker, worker.info.hosted);
+  else checkAmounts(state, worker, name);
+}
+
+function checkPlaces(state: State, worker: Worker, limits: Hosted): void {
+  const name = `worker ${worker.info.id}`;
+  const taken = new Map<string, number>();
+  for (const [number, count] of worker.active) {
+    const job = state.jobs.get(number);
+    if (!job) continue;
+    const { key } = placesFor(limits, job.spec);
+    const awake = count - sleepersOn(worker, job);
+    if (awake > 0) taken.set(key, (taken.get(key) ?? 0) + awake);
+  }
+  for (const [key, count] of taken) same(worker.hosted?.taken.get(key) ?? 0, count, `${name} ${key}`);
+  same(worker.hosted?.taken.size ?? -1, taken.size, `${name} kinds of places`);
+  same(worker.used.size + worker.slotsUsed + worker.aheadCount, 0, `${name} amounts and slots`);
+}
+
+function checkAmounts(state: State, worker: Worker, name: string): void {
   const used = new Map<string, number>();
   const sharing = new Map<string, { job: Job; awake: number }>();
   let [active, slots] = [0, 0];

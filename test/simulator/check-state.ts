@@ -39,6 +39,7 @@ import { holds, same, type Counted } from "./counted.ts";
 import { jobsIn } from "../../src/core/job-line.ts";
 import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
 import { allSteps, stepsOf } from "../../src/core/steps/steps.ts";
+import { suspectsKey, waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -234,7 +235,9 @@ function checkClasses(state: State, counted: Counted): void {
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {
       const isHeld = [...state.workers.values()].some((one) => hasEnoughAsleep(state, job, one));
-      holds(!isHeld || key === parentKeyOf(job), `job ${job.number} is not set apart`);
+      const isApart = key === parentKeyOf(job) || waitsAsSuspect(job);
+      holds(!isHeld || isApart, `job ${job.number} is not set apart`);
+      same(suspectsKey(job) ?? "", waitsAsSuspect(job) ? key : "", `job ${job.number} suspects`);
     }
     holds(own.headSince >= 0, `class ${key} waits since never`);
     if (own.reserved !== 0) {

@@ -126,11 +126,13 @@ export class Checker {
       this.#world.data?.places?.before(entry);
       this.#world.services?.checker.before(entry, entries);
       this.#world.work?.checker.before(entry, entries);
+      this.#world.hosts?.checker.before(entry);
       const wrong = this.#world.troubles?.before(shadow, entry);
       if (wrong) this.#world.fail(wrong);
       apply(shadow, stored, effects);
       this.#world.work?.checker.after(entry);
       this.#world.sharing?.checker.after(entry);
+      this.#world.hosts?.checker.after(entry);
       this.#after(entry, batch);
       this.#world.apps?.checker.after(stored, entries);
       this.#world.data?.checker.applied(entry);
@@ -143,6 +145,7 @@ export class Checker {
     this.#world.traceBatch(batch.index, entries);
     this.#world.work?.checker.committed(entries);
     this.#world.apps?.checker.committed();
+    this.#world.hosts?.checker.committed();
     if (this.#world.replicas.isWorthCounting(batch.index)) {
       this.sound(shadow, `the state at ${batch.index}`);
     }
@@ -301,6 +304,7 @@ export class Checker {
   #effect(effect: Effect): void {
     this.#world.services?.checker.effect(effect);
     this.#world.apps?.checker.effect(effect);
+    this.#world.hosts?.checker.effect(effect);
     if (effect.kind === "jobEnded") {
       const job = this.shadow.jobs.get(effect.job);
       const memory = this.jobs.get(effect.job);
@@ -373,7 +377,7 @@ export class Checker {
   #noReportIsForgotten(): void {
     if (this.#isRewound) return;
     for (const { life, plan } of this.#world.workers) {
-      const known = this.shadow.workers.get(this.shadow.workerNumbers.get(plan.id) ?? 0);
+      const known = this.shadow.workers.get(this.shadow.workerNumbers.get(life?.id ?? "") ?? 0);
       if (!life || known?.info.incarnation !== life.incarnation) continue;
       const oldest = life.agent.unrecorded[0]?.n ?? 0;
       const next = known.reports + 1;

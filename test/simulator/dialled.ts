@@ -12,6 +12,7 @@ import type { World } from "./world.ts";
 
 /** The worker incarnation that dials. */
 export interface Dialler extends Place {
+  readonly id: string;
   readonly incarnation: string;
   /** The journal position and term that it reports in its hello. */
   readonly seen: Pick<WorkerHello, "position" | "term">;
@@ -64,7 +65,7 @@ export class Dialled {
       closed: (reason) => this.end(reason),
     });
     const protocol = [protocolVersionMin, protocolVersion] as const;
-    const { node: id, incarnation } = life;
+    const { id, incarnation } = life;
     const { journalId } = this.#world.store;
     const hello = { protocol, version: "0.0.0", id, incarnation, journalId, ...life.seen };
     this.send([{ kind: "hello", ...hello }]);

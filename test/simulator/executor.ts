@@ -12,6 +12,7 @@ import type {
   SlotOutcome,
 } from "../../src/worker/slots/executor.ts";
 import type { WorkerBlobs } from "./data/worker-blobs.ts";
+import type { HostProcess } from "./hosted/process.ts";
 import type { Process } from "./process.ts";
 import { SimReplica } from "./services/replica.ts";
 import { SimSharedSlot } from "./sharing/slot.ts";
@@ -57,6 +58,8 @@ export class SimExecutor implements Executor {
   readonly plan: WorkerPlan;
   readonly data: WorkerBlobs | undefined;
   onFollowUp: (followUp: FollowUp) => void = () => {};
+  /** Set if the worker is hosted. */
+  host: HostProcess | undefined;
 
   constructor(world: World, process: Process, plan: WorkerPlan, data?: WorkerBlobs) {
     this.data = data;
@@ -67,14 +70,14 @@ export class SimExecutor implements Executor {
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
     const { services, work, sharing } = this.world;
-    if (sharing && job.perSlot !== undefined) {
-      const startInner = (own: JobDescriptor, ownHandlers: SlotHandlers) => {
-        const inner = new SimSlot(this, own, id, ownHandlers);
-        this.slots.add(inner);
-        return inner;
-      };
-      return new SimSharedSlot(sharing, { id, process: this.process, handlers, startInner });
-    }
+    const startInner = (own: JobDescriptor, ownHandlers: SlotHandlers) => {
+      const inner = new SimSlot(this, own, id, ownHandlers);
+      this.slots.add(inner);
+      return inner;
+    };
+    const shared = { id, process: this.process, handlers, startInner };
+    if (this.host) return this.host.startSlot(shared);
+    if (sharing && job.perSlot !== undefined) return new SimSharedSlot(sharing, shared);
     if (work) this.checkAmounts(job);
     const slot =
       services && job.serves
@@ -161,7 +164,7 @@ export class SimSlot implements Slot {
     this.job = job;
     this.id = id;
     this.#handlers = handlers;
-    this.#loaded = executor.world.apps?.installed.get(executor.plan.id);
+    this.#loaded = executor.host?.manifest ?? executor.world.apps?.installed.get(executor.plan.id);
     // The attempts of a shared slot each run in a slot like this, whose process is there already.
     this.#ready = job.perSlot !== undefined;
     if (this.#ready) return;
@@ -274,7 +277,7 @@ export class SimSlot implements Slot {
     const input = JSON.parse(new TextDecoder().decode(next.input)) as SimInput;
     this.job = next.job;
     this.running = { ...next, given: next, startedAt: process.clock.now() };
-    world.checker.began(plan.id, this.job, next, input);
+    world.checker.began(this.#executor.host?.id ?? plan.id, this.job, next, input);
     this.#executor.checkAmounts();
     if (process.clock.now() - this.#noticedAt >= 50) {
       this.#noticedAt = process.clock.now();

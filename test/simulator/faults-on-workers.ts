@@ -49,10 +49,7 @@ export class WorkerFaults {
   #leave(): void {
     const { life } = this.#someone();
     if (!life) return;
-    const deadlineMs = this.#world.random.faults.pick([0, 2_000]);
-    this.#world.timeline.trace(`${life.process.name} is told to leave`);
-    life.leaves = true;
-    life.process.enter("SIGTERM", () => life.agent.leave("told to leave", deadlineMs));
+    life.leave(this.#world.random.faults.pick([0, 2_000]));
   }
 
   #slotCrash(): void {

@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import { isRelease } from "../tools/run-mode.ts";
 import { appMutants } from "./apps/mutants.ts";
 import { dataMutants, placeMutants } from "./data/mutants.ts";
+import { hostedMutants } from "./hosted/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
@@ -28,6 +29,7 @@ describe.each(
     "flows, rates, gangs and schedules": workMutants,
     "shared slots": sharingMutants,
     apps: appMutants,
+    "hosted workers": hostedMutants,
   }),
 )("the simulator notices a bug in %s", (_, bugs) => {
   for (const mutant of bugs.filter((_bug, n) => n % stride === 0)) {

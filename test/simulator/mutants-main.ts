@@ -2,6 +2,7 @@
 
 import { appMutants } from "./apps/mutants.ts";
 import { dataMutants, placeMutants } from "./data/mutants.ts";
+import { hostedMutants } from "./hosted/mutants.ts";
 import { masterMutants } from "./master-mutants.ts";
 import { mutants } from "./mutants.ts";
 import { huntMutant } from "./mutate.ts";
@@ -21,6 +22,7 @@ const all = [
   ...workMutants,
   ...sharingMutants,
   ...appMutants,
+  ...hostedMutants,
   ...objectMutants,
 ];
 for (const mutant of all) {

@@ -8,6 +8,7 @@ import { Worker } from "node:worker_threads";
 import { firstAppSeed, firstUndoSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
+import { firstHostedSeed } from "./hosted/knobs.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
 import { patched, staleText } from "./patch.ts";
 import { firstServiceSeed } from "./services/knobs.ts";
@@ -37,6 +38,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
   const code = await bundleMutant(mutant, entry);
   const first =
     [
+      firstHostedSeed,
       firstObjectSeed,
       firstUndoSeed,
       firstAppSeed,

@@ -94,7 +94,7 @@ export class Operator {
   /** The operator must not undo a leaving worker's own drain: the worker would return all new work. */
   #leaves(worker: number): boolean {
     const id = this.#world.checker.shadow.workers.get(worker)?.info.id;
-    return this.#world.workers.find(({ plan }) => plan.id === id)?.life?.leaves === true;
+    return this.#world.workers.find(({ life }) => life?.id === id)?.life?.leaves === true;
   }
 
   #cancelJob(): void {

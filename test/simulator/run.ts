@@ -33,6 +33,8 @@ export interface RunResult {
   readonly sharing: Readonly<Record<string, number>>;
   /** The same for the jobs of an app. */
   readonly apps: Readonly<Record<string, number>>;
+  /** The same for hosted workers. */
+  readonly hosted: Readonly<Record<string, number>>;
   /** The same for the store. */
   readonly objects: Readonly<Record<string, number>>;
   /** How many troubles began, ended, and were ended by a later leader. */
@@ -91,6 +93,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     work: { ...world.work?.counts, ...world.builds?.counts, ...world.memory?.counts },
     sharing: world.sharing?.counts ?? {},
     apps: { ...world.apps?.counts, ...world.apps?.undos?.checker.counts },
+    hosted: world.hosts?.counts ?? {},
     objects: world.objects?.counts ?? {},
     troubles: world.troubles?.counts ?? {},
     tail: world.timeline.tail(options.tailLines ?? 60),

@@ -25,7 +25,9 @@ export class Tokens {
 
   /** An ended token costs running work, so only the profile that allows such losses has tokens. */
   begin(): void {
-    const { knobs, random } = this.#world;
+    const { knobs, random, hosts } = this.#world;
+    // These tokens are for one id each.
+    if (hosts) return;
     if (knobs.profile !== "everything" || !random.tokens.chance(0.4)) return;
     this.#api = new SimApi(this.#world, "admin");
     this.#act();

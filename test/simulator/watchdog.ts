@@ -42,7 +42,7 @@ export class Watchdog {
   #inVain({ life, plan }: SimWorker): Set<string> {
     const { shadow } = this.#world.checker;
     const vain = new Set<string>();
-    const number = shadow.workerNumbers.get(plan.id) ?? 0;
+    const number = shadow.workerNumbers.get(life?.id ?? "") ?? 0;
     for (const { job, running } of life?.executor.slots ?? []) {
       if (!running) continue;
       const tasks = shadow.jobs.get(job.number)?.tasks;

@@ -5,7 +5,7 @@ import { runProtocol } from "../../src/protocol/run-message.ts";
 import type { MasterMessage, WorkerMessage, WorkerReport } from "../../src/protocol/messages.ts";
 import { stepsLabel } from "../../src/protocol/model.ts";
 import type { JournalPosition } from "../../src/protocol/model/cluster.ts";
-import type { WorkerInfo } from "../../src/protocol/model/workers.ts";
+import type { Hosted, WorkerInfo } from "../../src/protocol/model/workers.ts";
 import { Agent } from "../../src/worker/agent/agent.ts";
 import type { AppSlots } from "../../src/worker/apps/app-slots.ts";
 import type { Spool } from "../../src/worker/reports/reports.ts";
@@ -16,6 +16,7 @@ import { BlobDisk } from "./data/disk.ts";
 import { WorkerBlobs } from "./data/worker-blobs.ts";
 import { SimExecutor } from "./executor.ts";
 import { Dialled } from "./dialled.ts";
+import type { HostProcess } from "./hosted/process.ts";
 import type { SimMaster } from "./master.ts";
 import type { Wire } from "./network.ts";
 import { Process } from "./process.ts";
@@ -85,6 +86,9 @@ export class WorkerLife {
   readonly agent: Agent;
   readonly executor: SimExecutor;
   readonly data: WorkerBlobs | undefined;
+  /** Set if it runs inside an application's process. */
+  readonly host: HostProcess | undefined;
+  readonly id: string;
   readonly incarnation: string;
   readonly #world: World;
   readonly #worker: SimWorker;
@@ -108,11 +112,15 @@ export class WorkerLife {
       this.#sessions.get(session)?.send(messages);
     this.data = world.data && new WorkerBlobs(world.data, worker, this.process, send);
     this.executor = new SimExecutor(world, this.process, worker.plan, this.data);
+    const host = (this.host = this.executor.host = world.hosts?.start(worker.node, life));
+    this.id = host?.id ?? worker.node;
+    // The spool of a hosted worker is in memory.
+    if (host) worker.spool = [];
     const predecessor = worker.spool.map((report, i) => ({ ...report, n: i + 1 }));
     worker.spool = [...predecessor];
     this.#seen = new SeenPosition(predecessor.length > 0 ? worker.reached : null);
     const pool = world.data?.places?.poolOf(worker) ?? "default";
-    const info = { ...infoOf(worker, life, this.incarnation), pool };
+    const info = { ...infoOf(worker, life, this.incarnation, host), pool };
     world.timeline.trace(`${name} starts, ${predecessor.length} reports in its spool`);
     this.spool = {
       problem: undefined,
@@ -121,17 +129,13 @@ export class WorkerLife {
         worker.spool = worker.spool.filter((report) => report.n > n);
       },
     };
-    const app: AppSlots | undefined =
-      world.apps &&
-      appSlotsOf(world.apps, this.executor, {
-        onAiling: () => this.agent.ails(app?.ailing !== undefined),
-        onVersion: () => this.#sessions.get(this.agent.leader ?? -1)?.end("it has a new version"),
-      });
+    const slots = host ? undefined : this.#loadApp();
+    const app = host ?? slots;
     this.agent = new Agent(
       { info, slotsMax: info.slotsMax ?? 64, predecessor },
       {
         clock: this.process.clock,
-        executor: app ?? this.executor,
+        executor: slots ?? this.executor,
         app,
         spool: this.spool,
         results: this.data?.results ?? inlineOnly,
@@ -148,6 +152,47 @@ export class WorkerLife {
     );
     this.executor.onFollowUp = (followUp) => this.agent.followUp([followUp]);
     for (const master of world.masters) this.#dial(master, 0);
+  }
+
+  #loadApp(): AppSlots | undefined {
+    const { apps } = this.#world;
+    const slots: AppSlots | undefined =
+      apps &&
+      appSlotsOf(apps, this.executor, {
+        onAiling: () => this.agent.ails(slots?.ailing !== undefined),
+        onVersion: () => this.#registerAgain("it has a new version"),
+      });
+    return slots;
+  }
+
+  #registerAgain(reason: string): void {
+    this.#sessions.get(this.agent.leader ?? -1)?.end(reason);
+  }
+
+  leave(deadlineMs: number): void {
+    this.#world.timeline.trace(`${this.process.name} is told to leave`);
+    this.leaves = true;
+    this.process.enter("SIGTERM", () => this.agent.leave("told to leave", deadlineMs));
+  }
+
+  /** The application of a hosted worker changes its concurrency. */
+  setPlaces(limits: Hosted): void {
+    this.process.enter("setConcurrency", () => {
+      this.#world.timeline.trace(`${this.process.name} has the limits ${JSON.stringify(limits)}`);
+      if (this.host) this.host.limits = limits;
+      this.agent.setPlaces(limits);
+      this.#registerAgain("it has new limits");
+    });
+  }
+
+  /** The application of a hosted worker blocks its event loop. */
+  block(ms: number): void {
+    const set = (ailing: string | undefined) => {
+      if (this.host) this.host.ailing = ailing;
+      this.agent.ails(ailing !== undefined);
+    };
+    this.process.enter("blocks", () => set("its event loop is blocked"));
+    this.process.clock.after(ms, () => set(undefined));
   }
 
   get node(): string {
@@ -247,9 +292,9 @@ const inlineOnly: ResultKeeper = {
   forget: () => {},
 };
 
-function infoOf(worker: SimWorker, life: number, incarnation: string): WorkerInfo {
+function infoOf(worker: SimWorker, life: number, incarnation: string, host?: HostProcess): WorkerInfo {
   const { id, amounts, labels, slotsMax } = worker.plan;
-  return {
+  const info = {
     ...(slotsMax !== undefined && { slotsMax }),
     id,
     incarnation,
@@ -267,4 +312,6 @@ function infoOf(worker: SimWorker, life: number, incarnation: string): WorkerInf
     namespace: "default",
     by: "sim",
   };
+  if (!host) return info;
+  return { ...info, id: host.id, protocol: protocolVersion, amounts: {}, hosted: host.limits };
 }

@@ -17,6 +17,8 @@ import { firstDataSeed, firstPlaceSeed, withData, withPlaces } from "./data/knob
 import { poolName } from "./data/places.ts";
 import { beginFaults } from "./faults.ts";
 import { finalChecks, isSettled, stuckText, unsettledText } from "./finish.ts";
+import { SimHosts } from "./hosted/hosts.ts";
+import { firstHostedSeed, withHosted } from "./hosted/knobs.ts";
 import { drawKnobs, type Knobs } from "./knobs.ts";
 import { Liveness } from "./liveness.ts";
 import { SimMaster } from "./master.ts";
@@ -45,7 +47,7 @@ import { drawWorkers } from "./worker-plan.ts";
 import { SimWorker } from "./worker.ts";
 import { firstMemorySeed, SimMemory } from "./work/memory.ts";
 
-export type { SimApps, SimData, SimObjects, SimServices, SimSharing, SimWork };
+export type { SimApps, SimData, SimHosts, SimObjects, SimServices, SimSharing, SimWork };
 
 /** Almost three times what a sound run takes: seed 390, with 32 workers. */
 const stepsMax = 500_000;
@@ -81,6 +83,7 @@ const streams = [
   "apps",
   "objects",
   "repairs",
+  "hosted",
 ] as const;
 
 export class World {
@@ -111,6 +114,8 @@ export class World {
   readonly builds: SimBuilds | undefined;
   /** Set in the seeds that have an app. */
   readonly apps: SimApps | undefined;
+  /** Set in the seeds whose app has hosted workers. */
+  readonly hosts: SimHosts | undefined;
   /** Set in the seeds that have a store. */
   readonly objects: SimObjects | undefined;
   /** The first violation. One that is thrown inside a promise may be caught by the code under test. */
@@ -133,7 +138,8 @@ export class World {
     this.random = Object.fromEntries(forks) as World["random"];
     const knobs = withStream(drawKnobs(this.random.knobs), seed, this.random.knobs);
     const { data, services, work } = this.random;
-    const hasObjects = seed >= firstObjectSeed;
+    const hasHosts = seed >= firstHostedSeed;
+    const hasObjects = seed >= firstObjectSeed && !hasHosts;
     const hasApp = seed >= firstAppSeed && !hasObjects;
     const shares = seed >= firstSharingSeed && seed < firstAppSeed;
     const hasTroubles = seed >= firstTroubleSeed && seed < firstSharingSeed;
@@ -153,6 +159,7 @@ export class World {
     else if (hasPlaces) this.knobs = withPlaces(withData(knobs, data), data);
     else this.knobs = hasData ? withData(knobs, data) : knobs;
     if (shares) this.knobs = withSharing(this.knobs, this.random.sharing);
+    if (hasHosts) this.knobs = withHosted(this.knobs, this.random.hosted);
     this.timeline = new Timeline(this.random.timeline);
     this.store = new SimStore(this);
     this.network = new Network(this);
@@ -175,7 +182,9 @@ export class World {
     this.sharing = shares ? new SimSharing(this) : undefined;
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
-    this.apps = hasApp ? new SimApps(this, seed >= firstUndoSeed) : undefined;
+    const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
+    this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
+    this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
   }
 

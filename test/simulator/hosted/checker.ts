@@ -1,0 +1,133 @@
+// Checks what the journal says about hosted workers: their places (S15), their suspects (H7), and when they are
+// forgotten. It counts each task's losses by itself, from the entries.
+
+import { workerOf } from "../../../src/core/columns.ts";
+import type { Effect } from "../../../src/core/effect.ts";
+import type { Assigned, Entry, WorkerLost } from "../../../src/core/entry.ts";
+import { isAsleep } from "../../../src/core/flows/sleep.ts";
+import { tasksOn } from "../../../src/core/on-worker.ts";
+import type { Job, Worker } from "../../../src/core/state.ts";
+import { placesFor } from "../../../src/protocol/apps/places.ts";
+import { limits } from "../../../src/protocol/limits.ts";
+import { endReasons, taskState } from "../../../src/protocol/model.ts";
+import type { Hosted } from "../../../src/protocol/model/workers.ts";
+import { decodeOutcomes } from "../../../src/protocol/outcome-block.ts";
+import type { SimHosts } from "../world.ts";
+
+const suspectFrom = 2;
+const poisonAt = 5;
+
+export class HostedChecker {
+  readonly #hosts: SimHosts;
+  /** By job, because each named job here has one task. */
+  readonly #losses = new Map<number, number>();
+  readonly #notBefore = new Map<number, number>();
+  /** The jobs that must end in this batch. */
+  readonly #doomed = new Set<number>();
+
+  constructor(hosts: SimHosts) {
+    this.#hosts = hosts;
+  }
+
+  before(entry: Entry): void {
+    const { world, counts } = this.#hosts;
+    const { workers, time } = world.checker.shadow;
+    if (entry.kind === "workerLost" && workers.get(entry.worker)?.hosted) this.#lost(entry);
+    else if (entry.kind === "workerRegistered") {
+      const { info } = workers.get(entry.worker) ?? {};
+      const isSame = JSON.stringify(info?.hosted) === JSON.stringify(entry.info.hosted);
+      if (info?.incarnation === entry.info.incarnation && !isSame) counts.changedLimits++;
+    } else if (entry.kind === "workerForgotten") {
+      const { hosted, lostTime = 0 } = workers.get(entry.worker) ?? {};
+      if (!hosted) return;
+      const isDue = lostTime > 0 && time >= lostTime + limits.lostHostedWorkerMs;
+      world.check(isDue, `W15: worker ${entry.worker} is forgotten too soon`);
+      counts.forgotten++;
+    }
+  }
+
+  #lost({ charged }: WorkerLost): void {
+    const { jobs, time } = this.#hosts.world.checker.shadow;
+    for (const [number] of charged) {
+      if (jobs.get(number)?.tasks.counts[taskState.assigned] !== 1) continue;
+      const losses = (this.#losses.get(number) ?? 0) + 1;
+      this.#losses.set(number, losses);
+      if (losses >= suspectFrom) this.#notBefore.set(number, time + limits.suspectDelayMs);
+      if (losses >= poisonAt) this.#doomed.add(number);
+    }
+  }
+
+  after(entry: Entry): void {
+    if (entry.kind === "assigned") this.#assigned(entry);
+    // A change of a job's time ends its backoff.
+    else if (entry.kind === "jobChanged") this.#notBefore.delete(entry.job);
+    else if (entry.kind === "stepsAdded" && entry.attempt > 0) {
+      if (!entry.records.some(({ type }) => type === "value" || type === "error")) return;
+      if (this.#isSuspect(entry.job)) this.#hosts.counts.clearedSuspects++;
+      this.#losses.delete(entry.job);
+    }
+  }
+
+  #assigned(entry: Assigned): void {
+    const { world, counts } = this.#hosts;
+    const { jobs, workers, time } = world.checker.shadow;
+    const [job, worker] = [jobs.get(entry.job), workers.get(entry.worker)];
+    if (!job || !worker) return;
+    const isRested = time >= (this.#notBefore.get(job.number) ?? 0);
+    world.check(isRested, `H7: the suspect ${job.number} starts before its delay is over`);
+    const { hosted } = worker.info;
+    if (hosted) return this.#assignedToHosted(job, worker, hosted);
+    if (job.spec.code.kind === "app") counts.besideAppWorkers++;
+  }
+
+  #assignedToHosted(job: Job, worker: Worker, hosted: Hosted): void {
+    const { world, counts } = this.#hosts;
+    const where = `job ${job.number} on ${worker.info.id}`;
+    world.check(job.spec.code.kind === "app", `S15: ${where} is not a named job`);
+    world.check(worker.aheadCount === 0, `S15: ${where} is sent ahead`);
+    const awake = this.#awakeOn(worker);
+    const { key, limit } = placesFor(hosted, job.spec);
+    const taken = awake.filter(({ spec }) => placesFor(hosted, spec).key === key).length;
+    world.check(taken <= limit, `S15: ${where} takes place ${taken} of ${limit} in ${key}`);
+    if (taken === limit) counts.fullPlaces++;
+    if (job.spec.hook !== undefined) counts.hookStarts++;
+    const suspects = awake.filter(({ number }) => this.#isSuspect(number)).length;
+    if (!this.#isSuspect(job.number)) return void (counts.besideSuspects += Math.sign(suspects));
+    world.check(suspects === 1, `H7: ${where} starts beside another suspect`);
+    counts.suspectStarts++;
+  }
+
+  #awakeOn(worker: Worker): Job[] {
+    const { shadow } = this.#hosts.world.checker;
+    return tasksOn(shadow, worker)
+      .flatMap(({ job }) => shadow.jobs.get(job) ?? [])
+      .filter((job) => workerOf(job.tasks, 0) === worker.number && !isAsleep(job, 0));
+  }
+
+  #isSuspect(job: number): boolean {
+    return (this.#losses.get(job) ?? 0) >= suspectFrom;
+  }
+
+  effect(effect: Effect): void {
+    const { world, counts } = this.#hosts;
+    if (effect.kind !== "outcomes") return;
+    const isDoomed = this.#doomed.delete(effect.job);
+    if (decodeOutcomes(effect.block).codes[0] !== endReasons.poison.code) return;
+    if (isDoomed) return void counts.poisoned++;
+    const deaths = world.checker.shadow.jobs.get(effect.job)?.deaths.get(0)?.length ?? 0;
+    const isOrdinary = deaths >= limits.deathsMax || !this.#losses.has(effect.job);
+    world.check(isOrdinary, `H7: job ${effect.job} is poison before its fifth loss`);
+  }
+
+  committed(): void {
+    const { world } = this.#hosts;
+    const [spared] = this.#doomed;
+    world.check(spared === undefined, `H7: job ${spared} continues after its fifth loss`);
+    const { workers, time } = world.checker.shadow;
+    for (const { info, hosted, lostTime } of workers.values()) {
+      // A batch that holds only an election fires no timers.
+      const isLate = hosted && lostTime > 0 && time > lostTime + limits.lostHostedWorkerMs + 30_000;
+      world.check(!isLate, `W15: ${info.id} is not forgotten`);
+    }
+  }
+}
