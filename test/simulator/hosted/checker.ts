@@ -21,7 +21,8 @@ export class HostedChecker {
   readonly #hosts: SimHosts;
   /** By job, because each named job here has one task. */
   readonly #losses = new Map<number, number>();
-  readonly #notBefore = new Map<number, number>();
+  /** When each suspect's delay ends, by either clock (T1). */
+  readonly #notBefore = new Map<number, { readonly time: number; readonly wall: number }>();
   /** The jobs that must end in this batch. */
   readonly #doomed = new Set<number>();
 
@@ -47,12 +48,13 @@ export class HostedChecker {
   }
 
   #lost({ charged }: WorkerLost): void {
-    const { jobs, time } = this.#hosts.world.checker.shadow;
+    const { jobs, time, wall } = this.#hosts.world.checker.shadow;
+    const due = { time: time + limits.suspectDelayMs, wall: wall + limits.suspectDelayMs };
     for (const [number] of charged) {
       if (jobs.get(number)?.tasks.counts[taskState.assigned] !== 1) continue;
       const losses = (this.#losses.get(number) ?? 0) + 1;
       this.#losses.set(number, losses);
-      if (losses >= suspectFrom) this.#notBefore.set(number, time + limits.suspectDelayMs);
+      if (losses >= suspectFrom) this.#notBefore.set(number, due);
       if (losses >= poisonAt) this.#doomed.add(number);
     }
   }
@@ -61,7 +63,11 @@ export class HostedChecker {
     if (entry.kind === "assigned") this.#assigned(entry);
     // A change of a job's time ends its backoff.
     else if (entry.kind === "jobChanged") this.#notBefore.delete(entry.job);
-    else if (entry.kind === "stepsAdded" && entry.attempt > 0) {
+    else if (entry.kind === "woken") {
+      const { time, wall } = this.#hosts.world.checker.shadow;
+      const due = this.#notBefore.get(entry.job);
+      if (due && (time >= due.time || wall >= due.wall)) this.#notBefore.delete(entry.job);
+    } else if (entry.kind === "stepsAdded" && entry.attempt > 0) {
       if (!entry.records.some(({ type }) => type === "value" || type === "error")) return;
       if (this.#isSuspect(entry.job)) this.#hosts.counts.clearedSuspects++;
       this.#losses.delete(entry.job);
@@ -70,10 +76,10 @@ export class HostedChecker {
 
   #assigned(entry: Assigned): void {
     const { world, counts } = this.#hosts;
-    const { jobs, workers, time } = world.checker.shadow;
+    const { jobs, workers } = world.checker.shadow;
     const [job, worker] = [jobs.get(entry.job), workers.get(entry.worker)];
     if (!job || !worker) return;
-    const isRested = time >= (this.#notBefore.get(job.number) ?? 0);
+    const isRested = !this.#notBefore.has(job.number);
     world.check(isRested, `H7: the suspect ${job.number} starts before its delay is over`);
     const { hosted } = worker.info;
     if (hosted) return this.#assignedToHosted(job, worker, hosted);

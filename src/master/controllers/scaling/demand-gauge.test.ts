@@ -1,5 +1,7 @@
 import { expect, test } from "vitest";
 import { scalingTimes } from "../../../autoscaler/times.ts";
+import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { hostedInfo } from "../../../core/hosted/hosted.fixture.ts";
 import { ServiceCluster } from "../../../core/services/services.fixture.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { poolRoutes } from "../../../protocol/services/pool-routes.ts";
@@ -62,4 +64,16 @@ test.for([
   ["pol=web", "pol"],
 ])("the query %s is refused", ([query, words]) => {
   expect(() => gauge().read(query)).toThrow(words);
+});
+
+test("hosted workers belong to no pool, and tasks that only they handle ask for no machine", () => {
+  const { cluster, read } = gauge();
+  const web = manifestOf(["send", "render"], "web");
+  appWorker(cluster, "shop-1", web, { ...hostedInfo({ queues: { default: 1 } }), pool: "web" });
+  enqueue(cluster, "send", {}, { tasks: 120 });
+  expect(read("cpus=2")).toMatchObject({ workers: 0, up: 0, like: null });
+  appWorker(cluster, "w1", manifestOf(["render"], "heavy"), { pool: "web" });
+  expect(read()).toMatchObject({ workers: 0, up: 1 });
+  enqueue(cluster, "render", {}, { tasks: 120 });
+  expect(read().workers).toBeGreaterThan(1);
 });

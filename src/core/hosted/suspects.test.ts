@@ -1,0 +1,165 @@
+import { expect, test } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { appWorker, enqueue } from "../apps/apps.fixture.ts";
+import { namedSpec } from "../apps/named-spec.ts";
+import { digestOf } from "../digest.ts";
+import { explain } from "../explain/explain.ts";
+import { decodeState, encodeState } from "../snapshot.ts";
+import { HostedCluster, shop } from "./hosted.fixture.ts";
+import { hostLosses } from "./suspects.ts";
+
+/** An application whose supervisor restarts it after each crash. */
+function application(places = 10) {
+  const cluster = new HostedCluster();
+  const start = () => cluster.host({ queues: { mail: places } });
+  let worker = start();
+  const crash = (times = 1) => {
+    for (let i = 0; i < times; i++) {
+      cluster.lose(worker);
+      worker = start();
+    }
+  };
+  return { cluster, crash, rest: () => cluster.wait(limits.suspectDelayMs) };
+}
+
+test("a job that crashes its application is poison after five crashes, and its neighbours succeed", () => {
+  const { cluster, crash, rest } = application();
+  const [before, bad, after] = ["send", "send", "digest"].map((task) => enqueue(cluster, task));
+  if (!before || !bad || !after) throw new Error("three jobs");
+  const seen: string[] = [];
+  for (const act of [crash, crash, rest, () => cluster.end(before), crash]) {
+    act();
+    seen.push(cluster.all([before, bad, after]));
+  }
+  expect(seen).toEqual(["aaa", "bbb", "arr", "Sar", "Sba"]);
+  for (const act of [() => cluster.end(after), rest, crash, rest]) act();
+  expect(cluster.letters(bad)).toBe("a");
+  crash();
+  expect(cluster.all([before, bad, after])).toBe("SFS");
+  expect(bad.tasks.run?.reason[0]).toBe(endReasons.poison.code);
+});
+
+test("ordinary jobs pass any number of suspects, and each worker runs one of those", () => {
+  const { cluster, crash, rest } = application(200);
+  const suspects = cluster.enqueue("send", 2 * limits.headTasksMax);
+  crash(2);
+  rest();
+  const ordinary = cluster.enqueue("send", 3);
+  cluster.host();
+  expect([cluster.all(suspects).replaceAll("r", ""), cluster.all(ordinary)]).toEqual(["aa", "aaa"]);
+});
+
+test("a suspect needs a free place too", () => {
+  const { cluster, crash, rest } = application(1);
+  const suspect = enqueue(cluster, "send");
+  crash(2);
+  const other = enqueue(cluster, "send");
+  rest();
+  expect(cluster.all([suspect, other])).toBe("ra");
+  cluster.end(other);
+  expect(cluster.letters(suspect)).toBe("a");
+});
+
+test("a job with many tasks starts its other tasks first, and then one suspect at a time", () => {
+  const { cluster, crash, rest } = application(2);
+  const job = enqueue(cluster, "send", {}, { tasks: 5 });
+  crash(2);
+  rest();
+  const seen = [2, 3, 4, 0].map((task) => (cluster.end(job, 0, task), cluster.letters(job)));
+  expect(seen).toEqual(["rrSaa", "arSSa", "arSSS", "SaSSS"]);
+});
+
+test("a suspect starts in the same turn as the last of its job's other tasks", () => {
+  const { cluster, crash, rest } = application(1);
+  const job = enqueue(cluster, "send", {}, { tasks: 3 });
+  crash(2);
+  rest();
+  expect(cluster.letters(job)).toBe("rar");
+  cluster.host();
+  expect(cluster.letters(job)).toBe("aaa");
+});
+
+test("a finished step clears the count, so a flow that makes progress outlives any number of crashes", () => {
+  const { cluster, crash, rest } = application();
+  const [flow, next] = [enqueue(cluster, "send"), enqueue(cluster, "send")];
+  crash(2);
+  rest();
+  expect(cluster.all([flow, next])).toBe("ar");
+  cluster.record(flow, { type: "value", name: "first", value: "1" });
+  expect(cluster.all([flow, next])).toBe("aa");
+  cluster.end(next);
+  for (let i = 0; i < 10; i++) {
+    crash();
+    cluster.record(flow, { type: "value", name: `step ${i}`, value: "1" });
+  }
+  expect([cluster.letters(flow), hostLosses(flow, 0)]).toEqual(["a", 0]);
+});
+
+test("a suspect that waits for its child is not charged, and lets that child run as a suspect", () => {
+  const { cluster, crash, rest } = application();
+  const parent = enqueue(cluster, "digest");
+  crash(2);
+  rest();
+  const named = namedSpec(cluster.state, "send", {}, "test");
+  if (!named.ok) throw new Error(named.message);
+  const wait = () => cluster.child(parent, { spec: named.spec, body: "child" });
+  const child = wait();
+  crash();
+  wait();
+  crash();
+  wait();
+  rest();
+  expect([hostLosses(parent, 0), hostLosses(child, 0)]).toEqual([2, 2]);
+  expect(cluster.all([parent, child])).toBe("aa");
+});
+
+test("an application that closes its worker is charged nothing", () => {
+  const cluster = new HostedCluster();
+  let worker = cluster.host();
+  const job = enqueue(cluster, "send");
+  for (let i = 0; i < 6; i++) {
+    const { incarnation } = cluster.workerOf(worker).info;
+    const how = { reason: "closed", gone: true, silent: false, started: [] };
+    cluster.ask({ kind: "loseWorker", worker, incarnation, ...how });
+    worker = cluster.host();
+  }
+  expect([cluster.letters(job), hostLosses(job, 0)]).toEqual(["a", 0]);
+});
+
+test("a worker with --app runs suspects in its own processes, like any other job", () => {
+  const { cluster, crash, rest } = application();
+  const jobs = cluster.enqueue("send", 4);
+  crash(2);
+  rest();
+  appWorker(cluster, "w1", shop, { amounts: { cpu: 2_000 } });
+  expect(cluster.all(jobs)).toBe("aaar");
+});
+
+test("why says that a job is a suspect, and what it waits for", () => {
+  const { cluster, crash, rest } = application();
+  const [first, second] = [enqueue(cluster, "send"), enqueue(cluster, "send")];
+  crash(2);
+  expect(cluster.why(second)).toBe(
+    "It may have crashed its application, and will be retried in 10 s.",
+  );
+  rest();
+  const { verdict, reasons } = explain(cluster.state, second, 0, cluster.time);
+  expect(verdict).toContain(`shop-3: already runs a suspect, of job ${first.id}.`);
+  expect(reasons.at(-1)?.text).toMatch(/lost 2 times .* after 3 more losses/);
+});
+
+test("suspects and their class survive a snapshot, and are in the digest", () => {
+  const { cluster, crash, rest } = application();
+  const jobs = cluster.enqueue("send", 2, { tenant: "acme" });
+  crash(2);
+  rest();
+  const restored = new HostedCluster();
+  restored.state = decodeState(structuredClone(encodeState(cluster.state)));
+  restored.time = cluster.time;
+  expect(digestOf(restored.state)).toBe(digestOf(cluster.state));
+  restored.wait(1);
+  expect(restored.all([...restored.state.jobs.values()])).toBe("ar");
+  jobs[0]?.suspects?.set(0, { deaths: 0, wasLost: false, hostLosses: 3 });
+  expect(digestOf(decodeState(encodeState(cluster.state)))).not.toBe(digestOf(cluster.state));
+});
