@@ -4,6 +4,7 @@ import { taskState } from "../protocol/model.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
 import { isAsking } from "./flows/asks.ts";
+import { armProbation } from "./hosted/suspects.ts";
 import { armPauses } from "./rates/key-pauses.ts";
 import { armRates } from "./rates/rates.ts";
 import type { Job, State } from "./state.ts";
@@ -55,7 +56,10 @@ export function armTimers(state: State): void {
     if (at > state.time) addTimer(timers, { at, kind: "hook" });
   armPauses(state);
   armBuilds(state);
-  for (const worker of state.workers.values()) if (isAway(worker)) armForgetting(state, worker);
+  for (const worker of state.workers.values()) {
+    if (isAway(worker)) armForgetting(state, worker);
+    armProbation(state, worker);
+  }
   for (const [key, { expires }] of state.userKeys)
     addTimer(timers, { at: expires, kind: "key", key });
   for (const client of state.clients.keys())

@@ -105,7 +105,7 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
   else if (timer.kind === "build") resumeBuilds(turn, timer.worker);
   else if (timer.kind === "forget") forgetHosted(turn, timer.worker);
   // A "drain" timer needs no entry: the worker enforces the deadline, and the master follows up.
-  // A "hook" timer only brings about a turn.
+  // A "hook" or "probation" timer only brings about a turn.
 }
 
 /** Ends the waits that are over by the wall clock but not by cluster time. Returns true if more are left. */

@@ -11,6 +11,7 @@ export type Timer =
   | RateTimer
   | { readonly at: number; readonly kind: "wake"; readonly job: number }
   | { readonly at: number; readonly kind: "hook" }
+  | { readonly at: number; readonly kind: "probation" }
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
   | { readonly at: number; readonly kind: "build"; readonly worker: number }
   | { readonly at: number; readonly kind: "forget"; readonly worker: number }

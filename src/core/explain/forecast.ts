@@ -40,13 +40,13 @@ export function forecast(
   const takers = suitable.filter((worker) => isEligible(state, job, own, worker));
   if (takers.length === 0 || roomBesideGang(state, job) === 0)
     return heldBack(state, job, suitable);
+  if (waitsAsSuspect(job)) return { ms: null, text: "No estimate: suspects run one at a time." };
   const limit = fullLimitOf(state, job);
   if (line.tasks === 0 && limit === Infinity && takers.some((worker) => hasRoom(worker, job))) {
     return { ms: 0, text: "It will start immediately." };
   }
   const all = takers.reduce((sum, worker) => sum + capacityOf(worker, job), 0);
   if (all === 0) return { ms: null, text: "No estimate: its concurrency is 0 on every worker." };
-  if (waitsAsSuspect(job)) return { ms: null, text: "No estimate: suspects run one at a time." };
   const slots = Math.max(1, Math.min(all, limit));
   const known = runTimes(state, takers);
   const usual = meanMicros(job, known);

@@ -28,14 +28,12 @@ test("a job that crashes its application is poison after five crashes, and its n
   const [before, bad, after] = ["send", "send", "digest"].map((task) => enqueue(cluster, task));
   if (!before || !bad || !after) throw new Error("three jobs");
   const seen: string[] = [];
-  for (const act of [crash, crash, rest, () => cluster.end(before), crash]) {
+  for (const act of [crash, crash, rest, () => cluster.end(before), crash, rest]) {
     act();
     seen.push(cluster.all([before, bad, after]));
   }
-  expect(seen).toEqual(["aaa", "bbb", "arr", "Sar", "Sba"]);
-  for (const act of [() => cluster.end(after), rest, crash, rest]) act();
-  expect(cluster.letters(bad)).toBe("a");
-  crash();
+  expect(seen).toEqual(["aaa", "bbb", "arr", "Sar", "Sbr", "Sar"]);
+  for (const act of [crash, rest, crash, rest, () => cluster.end(after)]) act();
   expect(cluster.all([before, bad, after])).toBe("SFS");
   expect(bad.tasks.run?.reason[0]).toBe(endReasons.poison.code);
 });
@@ -47,7 +45,21 @@ test("ordinary jobs pass any number of suspects, and each worker runs one of tho
   rest();
   const ordinary = cluster.enqueue("send", 3);
   cluster.host();
+  rest();
   expect([cluster.all(suspects).replaceAll("r", ""), cluster.all(ordinary)]).toEqual(["aa", "aaa"]);
+});
+
+test("a backlog of jobs that crash the application does not count against a suspect", () => {
+  const { cluster, crash, rest } = application(2);
+  const [healthy] = cluster.enqueue("send", 20);
+  for (let i = 0; i < 20; i++) {
+    crash();
+    cluster.wait(limits.suspectDelayMs / 2);
+  }
+  expect(healthy && hostLosses(healthy, 0)).toBe(2);
+  expect(healthy && cluster.why(healthy)).toContain("has just started, and accepts suspects in 5 s");
+  rest();
+  expect(healthy && cluster.letters(healthy)).toBe("a");
 });
 
 test("a suspect needs a free place too", () => {
@@ -76,7 +88,7 @@ test("a suspect starts in the same turn as the last of its job's other tasks", (
   crash(2);
   rest();
   expect(cluster.letters(job)).toBe("rar");
-  cluster.host();
+  cluster.host({ queues: { mail: 3 } }, shop, "shop-3");
   expect(cluster.letters(job)).toBe("aaa");
 });
 

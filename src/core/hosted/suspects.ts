@@ -3,13 +3,16 @@
 // The first loss of a hosted worker is free, and the second makes its running tasks suspects. A worker runs one suspect
 // at a time, beside its ordinary tasks. Each further loss therefore counts against one suspect, until that is poison.
 //
+// A new worker first runs only ordinary tasks. Otherwise a backlog of tasks that crash it would take the suspects along.
+//
 // Suspects would block the jobs behind them, so a job whose ready tasks are all suspects is in a class of its own.
 // A job that has other ready tasks stays in its class, and those start first.
 
 import { limits } from "../../protocol/limits.ts";
 import { taskState } from "../../protocol/model.ts";
 import { noteSuspect } from "../jobs/suspects.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
+import { addTimer } from "../timers.ts";
 
 /** The number of losses that makes a task a suspect. */
 const suspectFrom = 2;
@@ -34,6 +37,19 @@ export function lossesLeft(job: Job, task: number): number {
 /** The application gets time to start and to run its other jobs, before a suspect may crash it again. */
 export function delayAfterLoss(job: Job, task: number): number {
   return isSuspect(job, task) ? limits.suspectDelayMs : 0;
+}
+
+/** How much longer the job must wait for this worker to have run without a crash. */
+export function probationLeft(job: Job, worker: Worker, time: number): number {
+  return worker.hosted && waitsAsSuspect(job) ? Math.max(0, probationEnd(worker) - time) : 0;
+}
+
+function probationEnd({ registeredTime }: Worker): number {
+  return registeredTime + limits.suspectDelayMs;
+}
+
+export function armProbation({ timers }: State, worker: Worker): void {
+  if (worker.hosted) addTimer(timers, { at: probationEnd(worker), kind: "probation" });
 }
 
 /** Only `apply` may call this, and only while the task is assigned. */

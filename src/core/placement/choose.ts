@@ -13,7 +13,7 @@ import { fitCount, freeSlots, roomNow, slotCount } from "../accounting.ts";
 import { attemptOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { freePlaces, placesOf } from "../hosted/places.ts";
-import { waitsAsSuspect } from "../hosted/suspects.ts";
+import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
 import { freesRoomSoon, isShared, openPlaces } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
@@ -200,7 +200,10 @@ export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shap
   const { state } = room;
   room.looks -= room.workers.length;
   const suitable = room.workers.filter(
-    (worker) => isSuitable(state, job, worker) && !hasEnoughAsleep(state, job, worker),
+    (worker) =>
+      isSuitable(state, job, worker) &&
+      !hasEnoughAsleep(state, job, worker) &&
+      probationLeft(job, worker, room.time) === 0,
   );
   const seats: Seat[] = [];
   for (const worker of suitable) {

@@ -26,7 +26,7 @@ import type { Job, Queue, State, TaskClass, Worker } from "../state.ts";
 import { offers } from "../apps/versions.ts";
 import { isTaken, notTakenText } from "./takes.ts";
 import { freePlaces, notHostedText, placesOf, runningSuspect } from "../hosted/places.ts";
-import { waitsAsSuspect } from "../hosted/suspects.ts";
+import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
 
 export interface WorkerFilter {
   readonly name: string;
@@ -175,7 +175,9 @@ export const workerFilters: readonly WorkerFilter[] = [
   {
     name: "suspects",
     passing: true,
-    refuses(_state, job, _own, worker) {
+    refuses(state, job, _own, worker, time = state.time) {
+      const left = probationLeft(job, worker, time);
+      if (left > 0) return `has just started, and accepts suspects in ${lasting(Math.max(1_000, left))}`;
       const other = worker.hosted && waitsAsSuspect(job) && runningSuspect(worker, worker.hosted);
       return other ? `already runs a suspect, of job ${other.id}` : undefined;
     },

@@ -8,6 +8,7 @@ import { countActive } from "../accounting.ts";
 import { markHosted } from "../apps/records.ts";
 import { byText, setApart } from "../classes.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
+import { armProbation } from "../hosted/suspects.ts";
 import { levelOf } from "../masters/level-table.ts";
 import type { Effect } from "../effect.ts";
 import type { WorkerRegistered } from "../entry.ts";
@@ -169,6 +170,7 @@ export function applyWorkerRegistered(
     ...idleWorker(),
   };
   countActive(state, made);
+  armProbation(state, made);
   state.away.delete(entry.worker);
   state.workers.set(entry.worker, made);
   state.workerNumbers.set(info.id, entry.worker);

@@ -87,7 +87,7 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
   if (has("order")) return { rule: "waking", text: "for the leader to start it" };
   if (has("reserved"))
     return { rule: "reserved", text: "for a worker that was not reserved for larger tasks" };
-  if (has("suspects")) return { rule: "suspects", text: "for another suspect to finish" };
+  if (has("suspects")) return { rule: "suspects", text: "for a worker that accepts a suspect" };
   if (has("places")) return { rule: "places", text: "on the concurrency limit of a hosted worker" };
   if (has("slots")) return { rule: "slots", text: "for a worker below its process limit" };
   if (!has("free")) return { rule: "asleep", text: "for similar sleeping tasks to wake up" };

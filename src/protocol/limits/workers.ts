@@ -194,9 +194,9 @@ export const workerLimits = {
    */
   placeLimitsMax: 1_000,
   /**
-   * Delay before each attempt of a task that is suspected of crashing its hosted worker. Other jobs run meanwhile.
-   * Journal replay depends on this value.
-   * @reached The task is ready again.
+   * How long a task that is suspected of crashing its hosted worker waits after each crash, and how long a new worker
+   * runs only other tasks. Journal replay depends on this value.
+   * @reached The task can start again.
    * @user
    */
   suspectDelayMs: 10_000,

@@ -100,6 +100,8 @@ export class HostedChecker {
     const suspects = awake.filter(({ number }) => this.#isSuspect(number)).length;
     if (!this.#isSuspect(job.number)) return void (counts.besideSuspects += Math.sign(suspects));
     world.check(suspects === 1, `H7: ${where} starts beside another suspect`);
+    const ageMs = world.checker.shadow.time - worker.registeredTime;
+    world.check(ageMs >= limits.suspectDelayMs, `H7: ${where} is a suspect on a new worker`);
     counts.suspectStarts++;
   }
 
