@@ -9,7 +9,7 @@ import { WebSocket } from "ws";
 import { silentLog } from "../lib/log.ts";
 import type { MasterMessage } from "../protocol/messages.ts";
 import { commandsLabel } from "../protocol/model.ts";
-import { sessionPath } from "../protocol/routes.ts";
+import { sessionPath } from "../protocol/messages.ts";
 import { startMaster, type RunningMaster } from "./master.ts";
 
 const dataDir = mkdtempSync(join(tmpdir(), "skein-clones-"));

@@ -19,6 +19,8 @@ import type { FollowUp } from "./model/steps.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 import type { AttemptSuspension } from "./outcome-block.ts";
 
+/** The WebSocket for workers. */
+export const sessionPath = "/v1/session";
 export const protocolVersion = 6;
 export const protocolVersionMin = 1;
 /** The protocol that `GET /v1/version` reports. Clients compare it with theirs, and they use no sessions. */

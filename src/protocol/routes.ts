@@ -545,7 +545,5 @@ export const routes = {
 } as const satisfies Record<string, Route>;
 
 export type RouteName = keyof typeof routes;
-/** The WebSocket for workers. */
-export const sessionPath = "/v1/session";
 /** The WebSocket between masters. */
 export const peerPath = "/v1/peer";

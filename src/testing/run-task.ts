@@ -13,7 +13,7 @@ import { endReasons } from "../protocol/model.ts";
 import type { StepRecord } from "../protocol/model/steps.ts";
 import { invokedTask } from "../sdk/flows/invoke.ts";
 import type { Skein, Task, TaskContext } from "../sdk/index.ts";
-import type { InputSchema } from "../worker/slots/child/slot-module.ts";
+import type { InputSchema } from "../worker/slots/child/slot-scope.ts";
 import { issuesText } from "../worker/slots/common/input-issues.ts";
 import { isFinalError, toTaskError } from "../worker/slots/common/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";

@@ -1,14 +1,13 @@
 // What a worker tells the masters about itself and its machine.
 
-import { availableParallelism, hostname } from "node:os";
-import { networkId } from "../lib/network-id.ts";
+import { availableParallelism } from "node:os";
 import { deviceAmounts } from "../protocol/compute/devices.ts";
 import { limits } from "../protocol/limits.ts";
-import { protocolVersion } from "../protocol/messages.ts";
 import type { Amounts } from "../protocol/model.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 import { detectAmounts } from "./machine.ts";
 import { labelsOf, type WorkerOptions } from "./options.ts";
+import { processInfo } from "./process-info.ts";
 
 /** The default is enough for tasks that need a fraction of a processor, and never cuts what `--cpus` offers. */
 export function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): number {
@@ -19,23 +18,11 @@ export function slotsMaxOf({ slotsMax }: WorkerOptions, amounts: Amounts): numbe
 export function infoOf(options: WorkerOptions, incarnation: string, address: string): WorkerInfo {
   const amounts = detectAmounts({ ...options.amounts, ...deviceAmounts(options.devices) });
   return {
-    id: options.id,
-    incarnation,
-    version: options.version,
-    protocol: protocolVersion,
-    hostname: options.hostname ?? hostname(),
-    pid: process.pid,
-    node: process.version,
-    platform: `${process.platform}-${process.arch}`,
-    address,
-    network: networkId(),
+    ...processInfo(options, incarnation, address),
     amounts,
     ...(options.devices && { devices: options.devices }),
     slotsMax: slotsMaxOf(options, amounts),
     ...(options.takes && { takes: options.takes }),
     labels: labelsOf(options),
-    pool: options.pool ?? "default",
-    namespace: options.namespace ?? "default",
-    by: options.by ?? "worker",
   };
 }

@@ -4,15 +4,14 @@
 
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { delay } from "../lib/abort.ts";
 import { systemClock, type Clock } from "../lib/clock.ts";
 import { ConservativeClock } from "../lib/conservative-clock.ts";
 import { Dialer } from "../lib/tls/dialer.ts";
 import { parseToken } from "../protocol/access/token.ts";
-import type { MasterMessage } from "../protocol/messages.ts";
+import type { MasterWelcome } from "../protocol/messages.ts";
 import type { JournalPosition } from "../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
-import { Agent, type AgentPorts } from "./agent/agent.ts";
+import type { Agent, AgentPorts } from "./agent/agent.ts";
 import { DevicePool } from "./agent/devices.ts";
 import { AppLoader, type LoadedApp } from "./apps/app-loader.ts";
 import { AppSlots } from "./apps/app-slots.ts";
@@ -22,23 +21,20 @@ import { Health } from "./health.ts";
 import { infoOf, slotsMaxOf } from "./info.ts";
 import { exitOf, Incarnations } from "./incarnations.ts";
 import type { Life, RunningWorker, WorkerExit } from "./incarnations.ts";
-import { LogPush } from "./logs/log-push.ts";
-import { LogRequests } from "./logs/log-requests.ts";
+import { LeaderLink } from "./leader-link.ts";
 import { LogShipper } from "./logs/log-shipper.ts";
 import { MachineMonitor, warnWithoutInit } from "./machine.ts";
 import { checkOptions, type WorkerOptions } from "./options.ts";
 import { Bundles } from "./payloads/bundles.ts";
 import { busyController } from "./payloads/busy-signal.ts";
 import { fetchPieces } from "./payloads/inputs.ts";
-import { MasterHttp } from "./payloads/master-http.ts";
 import { findResults, type FoundResult, Results } from "./payloads/results.ts";
 import { UnstoredResults } from "./payloads/store-failures.ts";
 import { ReplicaExecutor } from "./replicas/replica-executor.ts";
 import { hashesIn } from "./reports/reports.ts";
 import { FileSpool, type FoundSpool, loadSpool } from "./reports/spool.ts";
 import { SeenPosition } from "./sessions/seen.ts";
-import type { SessionNumber, WorkerIdentity } from "./sessions/session.ts";
-import { MasterConnections } from "./sessions/sessions.ts";
+import type { WorkerIdentity } from "./sessions/session.ts";
 import { vacateLeftovers } from "./slots/parent/device-records.ts";
 import { createExecutor, type SlotExecutor } from "./slots/parent/process-executor.ts";
 import { buildOnlyNames } from "./slots/common/kept-environment.ts";
@@ -135,15 +131,12 @@ class WorkerProcess implements Life {
   readonly closed: Promise<WorkerExit>;
   readonly #o: WorkerOptions;
   readonly #parts: Parts;
-  readonly #sessions: MasterConnections;
-  readonly #http: MasterHttp;
+  readonly #link: LeaderLink;
   readonly #bundles: Bundles;
   readonly #executor: SlotExecutor;
   readonly #replicas: ReplicaExecutor;
   readonly #app: AppSlots | undefined;
   readonly #environments: Environments;
-  readonly #logs: LogRequests;
-  readonly #logPush: LogPush;
   readonly #shipper: LogShipper;
   readonly #machine: MachineMonitor;
   readonly #results: Results;
@@ -165,22 +158,16 @@ class WorkerProcess implements Life {
     this.closed = new Promise((resolve) => {
       this.#resolveClosed = resolve;
     });
-    const { token, log, dataDir } = options;
-    const { dialer } = parts;
-    const urls = {
-      leader: () => this.#sessions.urlOf(this.agent.leader),
-      all: () => this.#sessions.urls(this.agent.leader),
-    };
-    this.#http = new MasterHttp({ urls, token, dialer, log });
+    const { log, dataDir } = options;
+    this.#link = this.#createLink();
     this.#machine = new MachineMonitor(dataDir, systemClock);
     const { signal } = this.#ending;
     const folder = resultsFolder(options);
-    this.#results = new Results({ folder, http: this.#http, log, signal, found: parts.results });
-    this.#sessions = this.#createSessions(dialer);
+    this.#results = new Results({ folder, http: this.#link.http, log, signal, found: parts.results });
     this.#data = this.#createData();
     this.#bundles = new Bundles({
       folder: join(dataDir, "bundles"),
-      http: this.#http,
+      http: this.#link.http,
       signal,
       fromPeers: (hash) => this.#data.reader.bundle(hash, signal),
     });
@@ -199,20 +186,10 @@ class WorkerProcess implements Life {
       log,
       onChange: () => this.#sayAiling(),
     });
-    this.#logs = new LogRequests({
-      readLog: (query, onPart) =>
-        this.#executor.readLog(query, onPart, (job, task, attempt) =>
-          this.agent.attempts.holds(job, task, attempt),
-        ),
-      send: (session, chunks) => this.#sessions.send(session, chunks),
-      bufferedBytes: (session) => this.#sessions.bufferedBytes(session),
-    });
-    this.#logPush = new LogPush(token, dialer);
     this.#shipper = this.#createShipper();
     this.#devices = new DevicePool(options.devices ?? {}, systemClock, () => this.#sayAiling());
     this.agent = this.#createAgent();
     this.#data.port.onChange = () => this.agent.portChanged();
-    parts.identity.seen = () => ({ position: parts.seen.position, term: this.agent.term });
     warnWithoutInit(this.#o.log);
     this.#executor.killLeftovers();
     vacateLeftovers(this.#executor.support, this.#devices);
@@ -221,43 +198,35 @@ class WorkerProcess implements Life {
     void this.#shipper.start();
     void this.#machine.start();
     this.#executor.support.use.start(options, () => this.agent.loadChanged());
-    this.#sessions.start();
+    this.#link.sessions.start();
   }
 
   get info(): WorkerInfo {
     return this.agent.info;
   }
 
-  #createSessions(dialer: Dialer): MasterConnections {
+  #createLink(): LeaderLink {
     const { masters, token, log, onMasters } = this.#o;
-    return new MasterConnections({
+    const { dialer, identity, seen, app } = this.#parts;
+    return new LeaderLink({
       masters,
       token,
       dialer,
       log,
-      identity: this.#parts.identity,
-      clock: systemClock,
+      identity,
+      seen,
       onMasters,
-      hasApp: this.#parts.app !== undefined,
+      hasApp: app !== undefined,
+      whenReady: (act) => this.#data.port.whenOpen(act),
+      readLog: (query, onPart) =>
+        this.#executor.readLog(query, onPart, (job, task, attempt) =>
+          this.agent.attempts.holds(job, task, attempt),
+        ),
       onWelcome: (welcome) => this.#data.welcomed(welcome),
-      onMessages: (session, messages) => {
-        const { port } = this.#data;
-        if (port.isOpening) port.whenOpen(() => this.#receive(session, messages));
-        else this.#receive(session, messages);
-      },
+      onRegistered: (url, welcome) => this.#registered(url, welcome),
       onOlderCopy: (reason) => {
-        if (this.agent.leader !== undefined) return false;
         this.restarts = true;
         this.#end({ code: 0, reason });
-        return true;
-      },
-      onClosed: (session) => {
-        // Whatever broke the session has probably broken the pooled connections too.
-        this.#http.renew();
-        this.#data.port.whenOpen(() => {
-          this.agent.closed(session);
-          this.#logs.closed(session);
-        });
       },
       onRefused: (refusal) => this.#end(exitOf(refusal)),
     });
@@ -266,8 +235,8 @@ class WorkerProcess implements Life {
   #createData(): WorkerData {
     return new WorkerData(this.#o, {
       opened: this.#parts.data,
-      sessions: this.#sessions,
-      http: this.#http,
+      sessions: this.#link.sessions,
+      http: this.#link.http,
       uploads: this.#results,
       inherited: this.#parts.found.reports.flatMap(hashesIn),
       leader: () => this.agent.leader,
@@ -310,11 +279,11 @@ class WorkerProcess implements Life {
       environmentOf: (job) => this.#environments.of(job),
       retentionClock: this.#retentionClock,
       bundlePath: (hash) => this.#bundles.path(hash),
-      fetchPieces: (pieces, file) => fetchPieces(this.#http, pieces, file, this.#ending.signal),
+      fetchPieces: (pieces, file) => fetchPieces(this.#link.http, pieces, file, this.#ending.signal),
       storeResult: (source, _encoding, wishes) => this.#data.results.store(source, wishes),
       openFiles: this.#data.openFiles,
-      issuePass: (attempt) => this.#data.issuePass(attempt),
-      openPasses: () => this.#data.openPasses(),
+      issuePass: this.#data.passes.issue,
+      openPasses: this.#data.passes.open,
       onUnstored: (at, why) => {
         this.#unstored.set(at, why);
         this.agent.loadChanged();
@@ -330,7 +299,7 @@ class WorkerProcess implements Life {
     const data = this.#data;
     const replicas = new ReplicaExecutor({
       tasks: this.#executor,
-      onStart: () => data.servesReplicas(this.#sessions.welcomeOf(this.agent.leader)),
+      onStart: () => data.servesReplicas(this.#link.sessions.welcomeOf(this.agent.leader)),
     });
     replicas.addresses.onChange = (id, local) => data.forwardTo(id, local);
     return replicas;
@@ -350,7 +319,7 @@ class WorkerProcess implements Life {
       onReload: ({ app: name, version }) => this.#o.onReload?.({ name, version }),
       onProcessExit: () => this.agent.appProcessExited(),
       hasLeader: () => this.agent.leader !== undefined,
-      onVersion: () => this.#sessions.renew(this.agent.leader, "its app has a new version"),
+      onVersion: () => this.#link.renew("its app has a new version"),
     });
   }
 
@@ -372,20 +341,18 @@ class WorkerProcess implements Life {
       logs: this.#executor.logs,
       clock: systemClock,
       log,
-      masters: () => this.#sessions.openUrls(this.agent.leader),
-      push: this.#logPush,
+      masters: () => this.#link.sessions.openUrls(this.agent.leader),
+      push: this.#link.logPush,
     });
   }
 
   #createAgent(): Agent {
-    const { log } = this.#o;
-    const { info, found, seen, spool } = this.#parts;
+    const { info, found, spool } = this.#parts;
     const { support } = this.#executor;
-    return new Agent(
+    return this.#link.createAgent(
       { info, slotsMax: slotsMaxOf(this.#o, info.amounts), predecessor: found.reports },
       {
-        clock: systemClock,
-        executor: withCache(this.#health, { http: this.#http, data: this.#data, support }),
+        executor: withCache(this.#health, { http: this.#link.http, data: this.#data, support }),
         stepping: this.#executor,
         app: this.#app,
         devices: this.#devices,
@@ -393,11 +360,6 @@ class WorkerProcess implements Life {
         results: this.#data.results,
         blobs: this.#data.blobs,
         resolveInput: this.#data.resolveInput,
-        log,
-        send: (session, messages) => this.#sessions.send(session, messages),
-        close: (session, reason) => this.#sessions.close(session, reason),
-        defer: (fire) => void setImmediate(fire),
-        position: () => seen.position,
         machine: () => this.#condition(),
         port: () => this.#data.port.place,
         onExit: (reason) => this.#end({ code: 0, reason }),
@@ -419,19 +381,9 @@ class WorkerProcess implements Life {
     };
   }
 
-  #receive(session: SessionNumber, messages: readonly MasterMessage[]): void {
-    for (const message of messages) {
-      if (message.kind === "logRequest" || message.kind === "logStop") {
-        this.#logs.receive(session, message);
-      }
-    }
-    if (session === this.agent.leader) this.#parts.seen.follow(this.agent.term, messages);
-    this.agent.receive(session, messages);
-    if (session !== this.agent.leader || !messages.some(({ kind }) => kind === "verdict")) return;
-    const url = this.#sessions.urlOf(session);
-    if (url === undefined) return;
+  #registered(url: string, welcome: MasterWelcome | undefined): void {
     this.#data.follow(url);
-    const { protocol = appsProtocol, version } = this.#sessions.welcomeOf(session) ?? {};
+    const { protocol = appsProtocol, version } = welcome ?? {};
     if (this.#app && protocol < appsProtocol) this.#o.log.error(appIgnored, { url, version });
     this.#app?.registered();
     this.#o.onConnected?.(url);
@@ -461,7 +413,7 @@ class WorkerProcess implements Life {
     else log[exit.code === 0 ? "info" : "error"]("the worker is exiting", { reason });
     this.#ending.abort(new Error("the worker is shutting down"));
     this.#shipper.keepMasters();
-    this.#sessions.expectClosing();
+    this.#link.sessions.expectClosing();
     this.#machine.stop();
     this.#health.stop();
     try {
@@ -470,12 +422,8 @@ class WorkerProcess implements Life {
       await this.#replicas.close();
       await this.#executor.close();
       await this.#shipper.close(lastOutputMs);
-      this.#sessions.dialNoMore();
-      this.agent.goodbye(exit.reason);
-      await delay(goodbyeMs);
-      this.#sessions.stop(exit.reason);
-      await this.#http[Symbol.asyncDispose]();
-      await this.#logPush[Symbol.asyncDispose]();
+      await this.#link.sayGoodbye(exit.reason, goodbyeMs);
+      await this.#link[Symbol.asyncDispose]();
       await this.#results[Symbol.asyncDispose]();
       const named = this.restarts ? this.agent.unrecorded.flatMap(hashesIn) : [];
       await this.#data.saveInto(resultsFolder(this.#o), named);

@@ -19,10 +19,12 @@ interface InTask extends Pick<Line, "track"> {
   /** Its pass, unless the client has a token of its own. */
   readonly token: string | undefined;
   readonly over: AbortSignal;
+  /** The address that leads to the leader. */
+  readonly url: string;
 }
 
-/** The attempts of a slot have one connection pool, so they wait on one stream. */
-const slotWaits = new WaitMultiplexer();
+/** The attempts of a slot have one connection pool, so they wait on one stream. Each worker in a process has its own address. */
+const slotWaits = new Map<string, WaitMultiplexer>();
 
 /** `traceparent` is the trace context of the jobs that are enqueued outside any span. */
 export function namedJobsOf(
@@ -34,8 +36,10 @@ export function namedJobsOf(
   const send: Send = (request, signal) => client.request(request, { signal, retryMs: 0 });
   const openWait = openWaitWith(client, 0);
   if (!task) return new NamedJobs(send, { wait: waitBy({ openWait }), traceparent });
-  const { track, patience, token: pass, over } = task;
-  const wait = waitBy({ openWait, pass, over }, pass === undefined ? undefined : slotWaits);
+  const { track, patience, token: pass, over, url } = task;
+  const waits = slotWaits.get(url) ?? new WaitMultiplexer();
+  slotWaits.set(url, waits);
+  const wait = waitBy({ openWait, pass, over }, pass === undefined ? undefined : waits);
   if (!patience) return new NamedJobs(send, { wait, track, traceparent });
   return new NamedJobs(
     // A read is not tracked, so the client retries it, and accounts for the wait.

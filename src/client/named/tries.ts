@@ -3,7 +3,7 @@
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
-import { onAbort, timerMsMax } from "../wait.ts";
+import { onAbort } from "../wait.ts";
 import type { NamedCallOptions } from "./types.ts";
 
 export interface NamedRequest {
@@ -42,9 +42,30 @@ export function limitOf({ callTimeout = 5_000, signal }: NamedCallOptions): Limi
   });
 }
 
-/** Calls `end` when the time is over or the signal aborts. Call the returned function to prevent that. */
+const tickMs = 500;
+/** A tick that is this late shows that the event loop was blocked. */
+const lateMs = 100;
+/** A loop that is always blocked must not make a call endless. */
+const repeatsMax = 20;
+
+/**
+ * Calls `end` when the time is over or the signal aborts. Call the returned function to prevent that. The time passes
+ * in ticks, and a late one is repeated: a process that was blocked could neither send nor read the response.
+ */
 export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
-  const timer = setTimeout(end, signal?.aborted ? 0 : Math.min(ms, timerMsMax));
+  let timer: ReturnType<typeof setTimeout>;
+  let repeats = 0;
+  const wait = (leftMs: number): void => {
+    const stepMs = Math.min(leftMs, tickMs);
+    const dueAt = performance.now() + stepMs;
+    timer = setTimeout(() => {
+      if (signal?.aborted) end();
+      else if (performance.now() > dueAt + lateMs && repeats++ < repeatsMax) wait(leftMs);
+      else if (leftMs > stepMs) wait(leftMs - stepMs);
+      else end();
+    }, stepMs);
+  };
+  wait(signal?.aborted ? 0 : ms);
   const forget = signal && onAbort(signal, end);
   return () => {
     clearTimeout(timer);

@@ -2,7 +2,8 @@
 
 import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
-import { peerPath, sessionPath } from "../../protocol/routes.ts";
+import { sessionPath } from "../../protocol/messages.ts";
+import { peerPath } from "../../protocol/routes.ts";
 import { createApi } from "./api.ts";
 import type { ExtraPorts } from "./extra-ports.ts";
 import type { Master } from "../wiring/parts.ts";

@@ -9,7 +9,7 @@ import { silentLog } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { MasterMessage, WorkerMessage } from "../../protocol/messages.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../protocol/outcome-block.ts";
-import { sessionPath } from "../../protocol/routes.ts";
+import { sessionPath } from "../../protocol/messages.ts";
 import { ownBearer, setBearer } from "../access/bearer.ts";
 import type { WorkerConnection } from "./session-ports.ts";
 import { serveSessions } from "./session-server.ts";

@@ -205,6 +205,28 @@ export const workerLimits = {
    * @reached The worker is removed.
    */
   lostHostedWorkerMs: 60_000,
+  /**
+   * Maximum size of a result, a checkpoint, a step's value or a stored file on a hosted worker, which keeps them in memory.
+   * @reached `too_large`, without a retry.
+   * @user
+   */
+  hostedValueBytesMax: 16 * mib,
+  /**
+   * Maximum size of the outcomes that a hosted worker keeps in memory while no leader records them.
+   * @reached It starts no more attempts.
+   */
+  hostedSpoolBytesMax: 32 * mib,
+  /**
+   * Maximum size of the output of `ctx.log` that a hosted worker keeps in memory.
+   * @reached The oldest lines are dropped. If no master has them yet, the log reports the gap.
+   */
+  hostedLogBytesMax: 4 * mib,
+  /**
+   * How long the event loop of a hosted worker's application may be blocked.
+   * @reached The worker disconnects until the loop responds, so its jobs move to other workers.
+   * @user
+   */
+  hostedBlockMs: 300_000,
 
   // Transfers between workers
 

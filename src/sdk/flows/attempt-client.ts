@@ -30,8 +30,8 @@ type Submit = Parameters<Client["submit"]>[0];
 type SubmitOptions = NonNullable<Parameters<Client["submit"]>[1]>;
 
 const keys = new IdempotencyKeys(newClientId());
-/** A slot has one worker, and so one way to the leader. */
-const requests = new RequestMultiplexer(keys);
+/** By the address that leads to the leader. A process with hosted workers has one for each. */
+const multiplexers = new Map<string, RequestMultiplexer>();
 
 export async function openForAttempt(parent: Parent): Promise<Skein> {
   const { token, over, patience } = parent;
@@ -41,6 +41,8 @@ export async function openForAttempt(parent: Parent): Promise<Skein> {
   const client = isParent ? forChildren(plain, parent) : plain;
   const traceparent = isParent ? parent.traceparent : undefined;
   const lasting = groupCalls(new Caller(options));
+  const requests = multiplexers.get(parent.url) ?? new RequestMultiplexer(keys);
+  multiplexers.set(parent.url, requests);
   requests.add({ client, pass: token, over, lasting, traceparent, patience });
   makeFilesWith(client, parent.makeFile);
   over.throwIfAborted();

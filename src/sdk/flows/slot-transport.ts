@@ -9,7 +9,7 @@ import type { Parent } from "../submit/parent.ts";
 
 export type AttemptAccess = Pick<
   Parent,
-  "url" | "token" | "over" | "onGivenUp" | "patience" | "hasPut" | "readPut"
+  "url" | "token" | "transport" | "over" | "onGivenUp" | "patience" | "hasPut" | "readPut"
 >;
 
 /** By pin. A cluster gets its pin when it first listens on a network, which a slot may live to see. */
@@ -29,8 +29,9 @@ export async function callerOptionsOf(access: AttemptAccess): Promise<CallerOpti
 }
 
 /** The way to the leader that comes with a pass. */
-export async function routeOf({ url, token }: Pick<Parent, "url" | "token">) {
-  const { transport } = await transportFor(token);
+export async function routeOf(route: Pick<Parent, "url" | "token" | "transport">) {
+  const { url, token } = route;
+  const transport = route.transport ?? (await transportFor(token)).transport;
   // The worker knows the way to the leader, which this process may not be able to dial.
   return { masters: [url], accepts: () => false, transport };
 }

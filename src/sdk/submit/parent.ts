@@ -1,6 +1,6 @@
 // What the SDK knows about the attempt that it runs in, when it is that attempt's `ctx.skein`.
 
-import type { Client } from "../../client/index.ts";
+import type { Client, Transport } from "../../client/index.ts";
 import type { OutageTolerance } from "../../client/wait.ts";
 import type { StoredFile } from "../../files/stored-file.ts";
 import type { JobEnvironment } from "../../protocol/compute/environment.ts";
@@ -12,6 +12,8 @@ export interface Parent {
   /** The address that leads to the leader, and the attempt's pass. */
   readonly url: string;
   readonly token: string;
+  /** Replaces the connections that the attempts of this process share. */
+  readonly transport?: Transport | undefined;
   readonly traceparent: string | undefined;
   /** Aborted, with `attempt_over`, when the attempt ends or is aborted. */
   readonly over: AbortSignal;

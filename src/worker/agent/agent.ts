@@ -93,7 +93,8 @@ export class Agent {
         held: this.#attempts.held,
         pending: this.#reports.pending,
         unrecorded: this.#reports.unrecorded,
-        keepsResults: this.#reports.namesPayloads,
+        // A hosted worker has no disk, so all of its outcomes exist only here.
+        keepsResults: this.#reports.namesPayloads || info.hosted !== undefined,
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
         hasLeader: this.#leader !== undefined,
         hasReplicas: this.#attempts.replicas.count > 0,

@@ -24,7 +24,7 @@ import { deadSlot } from "../slots/parent/process-executor.ts";
 import type { AppLaunch } from "../slots/common/app-launch.ts";
 import type { AppLoader, FailedApp, LoadedApp } from "./app-loader.ts";
 import { failingSlot } from "./failing-slot.ts";
-import { undoName } from "../../protocol/apps/undos.ts";
+import { offeredNames } from "./task-policy.ts";
 
 export interface AppSlotsOptions {
   readonly clock: Clock;
@@ -70,7 +70,7 @@ export class AppSlots implements Executor, AppOffer {
   constructor(options: AppSlotsOptions) {
     this.#o = options;
     this.#app = options.first;
-    this.#names = namesOf(options.first);
+    this.#names = offeredNames(options.first.manifest.tasks);
     if (options.watch) this.#watch();
   }
 
@@ -220,7 +220,7 @@ export class AppSlots implements Executor, AppOffer {
     if (isNew || !this.#app.files.areSame()) await this.#drain();
     if (this.#ending.signal.aborted) return;
     this.#app = next;
-    this.#names = namesOf(next);
+    this.#names = offeredNames(next.manifest.tasks);
     if (isNew) this.#o.onVersion();
     if (this.#ailing === undefined) return;
     this.#ail(undefined);
@@ -288,10 +288,4 @@ function errorText(json: string): string {
     // A task can write to the pipe of its slot.
     return json;
   }
-}
-
-function namesOf({ manifest }: LoadedApp): ReadonlySet<string> {
-  return new Set(
-    manifest.tasks.flatMap(({ name, undo }) => (undo ? [name, undoName(name)] : name)),
-  );
 }

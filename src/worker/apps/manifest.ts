@@ -7,22 +7,19 @@ import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Manifest, ManifestTask } from "../../protocol/model/apps.ts";
-import { policyNames } from "../../protocol/model/job-fields.ts";
-import { withOlderNames } from "../../protocol/policy/older-names.ts";
 import {
-  checkFitsNamed,
   checkMemoryMax,
   checkNames,
   checkUndo,
   defined,
   policySpec,
 } from "../../protocol/policy/policy-spec.ts";
-import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import { sharedNeeds } from "../../protocol/sharing.ts";
 import { count, sizeText } from "../../protocol/text.ts";
 import { type AppExports, type ExportedTask, functionText } from "../slots/common/app-launch.ts";
 import { appFailed } from "./app-options.ts";
 import { nearestFiles } from "./own-files.ts";
+import { namedPolicy, statedDefaultsOf } from "./task-policy.ts";
 
 /** @throws SkeinError `app_failed` */
 export function manifestOf(file: string, exports: AppExports): Omit<Manifest, "version"> {
@@ -83,10 +80,7 @@ function settingsOf(apps: AppExports["apps"]) {
 
 function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined): ManifestTask {
   if (!task.hasRun) throw invalid("It has no run(input, ctx) function.", "Add one.");
-  // The next lines check the names and the values.
-  const policy = withOlderNames((task.policy ?? {}) as TaskPolicy);
-  checkFitsNamed(policy);
-  checkNames("", policy, policyNames, task.hasUndo ? ["undo"] : []);
+  const policy = namedPolicy(task.policy, task.hasUndo);
   const parsed = manifestTaskSchema.safeParse({
     ...policySpec(policy),
     name: checkName(task.name),
@@ -102,11 +96,7 @@ function taskOf(task: ExportedTask, app: string, appPerSlot: number | undefined)
   const takesDefault = (policy.perSlot ?? fields.retry.memoryMax) === undefined && canShare(shared);
   const perSlot = takesDefault ? appPerSlot : own;
   const needs = perSlot === undefined ? fields.needs : sharedNeeds(shared);
-  const stated = [
-    ...(policy.queue === "default" ? (["queue"] as const) : []),
-    ...(policy.priority === 0 ? (["priority"] as const) : []),
-  ];
-  const statedDefaults = stated.length > 0 ? stated : undefined;
+  const statedDefaults = statedDefaultsOf(policy);
   const undo = task.hasUndo || undefined;
   return { ...fields, needs, ...defined({ scratch, gang, perSlot, statedDefaults, undo }) };
 }

@@ -4,11 +4,9 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { systemClock as clock } from "../../lib/clock.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
-import { makePass } from "../../payloads/transfer/passes.ts";
-import type { PassAttempt } from "../../protocol/access/token.ts";
 import type { Peer } from "../../protocol/data/blob-messages.ts";
 import type { MasterWelcome } from "../../protocol/messages.ts";
-import type { Labels } from "../../protocol/model.ts";
+import { PassSigner } from "../forwarding/pass-signer.ts";
 import { InputResolver, type ResolveInput } from "../payloads/inputs.ts";
 import type { MasterHttp } from "../payloads/master-http.ts";
 import type { Results } from "../payloads/results.ts";
@@ -16,7 +14,6 @@ import type { OpenTaskFiles } from "../payloads/task-files.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { MasterConnections } from "../sessions/sessions.ts";
 import { AttemptFiles, type FileServices } from "./attempt-files.ts";
-import type { Passes } from "../slots/parent/slot-support.ts";
 import { BlobReader } from "./blob-reader.ts";
 import { Blobs } from "./blobs.ts";
 import { DataPort, type PortOptions } from "./data-port.ts";
@@ -86,12 +83,11 @@ export class WorkerData {
   readonly reader: BlobReader;
   readonly results: ResultPlaces;
   readonly inputs: InputResolver;
+  readonly passes = new PassSigner(() => this.#thread.calls.call("tunnel"));
   readonly #thread: DataThread;
   readonly #services: FileServices;
   readonly #keepsBlobs: boolean;
   #hasReplicas = false;
-  /** Every master tells the same key. The pin stays known once any master has told it. */
-  #signing: { readonly key: string; readonly pin: string | undefined } | undefined;
 
   constructor(options: DataOptions, around: DataSurroundings) {
     const { dataDir, dataBytesMax: bytesMax, token = "", log } = options;
@@ -132,7 +128,7 @@ export class WorkerData {
   welcomed(welcome: MasterWelcome): void {
     const { key, wall = clock.wall() } = welcome;
     if (key === undefined) return;
-    this.#signing = { key, pin: welcome.pin ?? this.#signing?.pin };
+    this.passes.welcomed(welcome);
     this.#thread.calls.send("trust", [key, wall]);
     if (this.#keepsBlobs) this.port.welcomed(welcome);
     else if (this.#hasReplicas) this.port.listen(welcome);
@@ -152,21 +148,6 @@ export class WorkerData {
   /** Sets where `SKEIN_URL` leads. */
   follow(leaderUrl: string): void {
     this.#thread.calls.send("leader", [leaderUrl]);
-  }
-
-  async issuePass(attempt: PassAttempt): Promise<Labels> {
-    const passes = await this.openPasses();
-    return passes ? { SKEIN_URL: passes.url, SKEIN_TOKEN: passes.sign(attempt) } : {};
-  }
-
-  async openPasses(): Promise<Passes | undefined> {
-    const key = this.#signing?.key;
-    if (key === undefined) return undefined;
-    const url = await this.#thread.calls.call("tunnel");
-    return {
-      url,
-      sign: (attempt) => makePass(this.#signing?.key ?? key, attempt, this.#signing?.pin),
-    };
   }
 
   readonly resolveInput: ResolveInput = (job, line, done) => {

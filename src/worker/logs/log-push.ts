@@ -1,4 +1,4 @@
-// Sends one body of log pieces to one master, without retrying.
+// Sends one body of log pieces to the masters, without retrying.
 //
 // It uses separate connections so that task output never delays a result.
 
@@ -12,20 +12,23 @@ export type Pushed =
   /** The master will never accept this body. */
   | { readonly kind: "refused"; readonly message: string };
 
+export const pushRetry = { firstMs: 200, maxMs: 5_000 };
+const copies = 2;
 const answerMs = 5_000;
 /** The retry delay for an older master that does not have this route. */
 const unknownMs = 60_000;
 
 export class LogPush implements AsyncDisposable {
-  readonly #token: string | undefined;
+  readonly #token: () => string | undefined;
   readonly #http: HttpPool;
 
-  constructor(token: string | undefined, dialer: Dialer) {
+  constructor(token: () => string | undefined, dialer: Dialer) {
     this.#http = new HttpPool(dialer, { connections: 1, silenceMs: answerMs });
     this.#token = token;
   }
 
   async push(url: string, body: Uint8Array): Promise<Pushed> {
+    const token = this.#token();
     try {
       const {
         statusCode,
@@ -37,7 +40,7 @@ export class LogPush implements AsyncDisposable {
         method: "POST",
         headers: {
           "content-type": "application/octet-stream",
-          ...(this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }),
+          ...(token === undefined ? {} : { authorization: `Bearer ${token}` }),
         },
         body,
         signal: AbortSignal.timeout(answerMs),
@@ -57,7 +60,7 @@ export class LogPush implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#http.destroy();
+    this.#http.destroy();
   }
 }
 
@@ -69,4 +72,38 @@ function afterMsOf(text: string): number {
   } catch {
     return 0;
   }
+}
+
+/** Tries to store two copies of a body, preferably on the leader, which comes first in `all`, and on one standby. */
+export async function pushCopies(
+  sender: Pick<LogPush, "push">,
+  all: readonly string[],
+  workerId: string,
+  body: Uint8Array,
+) {
+  const [leader, ...standbys] = all;
+  const first = standbys.length === 0 ? 0 : spread(workerId) % standbys.length;
+  const others = [...standbys.slice(first), ...standbys.slice(0, first)];
+  const masters = leader === undefined ? others : [leader, ...others];
+  let stored = 0;
+  let afterMs = 0;
+  let refused: string | undefined;
+  const take = (pushed: Pushed) => {
+    if (pushed.kind === "refused") refused = pushed.message;
+    else afterMs = Math.max(afterMs, pushed.afterMs);
+    if (pushed.kind === "stored") stored++;
+  };
+  for (let from = 0; stored < copies && from < masters.length;) {
+    const some = masters.slice(from, from + copies - stored);
+    from += some.length;
+    for (const pushed of await Promise.all(some.map((url) => sender.push(url, body)))) take(pushed);
+  }
+  return { stored, afterMs, refused };
+}
+
+/** A number that differs between workers, so that they do not all choose the same standby. */
+function spread(id: string): number {
+  let sum = 7;
+  for (let i = 0; i < id.length; i++) sum = (sum * 31 + id.charCodeAt(i)) % 9_973;
+  return sum;
 }

@@ -18,7 +18,7 @@ import type { Log } from "../../lib/log.ts";
 import { writeWhole } from "../../lib/files/whole-file.ts";
 import { limits } from "../../protocol/limits.ts";
 import { type PushBody, LogBacklog } from "./log-backlog.ts";
-import type { LogPush, Pushed } from "./log-push.ts";
+import { type LogPush, pushCopies, pushRetry as retry } from "./log-push.ts";
 import type { AttemptLogs } from "./attempt-logs.ts";
 import type { SegmentPlace } from "./shared-segments.ts";
 
@@ -33,8 +33,6 @@ export interface LogShipperOptions {
   readonly push: Pick<LogPush, "push">;
 }
 
-const copies = 2;
-const retry = { firstMs: 200, maxMs: 5_000 };
 const noteMs = 5_000;
 /** Allows for a difference between file timestamps and this process's clock. */
 const slackMs = 2_000;
@@ -52,7 +50,6 @@ export class LogShipper {
   readonly #o: LogShipperOptions;
   readonly #backlog: LogBacklog;
   readonly #file: string;
-  readonly #standby: number;
   #timer: CancelTimer | undefined;
   #shipping = false;
   /** The current body, until a master has stored it. */
@@ -73,9 +70,8 @@ export class LogShipper {
 
   constructor(options: LogShipperOptions) {
     this.#o = options;
-    const { logs, clock, dataDir, workerId } = options;
+    const { logs, clock, dataDir } = options;
     this.#file = join(dataDir, "logs-pushed");
-    this.#standby = spread(workerId);
     this.#backlog = new LogBacklog({
       folder: logs.folder,
       wall: () => clock.wall(),
@@ -162,7 +158,8 @@ export class LogShipper {
     this.#body ??= await this.#nextBody();
     const body = this.#body;
     if (!body) return this.#waitMs;
-    const { stored, afterMs, refused } = await this.#send(body.bytes);
+    const { push, workerId } = this.#o;
+    const { stored, afterMs, refused } = await pushCopies(push, this.#masters, workerId, body.bytes);
     if (stored === 0 && refused === undefined) {
       return Math.max(afterMs, backoffMs(this.#tries++, retry));
     }
@@ -201,28 +198,6 @@ export class LogShipper {
     return undefined;
   }
 
-  async #send(bytes: Uint8Array) {
-    const [leader, ...standbys] = this.#masters;
-    const first = standbys.length === 0 ? 0 : this.#standby % standbys.length;
-    const others = [...standbys.slice(first), ...standbys.slice(0, first)];
-    const masters = leader === undefined ? others : [leader, ...others];
-    let stored = 0;
-    let afterMs = 0;
-    let refused: string | undefined;
-    const take = (pushed: Pushed) => {
-      if (pushed.kind === "refused") refused = pushed.message;
-      else afterMs = Math.max(afterMs, pushed.afterMs);
-      if (pushed.kind === "stored") stored++;
-    };
-    for (let from = 0; stored < copies && from < masters.length;) {
-      const some = masters.slice(from, from + copies - stored);
-      from += some.length;
-      for (const pushed of await Promise.all(some.map((url) => this.#o.push.push(url, bytes))))
-        take(pushed);
-    }
-    return { stored, afterMs, refused };
-  }
-
   async #note(): Promise<void> {
     this.#notedAt = this.#o.clock.now();
     const before = this.#body ? 0 : this.#backlog.pushedBefore - slackMs;
@@ -234,11 +209,4 @@ export class LogShipper {
       },
     );
   }
-}
-
-/** A number that differs between workers, so that they do not all choose the same standby. */
-function spread(id: string): number {
-  let sum = 7;
-  for (let i = 0; i < id.length; i++) sum = (sum * 31 + id.charCodeAt(i)) % 9_973;
-  return sum;
 }

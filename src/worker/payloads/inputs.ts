@@ -8,7 +8,6 @@
 
 import { createHash } from "node:crypto";
 import { open } from "node:fs/promises";
-import type { Dispatcher } from "undici";
 import { asError } from "../../lib/as-error.ts";
 import type { Log } from "../../lib/log.ts";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -30,6 +29,7 @@ import {
   tooLarge,
   type Count,
 } from "../sessions/splice.ts";
+import type { ResponseBody as Body } from "../sessions/http-pool.ts";
 import { busyController } from "./busy-signal.ts";
 import { GoneError, type MasterHttp, type MasterRequest } from "./master-http.ts";
 import { NoInputError, type WantedFile } from "./task-files.ts";
@@ -67,10 +67,9 @@ export interface NamedPayloads {
   readonly files: readonly WantedFile[];
 }
 
-const cacheBytesMax = 64 * 1024 * 1024;
+const cacheBytesDefault = 64 * 1024 * 1024;
 const newline = 10;
 
-type Body = Dispatcher.ResponseData["body"];
 type Read = (body: Body) => Promise<Uint8Array>;
 type Load = (signal: AbortSignal) => Promise<Uint8Array>;
 
@@ -89,9 +88,11 @@ export class InputResolver {
   readonly #blobs: BlobSource | undefined;
   /** Keyed by path, least recently used first. */
   readonly #cache = new Map<string, Cached>();
+  readonly #cacheBytesMax: number;
   #cacheBytes = 0;
 
-  constructor(http: MasterHttp, log: Log, blobs?: BlobSource) {
+  constructor(http: MasterHttp, log: Log, blobs?: BlobSource, cacheBytesMax = cacheBytesDefault) {
+    this.#cacheBytesMax = cacheBytesMax;
     this.#blobs = blobs;
     this.#http = http;
     this.#log = log;
@@ -255,7 +256,7 @@ export class InputResolver {
 
   #evict(): void {
     for (const [path, cached] of this.#cache) {
-      if (this.#cacheBytes <= cacheBytesMax) return;
+      if (this.#cacheBytes <= this.#cacheBytesMax) return;
       if (cached.size === 0) continue;
       this.#cache.delete(path);
       this.#cacheBytes -= cached.size;
@@ -281,7 +282,7 @@ function checkResult(job: string, line: Uint8Array): void {
 async function bytesIn(body: Body): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let size = 0;
-  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+  for await (const chunk of body) {
     size += chunk.length;
     if (size > limits.inputBytesMax) throw tooLarge();
     chunks.push(chunk);
@@ -292,7 +293,7 @@ async function bytesIn(body: Body): Promise<Uint8Array> {
 /** Reads only the first line, because millions may follow. */
 async function firstLineIn(body: Body): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
-  for await (const chunk of body as AsyncIterable<Uint8Array>) {
+  for await (const chunk of body) {
     const end = chunk.indexOf(newline);
     chunks.push(end < 0 ? chunk : chunk.subarray(0, end));
     if (end >= 0) break;
@@ -331,7 +332,7 @@ export async function fetchPieces(
     const answer = await http.request({ method: "GET", path, signal }, async (body) => {
       const sum = createHash("sha256");
       let at = from;
-      for await (const chunk of body as AsyncIterable<Uint8Array>) {
+      for await (const chunk of body) {
         sum.update(chunk);
         await handle.write(chunk, 0, chunk.length, at);
         at += chunk.length;

@@ -4,13 +4,12 @@
 // The leader is tried first. Only its "not found" is final, since a standby may be behind. Transient failures
 // are retried: connection errors, 5xx, 429, and 401 during a token change.
 
-import type { Dispatcher } from "undici";
-import { delay, linkAbortController, unlessAborted } from "../../lib/abort.ts";
+import { delay, linkAbortController } from "../../lib/abort.ts";
 import { backoffMs } from "../../lib/backoff.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { HttpPool } from "../sessions/http-pool.ts";
+import { HttpPool, type PoolRequest, type ResponseBody } from "../sessions/http-pool.ts";
 
 export interface MasterUrls {
   /** Where the leader is reached, if one is known. */
@@ -33,7 +32,7 @@ export interface MasterRequest {
   readonly contentType?: string;
   readonly bytes?: number;
   /** Called again for each retry. */
-  readonly body?: () => Dispatcher.DispatchOptions["body"];
+  readonly body?: () => PoolRequest["body"];
   /** Skips standbys, because the request changes state or needs the latest data. */
   readonly leaderOnly?: boolean;
   /** Called for each 5xx response from the leader. It may throw a SkeinError to stop retrying. */
@@ -83,7 +82,7 @@ export class MasterHttp implements AsyncDisposable {
   /** Retries until a response is final. Rejects on abort, or if a callback stops the retries. */
   async request<T>(
     request: MasterRequest,
-    read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
+    read: (body: ResponseBody) => Promise<T>,
   ): Promise<MasterResponse<T>> {
     for (let tries = 0; ; tries++) {
       request.signal?.throwIfAborted();
@@ -125,7 +124,7 @@ export class MasterHttp implements AsyncDisposable {
   async #ask<T>(
     url: string,
     { method, path, signal, contentType, bytes, body, onFailed }: MasterRequest,
-    read: (body: Dispatcher.ResponseData["body"]) => Promise<T>,
+    read: (body: ResponseBody) => Promise<T>,
     leads: boolean,
   ): Promise<MasterResponse<T> | undefined> {
     const { token, log } = this.#o;
@@ -136,15 +135,14 @@ export class MasterHttp implements AsyncDisposable {
     };
     using watch = this.#whileSameLeader(url, signal);
     try {
-      const sent = this.#http.request({
+      const response = await this.#http.request({
         origin: url,
         path,
         method,
         headers,
         signal: watch.signal,
-        ...(body === undefined ? {} : { body: body() ?? null }),
+        body: body?.(),
       });
-      const response = await unlessAborted(sent, watch.signal);
       const status = response.statusCode;
       if (status < 300) return { kind: "ok", value: await read(response.body) };
       const said = await briefly(response.body);
@@ -165,7 +163,7 @@ export class MasterHttp implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#http.destroy();
+    this.#http.destroy();
   }
 }
 
@@ -181,7 +179,7 @@ function problemIn(said: string): Pick<LeaderFailure, "code" | "detail"> {
   }
 }
 
-async function briefly(body: Dispatcher.ResponseData["body"]): Promise<string> {
+async function briefly(body: ResponseBody): Promise<string> {
   let text = "";
   for await (const chunk of body) {
     text += String(chunk);

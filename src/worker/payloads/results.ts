@@ -13,6 +13,7 @@ import { join } from "node:path";
 import { unlessAborted } from "../../lib/abort.ts";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
+import { Semaphore } from "../../lib/semaphore.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import { busyController } from "./busy-signal.ts";
@@ -37,7 +38,8 @@ export interface ResultKeeper {
 }
 
 export interface ResultKeeperOptions {
-  readonly folder: string;
+  /** Without it, results are kept in memory. */
+  readonly folder: string | undefined;
   readonly http: MasterHttp;
   readonly log: Log;
   /** Aborted when the worker shuts down. */
@@ -235,6 +237,7 @@ export class Results implements ResultKeeper {
 
   /** Never rejects. A result is uploaded even if no local copy can be kept. */
   async #keep(hash: string, kept: RetainedResult, source: ResultSource): Promise<void> {
+    if (this.#o.folder === undefined) kept.source ??= source;
     if (kept.source) return;
     await this.#removing.get(hash);
     const file = this.#file(hash);
@@ -249,8 +252,12 @@ export class Results implements ResultKeeper {
     }
   }
 
+  async #remove(hash: string): Promise<void> {
+    if (this.#o.folder !== undefined) await rm(this.#file(hash), { force: true });
+  }
+
   #file(hash: string): string {
-    return join(this.#o.folder, hash);
+    return join(this.#o.folder ?? "", hash);
   }
 
   // ── called by the agent ────────────────────────────────────────────────────────────────
@@ -323,7 +330,7 @@ export class Results implements ResultKeeper {
       const here = await identify(source).catch(() => undefined);
       if (here?.hash !== hash) {
         kept.source = undefined;
-        await rm(this.#file(hash), { force: true });
+        await this.#remove(hash);
         throw new Error("its bytes are missing or corrupt on this worker");
       }
       log.info("the leader is missing an unrecorded result; uploading it again", { hash, size });
@@ -341,7 +348,7 @@ export class Results implements ResultKeeper {
       this.#setUnstored(kept, false);
       kept.ended.abort(new Error("the result is recorded"));
       const removing = kept.keeping
-        .then(() => rm(this.#file(hash), { force: true }))
+        .then(() => this.#remove(hash))
         .catch((error: unknown) =>
           this.#o.log.warn("failed to remove a recorded result", { hash, error }),
         )
@@ -370,30 +377,6 @@ export async function linkOrCopy(from: string, to: string): Promise<void> {
       await rename(draft, to);
     } finally {
       await rm(draft, { force: true });
-    }
-  }
-}
-
-/** Limits how many async steps run at once. The others wait in order. */
-class Semaphore {
-  readonly #max: number;
-  #running = 0;
-  #waiting: (() => void)[] = [];
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  async run<T>(step: () => Promise<T>): Promise<T> {
-    if (this.#running < this.#max) this.#running++;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      return await step();
-    } finally {
-      // Hand the permit over directly so that a new caller cannot jump the queue.
-      const next = this.#waiting.shift();
-      if (next) next();
-      else this.#running--;
     }
   }
 }

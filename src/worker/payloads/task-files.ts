@@ -31,6 +31,8 @@ export interface TaskFiles {
    * @throws GoneError, and the attempt then ends with `payload_gone`
    */
   need(file: WantedFile, options: NeedOptions): Promise<number>;
+  /** On a worker without a disk, this takes the place of `need`. */
+  read?(file: WantedFile, from: number, to: number): Promise<Uint8Array>;
   /**
    * Stores a file that nobody writes to any more, by a hard link. Resolves once it is on this worker's disk.
    * The caller removes its own path.

@@ -34,7 +34,7 @@ export async function isStored(
 ): Promise<boolean> {
   const path = `/v1/payloads/${hash}`;
   const request = { method: "HEAD", path, signal, leaderOnly: true } as const;
-  const answer = await http.request(request, (body) => body.dump());
+  const answer = await http.request(request, (body) => body.bytes());
   return answer.kind === "ok";
 }
 
@@ -62,7 +62,7 @@ export async function upload(
       leaderOnly: true,
       onFailed,
     },
-    (body) => body.dump(),
+    (body) => body.bytes(),
   );
   if (answer.kind === "ok") return;
   const code = answer.kind === "refused" && answer.status === 413 ? "too_large" : "payload_differs";

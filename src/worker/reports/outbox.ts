@@ -57,7 +57,7 @@ export class ReportOutbox {
 
   /** While true, no attempt starts. Orders stay queued, because large results usually clear quickly. */
   get full(): boolean {
-    return this.#o.reports.full || this.bytes > 0.8 * limits.spoolBytesMax;
+    return this.#o.reports.full || this.bytes > this.#o.reports.fullBytes;
   }
 
   /** Switches to a new leader session and registers on it. */

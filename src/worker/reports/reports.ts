@@ -24,6 +24,8 @@ import type { FollowUp } from "../../protocol/model/steps.ts";
 export interface Spool {
   /** Set while writes fail. No attempt starts while reports are waiting for a failing spool. */
   readonly problem: string | undefined;
+  /** No attempt starts while more than this is unrecorded. The default is 80% of `limits.spoolBytesMax`. */
+  readonly fullBytes?: number;
   append(reports: readonly WorkerReport[]): void;
   /** Reports up to this number are recorded. */
   recorded(n: number): void;
@@ -114,9 +116,13 @@ export class Reports {
     return this.#bytes;
   }
 
-  /** True at 80% of the spool limit, or if the spool fails while reports wait. No attempt starts then. */
+  get fullBytes(): number {
+    return this.#spool.fullBytes ?? 0.8 * limits.spoolBytesMax;
+  }
+
+  /** True above `fullBytes`, or if the spool fails while reports wait. No attempt starts then. */
   get full(): boolean {
-    if (this.#bytes > 0.8 * limits.spoolBytesMax) return true;
+    if (this.#bytes > this.fullBytes) return true;
     return this.#spool.problem !== undefined && this.#kept.some((kept) => kept.spooled);
   }
 

@@ -20,10 +20,10 @@ import {
   type MasterWelcome,
   protocolVersion,
   protocolVersionMin,
+  sessionPath,
   type WorkerHello,
   type WorkerMessage,
 } from "../../protocol/messages.ts";
-import { sessionPath } from "../../protocol/routes.ts";
 import { decodeFrame, encodeFrame, FrameError, messageBytes } from "./frames.ts";
 
 /** One connection to one master; a new connection has a new, higher number. */

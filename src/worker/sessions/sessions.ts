@@ -36,16 +36,26 @@ export interface MasterConnectionsOptions {
   readonly onMasters?: ((masters: readonly string[]) => void) | undefined;
   /** A refusal of the app's manifest ends the worker. */
   readonly hasApp?: boolean;
+  /** A master that speaks only older versions of the protocol counts as a refusal with `not_yet`. */
+  readonly protocolMin?: number;
+  /**
+   * For a single master that may move. It is called before each reconnect with the address that has failed, and
+   * resolves to undefined if it cannot find the master now.
+   */
+  readonly locate?: ((url: string) => Promise<Located | undefined>) | undefined;
+  /** Sees each refusal first, with whether all masters refuse. Returns true if it has dealt with it. */
+  readonly takesRefusal?: (refusal: SessionRefusal, isUnanimous: boolean) => boolean;
   /** Called if asking again cannot help. */
   readonly onRefused: (refusal: SessionRefusal) => void;
   /** Called if a leader's journal is behind the worker. Returns false if the worker has another leader. */
   readonly onOlderCopy: (message: string) => boolean;
 }
 
-type State = "waiting" | "dialling" | "open" | "kept back";
+type Located = Pick<MasterConnectionsOptions, "masters" | "token">;
+type State = "waiting" | "locating" | "dialling" | "open" | "kept back";
 
 interface Master {
-  readonly url: string;
+  url: string;
   state: State;
   /** The error code, if the last connection ended in a refusal. */
   refused: string | undefined;
@@ -86,6 +96,7 @@ const unknownHint =
   "If the cluster was restored from a backup, rejoin with the command from `skein invite`.";
 
 export class MasterConnections {
+  token: string | undefined;
   readonly #o: MasterConnectionsOptions;
   readonly #masters = new Map<string, Master>();
   readonly #open = new Map<SessionNumber, Master>();
@@ -99,6 +110,7 @@ export class MasterConnections {
 
   constructor(options: MasterConnectionsOptions) {
     this.#o = options;
+    this.token = options.token;
     this.#isNamed = parseToken(options.token ?? "") !== undefined;
   }
 
@@ -173,7 +185,18 @@ export class MasterConnections {
       connection?.close({ kind: "closed", reason });
   }
 
+  /** Ends every backoff, and reconnects after `stop`. */
+  dialNow(): void {
+    this.#stopped = false;
+    for (const master of this.#masters.values()) {
+      if (master.connection || master.state === "locating") continue;
+      master.cancelWait();
+      void this.#redial(master);
+    }
+  }
+
   #announced(by: Master, masters: readonly string[]): void {
+    if (this.#o.locate) return;
     by.listed = masters;
     this.#forgetUnlisted();
     this.#follow(masters);
@@ -230,16 +253,33 @@ export class MasterConnections {
     }
   }
 
+  async #redial(master: Master): Promise<void> {
+    const { locate } = this.#o;
+    if (!locate || this.#stopped) return this.#dial(master);
+    master.state = "locating";
+    const { masters: [url] = [], token } = (await locate(master.url)) ?? {};
+    master.state = "waiting";
+    if (url === undefined) {
+      master.tries++;
+      return this.#dialLater(master);
+    }
+    this.token = token;
+    this.#masters.delete(master.url);
+    master.url = master.requestUrl = url;
+    this.#masters.set(url, master);
+    this.#dial(master);
+  }
+
   #dial(master: Master): void {
     if (this.#stopped || this.#masters.get(master.url) !== master) return;
     const session = ++this.#lastSession;
-    const { token, dialer, identity, clock } = this.#o;
+    const { dialer, identity, clock } = this.#o;
     master.state = "dialling";
     master.session = session;
     master.tries++;
     master.connection = new MasterConnection({
       url: master.url,
-      token,
+      token: this.token,
       dialer,
       identity,
       clock,
@@ -255,6 +295,10 @@ export class MasterConnections {
   }
 
   #welcomed(master: Master, welcome: MasterWelcome): ConnectionOutcome | undefined {
+    if (welcome.protocol < (this.#o.protocolMin ?? 0)) {
+      const message = `${master.url} runs Skein ${welcome.version}, which does not support this kind of worker.`;
+      return { kind: "refused", code: "not_yet", message, hint: "Upgrade all masters." };
+    }
     for (const other of this.#open.values()) {
       if (other.welcome?.master.id !== welcome.master.id) continue;
       if (other.welcome.master.incarnation === welcome.master.incarnation) {
@@ -331,7 +375,7 @@ export class MasterConnections {
     master.state = "waiting";
     const againMs = this.#isStranger(master) ? strangerMs : refusedMs;
     const waitMs = master.refused ? againMs : backoffMs(master.tries, dialBackoff);
-    master.cancelWait = this.#o.clock.after(waitMs, () => this.#dial(master));
+    master.cancelWait = this.#o.clock.after(waitMs, () => void this.#redial(master));
   }
 
   /** Ends the backoff from the other masters. One that has just returned may be the next leader. */
@@ -350,11 +394,14 @@ export class MasterConnections {
     }
   }
 
-  #refused(master: Master, { code, message, hint, ended }: SessionRefusal): void {
+  #refused(master: Master, refusal: SessionRefusal): void {
+    const { code, message, hint, ended } = refusal;
     const { log, onRefused, onOlderCopy } = this.#o;
     if (code === "older_copy" && onOlderCopy(message)) return;
     const isNews = master.refused !== code;
     master.refused = code;
+    const isUnanimous = [...this.#masters.values()].every((one) => one.refused);
+    if (this.#o.takesRefusal?.(refusal, isUnanimous)) return;
     const fields = { url: master.url, code, reason: message };
     if (!ended && this.#isStranger(master)) {
       const text = "an address rejected this worker; continuing to work and retrying";
@@ -367,7 +414,7 @@ export class MasterConnections {
     if (isAboutApp) return onRefused({ code, message, hint: appHint });
     // Every master would report the same id conflict.
     const isFinal = code === "worker_id_in_use";
-    const isAlone = !this.#wasWelcomed && [...this.#masters.values()].every((one) => one.refused);
+    const isAlone = !this.#wasWelcomed && isUnanimous;
     if (isFinal && this.#isNamed) onRefused({ code, message, hint: cloneHint });
     else if (isFinal || isAlone) onRefused({ code, message, ...(hint !== undefined && { hint }) });
   }

@@ -15,12 +15,12 @@ import { endReasons } from "../../protocol/model.ts";
 import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
 import { AppProducer } from "./child/app-producer.ts";
 import { reportInspector } from "./child/inspector-beats.ts";
-import { killSlot } from "./child/kill-slot.ts";
+import { killSlot } from "./common/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
 import { loadApp, takeAppOrder } from "./child/slot-app.ts";
 import { skeinOf } from "./child/slot-attempt.ts";
 import { CommandPerformer } from "./child/slot-command.ts";
-import { slotEnd } from "./child/slot-context.ts";
+import { processScope, slotEnd } from "./child/process-scope.ts";
 import { Unanswered } from "./child/slot-files.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
 import { offerConnect, offerToApp, slotApp } from "./child/slot-module.ts";
@@ -33,7 +33,7 @@ import { assignedVariables } from "./common/device-variables.ts";
 import { SlotFrameReader } from "./common/frames.ts";
 import { cookieName, markProcess } from "./common/process-tree.ts";
 import { RealPipes } from "./common/real-pipes.ts";
-import { cell, phase, RowBuffer } from "./common/rows.ts";
+import { cell, phase, RowBuffer, rowsFile } from "./common/rows.ts";
 import { errorJson, toTaskError } from "./common/task-errors.ts";
 import type { SlotJob, ToSlot } from "./common/wire.ts";
 import { suspensionBehind } from "./steps/step-port.ts";
@@ -43,7 +43,7 @@ import { drainWithin } from "./child/slot-steps.ts";
 const mib = 1_048_576;
 const isShared = process.argv.at(-1) === "shared";
 const [threadFile = "", limitMiB] = process.argv.slice(2, isShared ? -1 : undefined);
-const rows = new RowBuffer();
+const rows = new RowBuffer(rowsFile.fd);
 const thread = new Worker(threadFile, {
   workerData: { shared: rows.shared, fd: 4 },
   execArgv: [],
@@ -61,7 +61,7 @@ const socket = new Socket({ fd: 3, readable: true, writable: true });
 const outbox = new SlotOutbox(socket, rows);
 const wake = () => thread.postMessage("look");
 const runner = isShared
-  ? new SharedRunner(outbox, rows, { wake, isUsedUp: () => room.isUsedUp() })
+  ? new SharedRunner(outbox, rows, { scope: processScope, wake, isUsedUp: () => room.isUsedUp() })
   : new Runner(outbox, rows, { wake, performerOf, between: replaceIfUnfit });
 // If the task sets no memory limit, use V8's heap limit for the whole process.
 const memoryMiB = Number(limitMiB ?? getHeapStatistics().heap_size_limit / mib);

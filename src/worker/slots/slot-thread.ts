@@ -13,9 +13,9 @@
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
 import { encodeSlotFrame, SlotFrameReader } from "./common/frames.ts";
-import { killSlot } from "./child/kill-slot.ts";
+import { killSlot } from "./common/kill-slot.ts";
 import { PeakSampler } from "./child/use-meter.ts";
-import { cell, cellBytes, claim } from "./common/rows.ts";
+import { cell, cellBytes, claim, RowWatch } from "./common/rows.ts";
 import type { FromSlot, SlotWithdraw } from "./common/wire.ts";
 
 const lookMs = 10;
@@ -23,7 +23,7 @@ const idleLooksMax = 50;
 
 const { shared, fd } = workerData as { shared: SharedArrayBuffer; fd: number };
 const cells = new Int32Array(shared, 0, cellBytes / 4);
-const rows = new Uint8Array(shared, cellBytes);
+const rows = new RowWatch(shared);
 const socket = new Socket({ fd, readable: true, writable: true });
 const reader = new SlotFrameReader();
 const peaks = new PeakSampler(cells);
@@ -33,10 +33,6 @@ let seenSeq = 0;
 let seenAt = 0;
 let firstSeenAt = 0;
 let saidSeq = 0;
-let seenEpoch = -1;
-let seenPending = 0;
-let sentEpoch = -1;
-let sentPending = 0;
 
 socket.on("error", () => killSlot(cells));
 socket.on("close", () => killSlot(cells));
@@ -59,7 +55,8 @@ function look(): void {
   idleLooks = seq === 0 ? idleLooks + 1 : 0;
   if (idleLooks > idleLooksMax && fallAsleep()) return;
   lookAtAttempt(seq);
-  lookAtRows();
+  const bytes = rows.stuck();
+  if (bytes) send({ kind: "rows", bytes });
   setTimeout(look, lookMs);
 }
 
@@ -86,22 +83,6 @@ function lookAtAttempt(seq: number): void {
   if (Math.floor(saidSeq / 4) === seq) seenAt = now;
   saidSeq = said;
   send({ kind: "running", seq, phase, forMs: now - seenAt });
-}
-
-function lookAtRows(): void {
-  const epoch = Atomics.load(cells, cell.epoch);
-  const pending = Atomics.load(cells, cell.pending);
-  const unmoved = pending > 0 && epoch === seenEpoch && pending === seenPending;
-  seenEpoch = epoch;
-  seenPending = pending;
-  if (!unmoved || (epoch === sentEpoch && pending === sentPending)) return;
-  const bytes = new Uint8Array(pending);
-  bytes.set(rows.subarray(0, pending));
-  // If the main thread sent the rows meanwhile, the copy may be torn and is not needed.
-  if (Atomics.load(cells, cell.epoch) !== epoch) return;
-  sentEpoch = epoch;
-  sentPending = pending;
-  send({ kind: "rows", bytes });
 }
 
 function send(message: FromSlot): void {

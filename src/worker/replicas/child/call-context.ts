@@ -6,7 +6,8 @@ import {
   type RetryTime,
 } from "../../../protocol/data/retry-after.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
+import { taskLog } from "../../slots/child/process-scope.ts";
+import type { SlotTaskLog } from "../../slots/child/slot-scope.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import type { SlotSkein } from "../../slots/child/slot-skein.ts";
 import { SlotGang } from "../../slots/gang/gang.ts";

@@ -4,7 +4,8 @@
 import { Socket } from "node:net";
 import { Worker } from "node:worker_threads";
 import type { EndReason, TaskError } from "../../../protocol/model.ts";
-import { killSlot } from "../../slots/child/kill-slot.ts";
+import { killSlot } from "../../slots/common/kill-slot.ts";
+import { slotFolder } from "../../slots/child/own-folder.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import { encodeSlotFrame, SlotFrameReader } from "../../slots/common/frames.ts";
 import { cell, cellBytes } from "../../slots/common/rows.ts";
@@ -64,6 +65,7 @@ export class ReplicaHost {
   async files(): Promise<SlotFiles> {
     const { SlotFiles } = await import("../../slots/child/slot-files.ts");
     this.#files ??= new SlotFiles({
+      scope: { folder: slotFolder },
       outbox: {
         send: (message) =>
           (message.kind === "question" || message.kind === "read") && this.send(message),

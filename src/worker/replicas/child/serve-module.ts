@@ -7,10 +7,10 @@
 import { endReasons } from "../../../protocol/model.ts";
 import {
   loadModule,
-  ModuleProblem,
   offerConnect,
   tasksAmong,
 } from "../../slots/child/slot-module.ts";
+import { ModuleProblem } from "../../slots/child/slot-scope.ts";
 import { makeBlocking } from "../../slots/child/slot-print.ts";
 import { cookieName } from "../../slots/common/process-tree.ts";
 import { toTaskError } from "../../slots/common/task-errors.ts";
@@ -73,11 +73,13 @@ export async function serveModule(
 }
 
 async function openAccess(host: ReplicaHost, { serves }: ReplicaOrder): Promise<ReplicaAccess> {
-  const [files, { SlotSkein }] = await Promise.all([
+  const [files, { SlotSkein }, { processScope }] = await Promise.all([
     host.files(),
     import("../../slots/child/slot-skein.ts"),
+    import("../../slots/child/process-scope.ts"),
   ]);
   const { skein } = new SlotSkein({
+    scope: processScope,
     name: serves.service,
     traceparent: undefined,
     files,

@@ -4,8 +4,7 @@
 // Only a promise says when a listener has finished. After any other listener, the process runs until the app exits
 // or its event loop is empty.
 
-import { getEventListeners } from "node:events";
-import { slotEnd } from "./slot-context.ts";
+import { slotEnd } from "./process-scope.ts";
 
 const signals = ["SIGTERM", "SIGINT"] as const;
 
@@ -40,7 +39,7 @@ export function hasCleanUp(onSignal: () => void): boolean {
 /** Never rejects. Resolves to whether the clean-up is known to have finished. */
 export async function cleanUp(reason: Error, onSignal: () => void): Promise<boolean> {
   // These come first, because a listener for SIGTERM usually ends the process.
-  const returned = abortAndCollect(reason);
+  const returned = slotEnd.abortAndCollect(reason);
   const arePromises = returned.length > 0 && returned.every((one) => one instanceof Promise);
   await Promise.all(returned.map((one) => Promise.resolve(one).catch(console.error)));
   // Some handlers end by raising the signal again, or act only if no other handler exists.
@@ -52,18 +51,4 @@ export async function cleanUp(reason: Error, onSignal: () => void): Promise<bool
     console.error(error);
   }
   return !hasHandlers && (arePromises || !slotEnd.isWatched);
-}
-
-/** Returns what the listeners have returned, which an EventTarget would discard. */
-function abortAndCollect(reason: Error): unknown[] {
-  const { signal } = slotEnd;
-  const returned: unknown[] = [];
-  for (const listener of getEventListeners(signal, "abort")) {
-    if (typeof listener !== "function") continue;
-    const own = listener as (event: Event) => unknown; // it was added as a listener
-    for (const capture of [false, true]) signal.removeEventListener("abort", own, { capture });
-    signal.addEventListener("abort", (event) => void returned.push(own.call(signal, event)));
-  }
-  slotEnd.abort(reason);
-  return returned;
 }

@@ -1,4 +1,5 @@
-// Reads and writes stored files inside a slot. The bytes pass through the disk, never through the pipe.
+// Reads and writes stored files inside a slot. The bytes pass through the disk, never through the pipe. Only a
+// hosted worker, which has no disk, sends them in its answer.
 
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
@@ -9,7 +10,6 @@ import type { PutSource, Source, SourceOptions } from "../../../files/source.ts"
 import type { FileRef } from "../../../protocol/data/values.ts";
 import type { Answers, Question } from "../common/file-questions.ts";
 import { whenRoom } from "./disk-room.ts";
-import { slotFolder } from "./own-folder.ts";
 
 export interface Asker {
   ask<Q extends Question>(question: Q): Promise<Answers[Q["kind"]]>;
@@ -25,7 +25,9 @@ export async function* readStored(
   from: number,
   to: number,
 ): AsyncGenerator<Uint8Array> {
-  const { path, offset } = await asker.ask({ kind: "need", file, from, to });
+  const answer = await asker.ask({ kind: "need", file, from, to });
+  if ("bytes" in answer) return yield answer.bytes;
+  const { path, offset } = answer;
   await using handle = await open(path).finally(() => asker.doneWith(path));
   for (let at = from; at < to;) {
     const chunk = Buffer.allocUnsafeSlow(Math.min(chunkBytes, to - at));
@@ -40,6 +42,7 @@ export async function* readStored(
 /** The worker gets a copy, because the task may keep writing to its file. */
 export async function putSource(
   asker: Asker,
+  slotFolder: string,
   given: PutSource,
   options: SourceOptions = {},
 ): Promise<FileRef> {

@@ -2,21 +2,35 @@
 // takes a pause in these messages for a breakpoint (../parent/pausing-clock.ts).
 
 import { syncBuiltinESMExports } from "node:module";
+import { clearInterval, setInterval } from "node:timers";
 import { inspectorBeatMs } from "../common/wire.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 
-/** Returns a function that checks immediately. Call it before user code runs. */
-export function reportInspector(outbox: SlotOutbox): () => void {
-  if (!process.features.inspector) return () => {};
-  const inspector = process.getBuiltinModule("node:inspector");
+export interface InspectorBeats extends Disposable {
+  /** Checks immediately. Call it before user code runs. */
+  readonly check: () => void;
+  readonly tell: (isOpen: boolean) => void;
+}
+
+/** This changes nothing in the process. */
+export function beatWhileInspected(outbox: SlotOutbox): InspectorBeats {
+  const inspector = process.features.inspector && process.getBuiltinModule("node:inspector");
   let wasOpen = false;
   const tell = (isOpen: boolean) => {
     if (isOpen || wasOpen) outbox.send({ kind: "inspector", isOpen });
     wasOpen = isOpen;
   };
   // SIGUSR1 opens it without any event.
-  const check = () => tell(inspector.url() !== undefined);
-  setInterval(check, inspectorBeatMs).unref();
+  const check = () => tell(inspector && inspector.url() !== undefined);
+  const timer = setInterval(check, inspectorBeatMs).unref();
+  return { check, tell, [Symbol.dispose]: () => clearInterval(timer) };
+}
+
+/** For a slot's own process. Returns the function `check`. */
+export function reportInspector(outbox: SlotOutbox): () => void {
+  if (!process.features.inspector) return () => {};
+  const inspector = process.getBuiltinModule("node:inspector");
+  const { check, tell } = beatWhileInspected(outbox);
   // A task may stop at a breakpoint right after it has opened the inspector, or wait for a debugger inside that call.
   const { open } = inspector;
   const openAndTell: typeof open = (...options) => {

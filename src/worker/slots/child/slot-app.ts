@@ -7,7 +7,7 @@ import type { AppExports, AppOrder } from "../common/app-launch.ts";
 import { toTaskError } from "../common/task-errors.ts";
 import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
 import { adoptApp, offerProducer, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
-import type { TaskDefinition } from "./slot-module.ts";
+import type { TaskDefinition } from "./slot-scope.ts";
 import type { NamedCalls } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { codeDigest } from "../steps/code-digest.ts";

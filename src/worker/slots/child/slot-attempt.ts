@@ -8,6 +8,7 @@ import type { SlotAbort, SlotGive, SlotJob, SlotRound, SlotValue } from "../comm
 import { jobsOf } from "../common/wire.ts";
 import type { AttemptFiles, SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
+import type { SlotScope } from "./slot-scope.ts";
 import { SlotSkein } from "./slot-skein.ts";
 import { AttemptStalls } from "./slot-stalls.ts";
 import type { AttemptTrace } from "./slot-trace.ts";
@@ -17,7 +18,7 @@ import type { Halt } from "../steps/step-halts.ts";
 import type { Drain, Suspended } from "../steps/step-port.ts";
 import type { AbandonedFunction, AbandonedFunctions } from "./abandoned-functions.ts";
 import type { RangeOrigin } from "../../../protocol/model.ts";
-import type { StepRun } from "../steps/step-run.ts";
+import type { FunctionEnd, StepRun } from "../steps/step-run.ts";
 
 export interface RunnerAttempt {
   readonly seq: number;
@@ -72,8 +73,20 @@ export interface ContextHandle {
   readonly abortSignal: (reason: Suspended) => void;
 }
 
+/** Follows the attempts of a slot, for the events of a hosted worker. The worker may still override an outcome. */
+export interface AttemptWatcher {
+  started(attempt: RunnerAttempt, input: unknown): void;
+  progress(attempt: RunnerAttempt, percent: number, message: string | undefined): void;
+  /** Called with what the attempt has returned or thrown, after its steps have had their say. */
+  settled(attempt: RunnerAttempt, end: FunctionEnd): void;
+  /** Called once for every attempt, whether or not it has started or settled. */
+  ended(attempt: RunnerAttempt): void;
+}
+
 /** Only the first `end` or `endWithValue` of an attempt counts. */
 export interface AttemptHost {
+  readonly scope: SlotScope;
+  readonly watcher?: AttemptWatcher | undefined;
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles;
   readonly abandoned: AbandonedFunctions;
@@ -131,6 +144,7 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   const skein = new SlotSkein({
     name: attempt.job.name,
     traceparent,
+    scope: host.scope,
     files: host.filesOf(attempt),
     stalls: stallsOf(host, attempt),
     mayBeRetry: attempt.origin !== undefined,
@@ -161,7 +175,7 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
       return true;
     },
     isStepRunning: () => attempt.steps?.isStepRunning === true,
-    log: (line) => host.within(attempt, () => console.error(line)),
+    log: (line) => host.within(attempt, () => host.scope.warn(line)),
   }));
 }
 

@@ -1,9 +1,11 @@
 // The `ctx` argument of a task's `run` and `setup`. Every attempt gets one, so costly members such as the
 // AbortController are created lazily.
 
+import { performance } from "node:perf_hooks";
+import { setTimeout } from "node:timers";
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
-import { createLog, type LogFields, type LogLevel } from "../../../lib/log.ts";
+import type { LogFields, LogLevel } from "../../../lib/log.ts";
 import {
   RetryAfter,
   type RetryAfterOptions,
@@ -24,17 +26,15 @@ import {
 import type { AttemptFiles } from "./slot-files.ts";
 import { stepKeyOf } from "./slot-keys.ts";
 import type { SlotJob } from "../common/wire.ts";
-import type { TaskDefinition } from "./slot-module.ts";
+import type { SlotScope, SlotTaskLog, TaskDefinition } from "./slot-scope.ts";
 import { encodeSave } from "./slot-result.ts";
-import type { SlotSkein } from "./slot-skein.ts";
+import { handledIfOver, type SlotSkein } from "./slot-skein.ts";
 import { stepCallsOf, type SlotStepCalls } from "../steps/step-calls.ts";
 import { never } from "../steps/step-port.ts";
 import { beginSteps } from "./slot-steps.ts";
 import type { StepRun } from "../steps/step-run.ts";
 
 const progressMs = 50;
-
-export type SlotTaskLog = Readonly<Record<LogLevel, (message: string, fields?: LogFields) => void>>;
 
 /** A task definition, and what its `setup` has returned. */
 export interface Prepared {
@@ -130,7 +130,7 @@ export class SlotTaskContext {
 
   get log(): SlotTaskLog {
     const at = (level: LogLevel) => (message: string, fields?: LogFields) =>
-      this.#runner.within(this.#attempt, () => taskLog[level](message, fields));
+      this.#runner.within(this.#attempt, () => this.#runner.scope.log[level](message, fields));
     return { debug: at("debug"), info: at("info"), warn: at("warn"), error: at("error") };
   }
 
@@ -153,6 +153,7 @@ export class SlotTaskContext {
 
   /** Reports progress from 0 to 100 and resets the idle timeout. */
   progress(percent: number, message?: string): void {
+    this.#runner.watcher?.progress(this.#attempt, percent, message);
     sendProgress(this.#runner, this.#attempt, percent, message);
   }
 
@@ -216,16 +217,17 @@ export class SlotTaskContext {
   /** What a suspended attempt has left behind must not act in the name of the next one. */
   #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
-    if (!isLeftBehind(this.#runner, attempt)) return act(this.#runner.filesOf(attempt));
+    if (!isLeftBehind(this.#runner, attempt)) return handledIfOver(act(this.#runner.filesOf(attempt)));
     attempt.abandoned?.acted();
     return never();
   }
 
   get save(): (step: number, value: unknown) => Promise<void> {
-    return async (step, value) => {
-      const json = encodeSave(this.#definition, step, value);
+    const save = async (step: number, value: unknown) => {
+      const json = encodeSave(this.#definition, step, value, this.#runner.scope);
       await skeinOf(this.#runner, this.#attempt).save(step, json);
     };
+    return (step, value) => handledIfOver(save(step, value));
   }
 
   get saved(): SlotSkein["saved"] {
@@ -256,24 +258,23 @@ function known<T>(member: string, value: T | undefined): T {
 export class SlotSetupContext {
   readonly worker: string;
   readonly kept: (name: string) => Promise<unknown>;
+  readonly #scope: SlotScope;
 
-  constructor(job: SlotJob, files: AttemptFiles) {
+  constructor(job: SlotJob, { files, scope }: AttemptHost) {
+    this.#scope = scope;
     this.kept = (name) => files.kept(name);
     this.worker = job.worker;
   }
 
   get signal(): AbortSignal {
-    slotEnd.isWatched = true;
-    return slotEnd.signal;
+    this.#scope.end.isWatched = true;
+    return this.#scope.end.signal;
   }
 
   get log(): SlotTaskLog {
-    return taskLog;
+    return this.#scope.log;
   }
 }
-
-/** Aborted when the slot stops. `isWatched` says whether a `setup` has asked for the signal. */
-export const slotEnd = Object.assign(new AbortController(), { isWatched: false });
 
 // ── progress: at most one message every 50 ms, and the last one always ─────────────────────
 
@@ -314,15 +315,3 @@ function tell(runner: AttemptHost, seq: number, percent: number, message?: strin
   const text = message === undefined ? {} : { message: String(message).slice(0, 1_000) };
   runner.outbox.send({ kind: "progress", seq, percent: known, ...text });
 }
-
-// ── log: lines among the attempt's own output ─────────────────────────────────────────────
-
-const onStdout = createLog({ level: "debug", write: (line) => void process.stdout.write(line) });
-const onStderr = createLog({ level: "debug", write: (line) => void process.stderr.write(line) });
-
-export const taskLog: SlotTaskLog = {
-  debug: onStdout.debug,
-  info: onStdout.info,
-  warn: onStderr.warn,
-  error: onStderr.error,
-};

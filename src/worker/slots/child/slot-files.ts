@@ -6,6 +6,7 @@ import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import { type FileAccess, StoredFile } from "../../../files/stored-file.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 import type { Answers, Question, Refusal, SlotAnswer } from "../common/file-questions.ts";
 import type { FromSlot, SlotAbort } from "../common/wire.ts";
 import type { Asker } from "./file-io.ts";
@@ -25,6 +26,7 @@ export type AttemptFiles = Pick<
 
 /** What the slot's main loop provides. */
 export interface FilesHost {
+  readonly scope: { readonly folder: string | undefined };
   readonly outbox: { send(message: FromSlot): void };
   /** The attempt whose code is being executed. */
   readonly running: AskingAttempt | undefined;
@@ -79,20 +81,31 @@ export class SlotFiles implements FileAccess, Asker {
     await (await import("../../../files/save.ts")).saveFile(...what);
   }
 
-  path(ref: FileRef): Promise<string> {
+  async path(ref: FileRef): Promise<string> {
+    this.#folderFor("file.path()");
     const until = this.#host.isInSetup ? "slot" : "attempt";
     return this.ask({ kind: "path", file: fieldsOf(ref), mode: ref.mode, until });
   }
 
   async put(source: PutSource, options?: SourceOptions): Promise<StoredFile> {
+    const folder = this.#folderFor("ctx.put");
     const asker = this.#ofThisAttempt();
     // A Node stream that fails during the import would end the process. Reading it reports the error.
     (source as Partial<NodeJS.EventEmitter> | undefined)?.on?.("error", () => {});
-    const ref = await (await import("./file-io.ts")).putSource(asker, source, options);
+    const ref = await (await import("./file-io.ts")).putSource(asker, folder, source, options);
     const { running } = this.#host;
     if (running)
       this.#puts.set(running, (this.#puts.get(running) ?? new Set<string>()).add(ref.hash));
     return this.makeFile(ref);
+  }
+
+  /** @throws SkeinError `invalid`, which is final */
+  #folderFor(call: string): string {
+    const { folder } = this.#host.scope;
+    if (folder !== undefined) return folder;
+    const message = `${call} needs a worker with a disk, and this one runs inside its application.`;
+    const hint = "Run this task with `skein worker --app`, or store the file yourself.";
+    throw Object.assign(new SkeinError("invalid", message, { hint }), { final: true });
   }
 
   hasPut(hash: string): boolean {

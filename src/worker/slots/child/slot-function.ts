@@ -8,15 +8,9 @@ import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
 import { phase } from "../common/rows.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
-import {
-  loadTask,
-  ModuleProblem,
-  slotApp,
-  type TaskDefinition,
-  type Validated,
-} from "./slot-module.ts";
-import { asWrapOf, runWrapped } from "./slot-wrap.ts";
-import { exportTraces, traceAttempt } from "./slot-trace.ts";
+import { ModuleProblem, type TaskDefinition, type Validated } from "./slot-scope.ts";
+import { asWrapOf, runWrapped, type Wrap } from "./slot-wrap.ts";
+import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, type Failure, failureOf, serialise } from "./slot-result.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
@@ -53,7 +47,7 @@ export class FunctionPerformer implements AttemptPerformer {
 
   perform(attempt: RunnerAttempt): void {
     // The `setup` of an app may register the tracer provider.
-    if (this.#ready || !slotApp()) attempt.trace = traceAttempt(this.#job, attempt);
+    if (this.#ready || !this.#runner.scope.app) attempt.trace = traceAttempt(this.#job, attempt);
     if (this.#ready) this.#ready.run(attempt);
     else void this.#prepare(attempt);
   }
@@ -66,7 +60,7 @@ export class FunctionPerformer implements AttemptPerformer {
     runner.enter(phase.load);
     runner.outbox.send({ kind: "loading", on: true });
     try {
-      task = await loadTask(this.#file, this.#job.name);
+      task = await runner.scope.load(this.#file, this.#job.name);
     } catch (error) {
       return fail(loadFailureOf(error));
     } finally {
@@ -74,13 +68,13 @@ export class FunctionPerformer implements AttemptPerformer {
     }
     runner.enter(phase.setup);
     try {
-      const setup = await task.setup?.(new SlotSetupContext(this.#job, runner.files));
+      const setup = await task.setup?.(new SlotSetupContext(this.#job, runner));
       this.#ready = new FunctionRunner(runner, { task, setup });
     } catch (error) {
-      return fail(failureOf(error, this.#job));
+      return fail(failureOf(error, this.#job, runner.scope));
     }
     this.#prepared.set(this.#job.name, this.#ready);
-    exportTraces();
+    runner.scope.afterSetup();
     attempt.trace ??= traceAttempt(this.#job, attempt);
     if (runner.endsUnstarted(attempt)) return;
     runner.begin(attempt);
@@ -206,13 +200,16 @@ export class FunctionRunner {
 
   #call(attempt: RunnerAttempt, input: unknown, context: SlotTaskContext): void {
     const ready = this.#ready;
+    const { scope, watcher } = this.#runner;
+    const wrap = scope.app?.wrap;
     let result: unknown;
+    watcher?.started(attempt, input);
     attempt.isStarting = true;
     try {
       const { trace } = attempt;
       result = trace
-        ? trace.run(() => runTask(ready, attempt, input, context))
-        : runTask(ready, attempt, input, context);
+        ? trace.run(() => runTask(ready, wrap, attempt, input, context))
+        : runTask(ready, wrap, attempt, input, context);
     } catch (error) {
       return this.#threw(attempt, error);
     } finally {
@@ -243,7 +240,7 @@ export class FunctionRunner {
         ? void suspendSkein(attempt).then(() => endHalted(this.#runner, attempt, value))
         : this.#succeed(attempt, value);
     const fail = (error: unknown) => this.#fail(attempt, error);
-    if (!slotApp()?.wrap) attempt.steps?.finish(end).then(succeed, fail);
+    if (!this.#runner.scope.app?.wrap) attempt.steps?.finish(end).then(succeed, fail);
     else if ("value" in end) succeed(end.value);
     else fail(end.error);
   }
@@ -251,6 +248,7 @@ export class FunctionRunner {
   #succeed(attempt: RunnerAttempt, result: unknown): void {
     const runner = this.#runner;
     let text: string | undefined;
+    runner.watcher?.settled(attempt, { value: result });
     try {
       const codec = this.#ready.task[codecMark];
       text = codec ? codec.encode(result ?? null) : serialise(result ?? null);
@@ -267,7 +265,8 @@ export class FunctionRunner {
   }
 
   #fail(attempt: RunnerAttempt, thrown: unknown): void {
-    const { code, error } = failureOf(thrown, attempt.job);
+    const { code, error } = failureOf(thrown, attempt.job, this.#runner.scope);
+    this.#runner.watcher?.settled(attempt, { error: thrown });
     // It may have waited for the same read as a neighbour that was cancelled.
     const isExcused =
       this.#hasNeighbours && thrown instanceof Unanswered && ![0, attempt.seq].includes(thrown.seq);
@@ -290,11 +289,11 @@ export class FunctionRunner {
 
 function runTask(
   { task }: Prepared,
+  wrap: Wrap | undefined,
   attempt: RunnerAttempt,
   input: unknown,
   context: SlotTaskContext,
 ): unknown {
-  const wrap = slotApp()?.wrap;
   if (!wrap) return task.run?.(input, context);
   const run = () => untilHalt(attempt, () => task.run?.(input, context));
   return asWrapOf(attempt, () => runWrapped(wrap, context, run));

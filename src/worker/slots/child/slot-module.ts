@@ -3,59 +3,21 @@
 //
 // An exported task goes first. Others are found among the definitions that the top level has made, which is
 // how a child runs without being exported. A slot loads only one bundle, or one app, whose tasks are all exported.
+// Importing this file marks the process as a slot, so a hosted worker must not.
 
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../../files/bundle-packages.ts";
-import type { codecMark, ValueCodec } from "../../../protocol/data/codec.ts";
 import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model/hooks.ts";
-import type { InputIssue } from "../common/input-issues.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
-import type { ErrorClass } from "../steps/error-shape.ts";
+import { ModuleProblem, SharedSetups, type TaskDefinition } from "./slot-scope.ts";
 
 const taskMark = Symbol.for("skein.task");
-
-/** A schema of any library that follows https://standardschema.dev. */
-export interface InputSchema {
-  readonly "~standard": { validate(value: unknown): Validated | Promise<Validated> };
-}
-
-export type Validated =
-  | { readonly value: unknown; readonly issues?: undefined }
-  | { readonly issues: readonly InputIssue[] };
-
-export interface TaskDefinition {
-  readonly kind?: string;
-  readonly name: string;
-  readonly input?: InputSchema;
-  /** For a job, the submit has read it. Only a replica reads it here. */
-  readonly policy?: {
-    readonly timeouts?: { readonly run?: number | string };
-    readonly environment?: unknown;
-    readonly retry?: { readonly attempts?: number };
-  };
-  readonly [codecMark]?: ValueCodec;
-  readonly errors?: readonly ErrorClass[] | undefined;
-  setup?(ctx: unknown): unknown;
-  run?(input: unknown, ctx: unknown): unknown;
-  undo?(input: unknown, ctx: unknown, undone: unknown): unknown;
-}
-
-/** A failure to load a task from its module: `load_error` or `inside_task`. */
-export class ModuleProblem extends Error {
-  override readonly name = "LoadError";
-  readonly insideTask: boolean;
-
-  constructor(message: string, insideTask: boolean, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause });
-    this.insideTask = insideTask;
-  }
-}
 
 export interface SlotApp {
   readonly name: string;
@@ -67,6 +29,7 @@ export interface SlotApp {
 
 let app: SlotApp | undefined;
 let imported = "";
+let loading: { readonly file: string; readonly done: Promise<unknown> } | undefined;
 let exportedTasks: readonly TaskDefinition[] = [];
 const definedTasks: TaskDefinition[] = [];
 
@@ -122,9 +85,9 @@ export function offerProducer(calls: unknown): void {
   mark.producer = () => calls;
 }
 
-export function adoptApp(loaded: SlotApp | undefined): void {
+export function adoptApp(loaded: SlotApp): void {
   app = loaded;
-  exportedTasks = loaded?.tasks ?? [];
+  exportedTasks = loaded.tasks;
 }
 
 /** Undefined in the slot of a bundle. */
@@ -135,32 +98,31 @@ export function slotApp(): SlotApp | undefined {
 export async function loadTask(file: string, name: string): Promise<TaskDefinition> {
   if (name === webhookTask)
     return { name, run: (await import("../hooks/webhook-task.ts")).callWebhook };
-  if (!app) await loadModule(file);
+  if (!app) await loadOnce(file);
   return loadedTask(name);
 }
 
+/** A second import would make `connect()` fail in the attempts that run meanwhile. */
+function loadOnce(file: string): Promise<unknown> {
+  if (loading?.file === file) return loading.done;
+  const done = loadModule(file);
+  loading = { file, done };
+  // The caller gets the error, and the next attempt tries again.
+  done.catch(() => (loading = undefined));
+  return done;
+}
+
 /** Finds a task once the module is loaded. @throws ModuleProblem */
-export function loadedTask(name: string): TaskDefinition {
+function loadedTask(name: string): TaskDefinition {
   const found = foundByName(name);
   const own = undoneName(name) ?? name;
   const task = taskNamed(own, found.length > 0 ? found : exportedTasks);
-  if (task.undo) return { ...task, name, setup: sharedSetup(task) };
+  if (task.undo) return setups.under(name, task);
   if (own === name) return task;
   throw new ModuleProblem(`the task "${own}" no longer has an undo: restore it`, false);
 }
 
-const setups = new Map<TaskDefinition, Promise<unknown>>();
-
-/** A task and its undo are prepared under two names, but `setup` runs once per slot. */
-function sharedSetup(task: TaskDefinition): (ctx: unknown) => Promise<unknown> {
-  return (ctx) => {
-    const setup = setups.get(task) ?? (async () => task.setup?.(ctx))();
-    setups.set(task, setup);
-    // The caller gets the error, and the next attempt tries again.
-    setup.catch(() => setups.delete(task));
-    return setup;
-  };
-}
+const setups = new SharedSetups();
 
 /** The name of an undo finds its task. */
 export function foundByName(name: string): TaskDefinition[] {

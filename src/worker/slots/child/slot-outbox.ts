@@ -2,7 +2,7 @@
 // join them. Any other message flushes the rows and is sent immediately.
 // Writes are synchronous while the pipe has room, so they work even while a task blocks the thread.
 
-import type { Socket } from "node:net";
+import type { Writable } from "node:stream";
 import { encodeSlotFrame } from "../common/frames.ts";
 import { printCode, type RowBuffer } from "../common/rows.ts";
 import type { FromSlot, SharedNews, SlotDescribed } from "../common/wire.ts";
@@ -15,7 +15,7 @@ const rowsMs = 2;
 const printedBytesMax = 4_096;
 
 export class SlotOutbox {
-  readonly #socket: Socket;
+  readonly #socket: Writable;
   readonly #rows: RowBuffer;
   #firstAt = 0;
   #hasPrinted = false;
@@ -23,7 +23,7 @@ export class SlotOutbox {
   #printedRows = 0;
   #takesOutcomes = true;
 
-  constructor(socket: Socket, rows: RowBuffer) {
+  constructor(socket: Writable, rows: RowBuffer) {
     this.#socket = socket;
     this.#rows = rows;
   }

@@ -5,14 +5,15 @@
 
 import type { Socket } from "node:net";
 import { limits } from "../../../protocol/limits.ts";
-import { slotApp } from "./slot-module.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
+import type { SlotScope } from "./slot-scope.ts";
 
 export type Print = (stream: "stdout" | "stderr", bytes: Uint8Array) => void;
 
 type WriteDone = (error?: Error | null) => void;
 
 interface Printer {
+  readonly scope: SlotScope;
   readonly outbox: SlotOutbox;
   /** The number of the attempt that the output belongs to. */
   readonly printing: number;
@@ -33,7 +34,7 @@ export function createPrint(runner: Printer): Print {
       left = limits.logBytesMax;
     }
     // The worker passes on all output of an app, so there the limit only bounds what waits for room in the pipe.
-    if (slotApp()) left = limits.logBytesMax - runner.outbox.backlog;
+    if (runner.scope.app) left = limits.logBytesMax - runner.outbox.backlog;
     if (left >= 0) {
       // Send one byte over the limit, so the worker can tell that the output was truncated.
       const kept = bytes.length > left ? bytes.subarray(0, left + 1) : bytes;

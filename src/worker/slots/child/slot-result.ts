@@ -1,4 +1,5 @@
 // Sends a result to the worker: short ones in rows, up to 64 KiB in a message, larger ones as files (W11).
+// A slot without a folder sends those in messages too.
 
 import { writeFileSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
@@ -11,8 +12,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import { mayPass, whenRoom } from "./disk-room.ts";
-import { slotFolder } from "./own-folder.ts";
-import { hintForTask, type TaskDefinition } from "./slot-module.ts";
+import type { SlotScope, TaskDefinition } from "./slot-scope.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import { errorFields } from "../common/error-fields.ts";
 import { errorJson, isFinalError, toTaskError } from "../common/task-errors.ts";
@@ -50,11 +50,12 @@ function endWithValue(
   files: Pick<SlotValue, "names">,
 ): void {
   const size = Buffer.byteLength(text);
-  if (size > limits.payloadBytesMax) return endTooLarge(runner, attempt, `${size} bytes`);
-  if (size <= pipeBytesMax) {
+  const { folder, valueBytesMax } = runner.scope;
+  if (size > valueBytesMax) return endTooLarge(runner, attempt, `${size} bytes`);
+  if (size <= pipeBytesMax || folder === undefined) {
     return runner.endWithValue(attempt, { value: { bytes: Buffer.from(text) }, ...files });
   }
-  const file = join(slotFolder, `result-${attempt.seq}`);
+  const file = join(folder, `result-${attempt.seq}`);
   const succeed = () => runner.endWithValue(attempt, { value: { file }, ...files });
   const fail = (cause: unknown) => {
     const problem = new Error(`the result could not be written to ${file}`, { cause });
@@ -81,13 +82,13 @@ async function writeWhole(file: string, text: string): Promise<void> {
 }
 
 export function endTooLarge(runner: AttemptHost, attempt: RunnerAttempt, size: string): void {
-  const most = Math.floor(limits.payloadBytesMax / 1_048_576);
+  const most = Math.floor(runner.scope.valueBytesMax / 1_048_576);
   const message = `the result is ${size}, more than the ${most} MiB allowed: split the task`;
   runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
 }
 
 /** Writes the value of `ctx.checkpoint` as a result is written. @throws SkeinError `invalid`, `too_large` */
-export function encodeSave(task: TaskDefinition, step: number, value: unknown): Uint8Array {
+export function encodeSave(task: TaskDefinition, step: number, value: unknown, { valueBytesMax, folder }: SlotScope): Uint8Array {
   if (!Number.isSafeInteger(step) || step < 0) {
     throw new SkeinError("invalid", "The checkpoint number must be a non-negative integer.", {
       hint: "Call it as ctx.checkpoint(step, value).",
@@ -95,7 +96,7 @@ export function encodeSave(task: TaskDefinition, step: number, value: unknown): 
   }
   try {
     const json = Buffer.from(task[codecMark]?.encode(value ?? null) ?? serialise(value ?? null));
-    if (json.length <= limits.payloadBytesMax) return json;
+    if (json.length <= valueBytesMax) return json;
   } catch (cause) {
     if (!isTooLong(cause)) {
       const message = `Checkpoint ${step} cannot be saved: ${toTaskError(cause).message}`;
@@ -103,8 +104,10 @@ export function encodeSave(task: TaskDefinition, step: number, value: unknown): 
       throw new SkeinError("invalid", message, { cause, hint });
     }
   }
-  const message = `Checkpoint ${step} exceeds ${limits.payloadBytesMax} bytes as JSON.`;
-  throw new SkeinError("too_large", message, { hint: "Store its large parts with ctx.put()." });
+  const message = `Checkpoint ${step} exceeds ${valueBytesMax} bytes as JSON.`;
+  const hint = `Store its large parts ${folder === undefined ? "elsewhere" : "with ctx.put()"}.`;
+  const error = new SkeinError("too_large", message, { hint });
+  throw folder === undefined ? Object.assign(error, { final: true }) : error;
 }
 
 /** Writes the result of a task that has no codec, as the version that built it expects. */
@@ -122,9 +125,9 @@ export interface Failure {
   readonly error: TaskError;
 }
 
-export function failureOf(thrown: unknown, { finalErrors }: SlotJob): Failure {
+export function failureOf(thrown: unknown, { finalErrors }: SlotJob, scope: SlotScope): Failure {
   const usual = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
   const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;
-  const hint = hintForTask(thrown);
+  const hint = scope.hintFor(thrown);
   return { code, error: { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) } };
 }

@@ -1,11 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import type { Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { SlotFrameReader } from "../common/frames.ts";
-import { cell, phase, decodeRows, RowBuffer } from "../common/rows.ts";
+import { cell, phase, decodeRows, RowBuffer, rowsFile } from "../common/rows.ts";
 import { FunctionPerformer, type PreparedTasks } from "./slot-function.ts";
 import { SlotOutbox } from "./slot-outbox.ts";
 import { Runner } from "./slot-runner.ts";
@@ -99,10 +98,9 @@ function slot(awaited: string) {
       run: (value) => { stage.ran.push(value); return value === "async" ? Promise.resolve(value) : value; } };`,
   );
   const said = new PassThrough();
-  const buffer = new RowBuffer();
+  const buffer = new RowBuffer(rowsFile.fd);
   const prepared: PreparedTasks = new Map();
-  // The outbox only writes to the socket.
-  const outbox = new SlotOutbox(said as unknown as Socket, buffer);
+  const outbox = new SlotOutbox(said, buffer);
   const runner = new Runner(outbox, buffer, {
     wake: () => {},
     between: () => {},

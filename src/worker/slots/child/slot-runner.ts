@@ -13,6 +13,7 @@ import { measuredFromMs } from "../../../protocol/compute/advice.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { abortRunning, attemptsIn, unstartedJson } from "./slot-attempt.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
+import { processScope } from "./process-scope.ts";
 import { SlotFiles } from "./slot-files.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import { cell, claim, phase, type RowBuffer } from "../common/rows.ts";
@@ -48,6 +49,7 @@ export interface RunnerOptions {
 }
 
 export class Runner implements AttemptHost {
+  readonly scope = processScope;
   readonly outbox: SlotOutbox;
   readonly files: SlotFiles = new SlotFiles(this);
   readonly abandoned = new AbandonedFunctions((message) => this.outbox.send(message));

@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { formatToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { AttemptFiles } from "./slot-files.ts";
+import { processScope } from "./process-scope.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 /** An attempt whose master refuses every request with this error. */
@@ -18,7 +19,7 @@ async function refusedWith(error: SkeinError): Promise<SlotSkein> {
   const pass = { job: 1, task: 0, attempt: 1 };
   const token = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
   const files = { ask: async () => ({ url, token }) } as unknown as AttemptFiles;
-  const attempt = new SlotSkein({ name: "film", traceparent: undefined, files });
+  const attempt = new SlotSkein({ scope: processScope, name: "film", traceparent: undefined, files });
   onTestFinished(() => {
     attempt.end();
     master.close().closeAllConnections();

@@ -1,5 +1,5 @@
 // An attempt's `ctx.skein`. The first call loads the SDK and asks the worker for the attempt's pass, so a task
-// that makes no call pays nothing. This is the only file of a worker that imports the SDK.
+// that makes no call pays nothing. This is the only file of a slot that imports the SDK.
 //
 // - A task that returns succeeds only after its submits are acknowledged, so an unawaited submit is not lost.
 // - Once the attempt has ended or is aborted, every call fails with `attempt_over`. After a suspension, no call
@@ -9,23 +9,38 @@
 import { setImmediate } from "node:timers/promises";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
+import type { Transport } from "../../../client/transport.ts";
+import { standIn } from "../../../lib/stand-in.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
-import type { AttemptFiles } from "./slot-files.ts";
-import { checkInBundle, foundByName, slotApp } from "./slot-module.ts";
+import { type AttemptFiles, Unanswered } from "./slot-files.ts";
 import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
-import { standIn } from "./stand-in.ts";
 import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
 import type { Parent } from "../../../sdk/submit/parent.ts";
 import type { StepLink } from "../../../sdk/flows/step-link.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import { never, type StepPort } from "../steps/step-port.ts";
 
+/** The part of a `SlotScope` that calls to the cluster need. */
+export interface SkeinScope {
+  /** Set if children run by name. */
+  readonly app: object | undefined;
+  /** The largest result, checkpoint or value of a step. */
+  readonly valueBytesMax: number;
+  /** Replaces the connections that the attempts of this process share. */
+  readonly transport?: ((pass: string) => Transport) | undefined;
+  /** Makes sure that another slot can run a child. @throws SkeinError `unknown_task` */
+  checkChild(task: Parameters<Parent["bundleOf"]>[0], parent: string): void;
+  /** The `environment` in the definition of a task. */
+  environmentOf(name: string): unknown;
+}
+
 export interface SlotSkeinOptions {
+  readonly scope: SkeinScope;
   /** The name of the task or the service, for messages. */
   readonly name: string;
   readonly traceparent: string | undefined;
@@ -57,6 +72,16 @@ export function namedStandIn(
   use: <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>,
 ): NamedJob {
   return standIn<NamedJob>({ task, id }, {}, (act) => use((jobs) => act(jobs.job(task, id))));
+}
+
+/** Settles as the call does. If it fails only because its attempt is over, that is never an unhandled rejection. */
+export function handledIfOver<T>(call: Promise<T>): Promise<T> {
+  const own: Promise<T> = call.catch((error: unknown) => {
+    const isOver = error instanceof SkeinError && error.code === "attempt_over";
+    if (isOver || error instanceof Unanswered) own.catch(() => {});
+    throw error;
+  });
+  return own;
 }
 
 export class SlotSkein {
@@ -150,7 +175,7 @@ export class SlotSkein {
   }
 
   stepPort(): StepPort {
-    const { files } = this.#o;
+    const { files, scope } = this.#o;
     return {
       exchange: (request) => {
         const answer = this.#onLink((link) => link.exchange(request));
@@ -158,7 +183,11 @@ export class SlotSkein {
         if (request.add) return this.#stalled(answer, "a step is waiting to be recorded", true);
         return this.#stalled(answer, "it is waiting for its step records");
       },
-      store: (json, name) => {
+      store: async (json, name) => {
+        if (Buffer.byteLength(json) > scope.valueBytesMax) {
+          const message = `The value of step ${JSON.stringify(name)} exceeds ${scope.valueBytesMax} bytes as JSON.`;
+          throw new SkeinError("too_large", message);
+        }
         const line = this.#onLink((link) => link.store(json, name));
         return this.#stalled(line, "a step's value is waiting to be stored", true);
       },
@@ -254,9 +283,13 @@ export class SlotSkein {
     return this.#isSuspended ? this.#o.successor?.() : this;
   }
 
-  async #use<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+  #use<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
+    return handledIfOver(this.#call(act));
+  }
+
+  async #call<Result>(act: (skein: Skein) => Result): Promise<Awaited<Result>> {
     const current = this.#current();
-    if (current && current !== this) return await current.#use(act);
+    if (current && current !== this) return await current.#call(act);
     try {
       return await act(await this.track(this.#opened()));
     } catch (error) {
@@ -275,11 +308,12 @@ export class SlotSkein {
   async #access(): Promise<
     AttemptAccess & Pick<Parent, "environment"> & { readonly bundle: string }
   > {
-    const { files, stalls } = this.#o;
+    const { files, stalls, scope } = this.#o;
     const { url, token, bundle = "", environment } = await files.ask({ kind: "pass" });
     return {
       url,
       token,
+      transport: scope.transport?.(token),
       bundle,
       environment,
       over: this.#over.signal,
@@ -291,7 +325,7 @@ export class SlotSkein {
   }
 
   async #open(): Promise<Skein> {
-    const { name, traceparent, files } = this.#o;
+    const { name, traceparent, files, scope } = this.#o;
     const [{ bundle, ...access }, { openForAttempt }] = await Promise.all([
       this.#access(),
       import("../../../sdk/flows/attempt-client.ts"),
@@ -302,22 +336,23 @@ export class SlotSkein {
       returned: this.#returned.signal,
       track: this.track,
       bundleOf: (task) => {
-        checkInBundle(task, name);
-        return slotApp() ? undefined : bundle;
+        scope.checkChild(task, name);
+        return scope.app ? undefined : bundle;
       },
-      definedEnvironment: foundByName(name)[0]?.policy?.environment,
+      definedEnvironment: scope.environmentOf(name),
       makeFile: files.makeFile,
     });
   }
 
   #standIn(): Skein {
     const { files, isReplica } = this.#o;
-    const whileRunning = async <T>(act: () => Promise<T>) => {
+    const ifRunning = async <T>(act: () => Promise<T>) => {
       const current = this.#current();
       if (!current) return never();
       current.#over.signal.throwIfAborted();
       return act();
     };
+    const whileRunning = <T>(act: () => Promise<T>) => handledIfOver(ifRunning(act));
     const put: Skein["put"] = (source, options) => whileRunning(() => files.put(source, options));
     const close = async () => {};
     return standIn<Skein>(

@@ -8,7 +8,7 @@ import type { StepPort } from "../steps/step-port.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotTaskContext } from "./slot-context.ts";
 import { FunctionRunner } from "./slot-function.ts";
-import { adoptApp } from "./slot-module.ts";
+import { processScope } from "./process-scope.ts";
 import { SlotSkein } from "./slot-skein.ts";
 
 type Ctx = SlotTaskContext;
@@ -26,13 +26,11 @@ function attempt(
   };
   const spy = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
   onTestFinished(() => spy.mockRestore());
-  adoptApp({ name: "shop", code: "", tasks: [], wrap: (ctx, next) => wrap(ctx as Ctx, next) });
-  // A slot that has an app loads no bundle, and later test files share this module.
-  onTestFinished(() => adoptApp(undefined));
   const files = { kept: async () => "kept", ask: () => Promise.reject(new Error("no pass")) };
   return new Promise((resolve) => {
     let isRunning = true;
     const host = {
+      scope: { ...processScope, app: { wrap } },
       files,
       abandoned: { watch() {} },
       filesOf: () => files,

@@ -1,11 +1,9 @@
 // Connects the steps of an attempt to its slot, and ends an attempt that they have halted.
 
-import { basename } from "node:path";
 import { systemClock } from "../../../lib/clock.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { errorJson } from "../common/task-errors.ts";
-import { codeDigest } from "../steps/code-digest.ts";
 import { Halt } from "../steps/step-halts.ts";
 import { Suspended, type Drain } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
@@ -19,7 +17,7 @@ import {
   type RunnerAttempt,
   skeinOf,
 } from "./slot-attempt.ts";
-import { slotApp, type TaskDefinition } from "./slot-module.ts";
+import type { TaskDefinition } from "./slot-scope.ts";
 import { failureOf, serialise } from "./slot-result.ts";
 import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
 
@@ -35,7 +33,7 @@ export function beginSteps(
   attempt.context = context;
   const steps = new StepRun({
     port: skeinOf(host, attempt).stepPort(),
-    code: isCurrent ? codeOf(attempt) : undefined,
+    code: isCurrent ? host.scope.codeOf(job) : undefined,
     encode: (value) => (codec ? codec.encode(value) : serialise(value)),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
     errors: task.errors,
@@ -48,12 +46,14 @@ export function beginSteps(
     quietMs: limits.stepQuietMs,
     isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
-    warn: (text) => host.within(attempt, () => console.error(`[skein] ${text}`)),
+    warn: (text) => host.within(attempt, () => host.scope.warn(`[skein] ${text}`)),
     pauseTimeouts: (why) => pauseTimeouts(host, attempt, why),
     onProgress: () => void (round ?? (attempt.failures = 0)),
+    onRetry: (tries) => void (round ?? (attempt.failures = tries - 1)),
     onHalt: (how) => void host.within(attempt, () => halt(host, attempt, how)),
     onFail(thrown) {
-      const { code, error } = failureOf(thrown, job);
+      host.watcher?.settled(attempt, { error: thrown });
+      const { code, error } = failureOf(thrown, job, host.scope);
       void host.within(attempt, () => halt(host, attempt, new Halt(code, errorJson(error))));
     },
     onLate: (name) => attempt.abandoned?.acted(name),
@@ -73,14 +73,6 @@ export function drainSteps({ steps, round }: RunnerAttempt, drain: Drain | undef
 export function drainWithin(graceMs: number): Drain {
   const urgentAt = systemClock.now() + graceMs / 2;
   return { isUrgent: () => systemClock.now() >= urgentAt };
-}
-
-let bundleCode: string | undefined;
-
-/** A slot runs one app or one bundle, whose file is named by its hash. */
-function codeOf({ job: { code } }: RunnerAttempt): string {
-  const file = code.kind === "function" ? code.file : "";
-  return slotApp()?.code ?? (bundleCode ??= codeDigest(basename(file)));
 }
 
 async function halt(host: AttemptHost, attempt: RunnerAttempt, how: Halt): Promise<void> {

@@ -45,8 +45,8 @@ export interface Stall {
 export const stallNoticeMs = 200;
 
 export interface Answers {
-  /** `offset` is the position in the stored file of the first byte at `path`. */
-  readonly need: { readonly path: string; readonly offset: number };
+  /** `offset` is the position in the stored file of the first byte at `path`. A hosted worker sends the bytes. */
+  readonly need: { readonly path: string; readonly offset: number } | { readonly bytes: Uint8Array };
   readonly path: string;
   readonly put: { readonly hash: string; readonly size: number };
   /** JSON with tags, or null if nothing has that name. */
@@ -90,6 +90,7 @@ export interface Refusal {
   readonly message: string;
   readonly hint?: string;
   readonly code?: string;
+  readonly final?: true;
 }
 
 export type SlotAnswer = { readonly kind: "answer"; readonly id: number } & (

@@ -89,6 +89,36 @@ export function decodeRows(bytes: Uint8Array): Row[] {
   return rows;
 }
 
+/** The reading end, in the watchdog thread. */
+export class RowWatch {
+  readonly #cells: Int32Array;
+  readonly #rows: Uint8Array;
+  #seen = { epoch: -1, pending: 0 };
+  #copied = this.#seen;
+
+  constructor(shared: SharedArrayBuffer) {
+    this.#cells = new Int32Array(shared, 0, cellBytes / 4);
+    this.#rows = new Uint8Array(shared, cellBytes);
+  }
+
+  /** Returns a copy of the rows that have not been sent since the last call, once. */
+  stuck(): Uint8Array | undefined {
+    const epoch = Atomics.load(this.#cells, cell.epoch);
+    const pending = Atomics.load(this.#cells, cell.pending);
+    if (epoch !== this.#seen.epoch || pending !== this.#seen.pending) {
+      this.#seen = { epoch, pending };
+      return undefined;
+    }
+    if (pending === 0 || this.#copied === this.#seen) return undefined;
+    const bytes = new Uint8Array(pending);
+    bytes.set(this.#rows.subarray(0, pending));
+    // If the main thread sent the rows meanwhile, the copy may be torn and is not needed.
+    if (Atomics.load(this.#cells, cell.epoch) !== epoch) return undefined;
+    this.#copied = this.#seen;
+    return bytes;
+  }
+}
+
 /** The writing end, in the slot's main thread. */
 export class RowBuffer {
   readonly shared = new SharedArrayBuffer(cellBytes + rowBytesMax);
@@ -100,7 +130,13 @@ export class RowBuffer {
   #saved = 0;
   /** Undefined after a failed write, which may have left half a row. */
   #fileBytes: number | undefined = 0;
+  readonly #fd: number | undefined;
   count = 0;
+
+  /** A slot that would crash together with its worker has no file. */
+  constructor(fd?: number) {
+    this.#fd = fd;
+  }
 
   /** Whether a value of this many UTF-16 units is certain to fit. */
   fits(units: number): boolean {
@@ -135,15 +171,16 @@ export class RowBuffer {
 
   /** Makes the rows so far survive a crash of this process. Returns false if that fails. */
   save(): boolean {
-    if (this.#saved === this.#length) return true;
+    const fd = this.#fd;
+    if (fd === undefined || this.#saved === this.#length) return true;
     let fileBytes = this.#fileBytes;
     if (fileBytes === undefined) return false;
     this.#fileBytes = undefined;
     const size = this.#length - this.#saved;
     try {
       if (this.#saved === 0 && fileBytes > rowsFile.bytes)
-        ftruncateSync(rowsFile.fd, (fileBytes = 0));
-      if (writeSync(rowsFile.fd, this.#bytes, this.#saved, size, fileBytes) < size) return false;
+        ftruncateSync(fd, (fileBytes = 0));
+      if (writeSync(fd, this.#bytes, this.#saved, size, fileBytes) < size) return false;
     } catch {
       // The disk is full. The caller sends the rows instead.
       return false;

@@ -14,13 +14,17 @@ import { GoneError } from "../../payloads/master-http.ts";
 import { NoInputError, type TaskFiles } from "../../payloads/task-files.ts";
 import type { Answers, Question, Questions } from "../common/file-questions.ts";
 import type { Refusal, SlotAnswer, SlotQuestion, Stall } from "../common/file-questions.ts";
-import { toTaskError } from "../common/task-errors.ts";
+import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
 import { inputKey, type LocalInput } from "./local-inputs.ts";
 import { removeFiles, withSlotFile } from "./slot-folder.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import { unstoredReasons } from "../../../protocol/compute/cache.ts";
 import type { SlotHandlers } from "../executor.ts";
+
+/** A worker without a disk has no `inputs`. */
+export type AnswerSupport = Partial<Pick<SlotSupport, "inputs">> &
+  Pick<SlotSupport, "workerId" | "clock" | "log" | "openFiles" | "issuePass" | "onUnstored">;
 
 export interface AnswerHandlers {
   readonly isApp?: boolean;
@@ -45,7 +49,7 @@ interface AttemptFileState {
 
 export class FileAnswers {
   readonly #folder: string;
-  readonly #support: SlotSupport;
+  readonly #support: AnswerSupport;
   readonly #handlers: AnswerHandlers;
   readonly #held = new Map<SentAttempt, AttemptFileState>();
   /** What `setup` asked for. */
@@ -53,7 +57,7 @@ export class FileAnswers {
   /** The paths that `need` gave, and that the slot has not opened yet. */
   readonly #unread = new Map<string, SentAttempt>();
 
-  constructor(folder: string, support: SlotSupport, handlers: AnswerHandlers) {
+  constructor(folder: string, support: AnswerSupport, handlers: AnswerHandlers) {
     this.#folder = folder;
     this.#support = support;
     this.#handlers = handlers;
@@ -99,6 +103,11 @@ export class FileAnswers {
     for (const [entry, held] of this.#held) this.#release(entry, held);
     for (const path of this.#unread.keys()) this.read(path);
     releaseAll(this.#ofSlot);
+  }
+
+  get #inputs(): SlotSupport["inputs"] {
+    if (!this.#support.inputs) throw new Error("this worker has no disk");
+    return this.#support.inputs;
   }
 
   #hold(entry: SentAttempt): AttemptFileState {
@@ -164,7 +173,8 @@ export class FileAnswers {
     if (![from, to].every(Number.isSafeInteger) || from < 0 || from > to || to > file.size) {
       throw new RangeError(`byte range ${from} to ${to} is not valid for ${file.name}`);
     }
-    const path = await this.#support.inputs.newPath();
+    if (held.files.read) return { bytes: await held.files.read(file, from, to) };
+    const path = await this.#inputs.newPath();
     try {
       const range = to - from < file.size ? { from, to } : undefined;
       const offset = await held.files.need(file, { target: path, range });
@@ -230,7 +240,7 @@ export class FileAnswers {
     const file = checkedFile({ ...asked.file, mode: asked.mode });
     const key = inputKey(file);
     const inputs = asked.until === "slot" ? this.#ofSlot : held.inputs;
-    const input = inputs.get(key) ?? this.#support.inputs.open(file, held.files);
+    const input = inputs.get(key) ?? this.#inputs.open(file, held.files);
     inputs.set(key, input);
     try {
       return (await input).path;
@@ -267,5 +277,6 @@ function verdictOf({ job }: SentAttempt, error: unknown): Verdict | undefined {
 function refusalOf(error: unknown): Refusal {
   const { name, message, hint } = toTaskError(error);
   const code = error instanceof SkeinError && { code: error.code };
-  return { name, message, ...(hint !== undefined && { hint }), ...code };
+  const final = isFinalError(error, []) && ({ final: true } as const);
+  return { name, message, ...(hint !== undefined && { hint }), ...code, ...final };
 }

@@ -16,6 +16,7 @@ import type { OpenTaskFiles } from "../../payloads/task-files.ts";
 import { LocalInputs } from "./local-inputs.ts";
 import { MemoryWatch } from "./memory-watch.ts";
 import { PausingClock } from "./pausing-clock.ts";
+import { ProcessLink } from "./process-link.ts";
 import { ProcessSlot } from "./process-slot.ts";
 import { lowerPriority } from "../common/priority.ts";
 import { RealPipes } from "../common/real-pipes.ts";
@@ -66,6 +67,7 @@ export interface ExecutorOptions {
   readonly recycleAgeMs?: number;
 }
 
+type ExecutorSlot = ProcessSlot | SharedSlot<ProcessLink>;
 type Waits = (job: JobId, task: TaskNumber, attempt: number) => boolean;
 
 export interface SlotExecutor extends Executor, SteppingSlots {
@@ -100,7 +102,7 @@ export function createExecutor(options: ExecutorOptions): SlotExecutor {
 class ProcessExecutor implements SlotExecutor {
   readonly #options: ExecutorOptions;
   readonly #support: SlotSupport;
-  readonly #slots = new Set<ProcessSlot | SharedSlot>();
+  readonly #slots = new Set<ExecutorSlot>();
   readonly #files = new Map<PayloadHash, Promise<string>>();
   readonly #retention: LogRetention;
   #onEmpty: (() => void) | undefined;
@@ -162,8 +164,9 @@ class ProcessExecutor implements SlotExecutor {
     for (const slot of this.#slots) this.#lower(slot);
   }
 
-  #lower(slot: ProcessSlot | SharedSlot | undefined): void {
-    if (this.#yields && slot?.livePid !== undefined) lowerPriority(slot.livePid);
+  #lower(slot: ExecutorSlot | undefined): void {
+    const pid = this.#yields && slot ? processOf(slot).livePid : undefined;
+    if (pid !== undefined) lowerPriority(pid);
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
@@ -175,7 +178,7 @@ class ProcessExecutor implements SlotExecutor {
   }
 
   #start(job: JobDescriptor, id: number, handlers: SlotHandlers, support: SlotSupport): Slot {
-    let slot: ProcessSlot | SharedSlot | undefined;
+    let slot: ExecutorSlot | undefined;
     // Linux keeps a priority per thread, so lower it once the slot has started all its threads, but before any task
     // runs.
     const onReady = () => {
@@ -193,13 +196,12 @@ class ProcessExecutor implements SlotExecutor {
       handlers.onInspector?.(isOpen);
     };
     try {
-      const Kind = job.perSlot === undefined ? ProcessSlot : SharedSlot;
-      slot = new Kind(
-        job,
-        id,
-        { ...handlers, onReady, onExit, onInspector },
-        { ...support, clock },
-      );
+      const own = { ...handlers, onReady, onExit, onInspector };
+      const timed = { ...support, clock };
+      slot =
+        job.perSlot === undefined
+          ? new ProcessSlot(job, id, own, timed)
+          : new SharedSlot(id, own, clock, (linked) => new ProcessLink(job, id, timed, linked));
       this.#slots.add(slot);
       return slot;
     } catch (error) {
@@ -239,7 +241,7 @@ class ProcessExecutor implements SlotExecutor {
   }
 
   get isAppStopping(): boolean {
-    return [...this.#slots].some(({ isAppStopping }) => isAppStopping);
+    return [...this.#slots].some((slot) => processOf(slot).isAppStopping);
   }
 
   async close(): Promise<void> {
@@ -304,6 +306,10 @@ class ProcessExecutor implements SlotExecutor {
     }
     return module;
   }
+}
+
+function processOf(slot: ExecutorSlot): ProcessSlot | ProcessLink {
+  return slot instanceof ProcessSlot ? slot : slot.link;
 }
 
 function noFiles(): never {

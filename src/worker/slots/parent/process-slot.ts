@@ -21,7 +21,8 @@ import { giveMessage, jobMessage } from "./give-message.ts";
 import { rowItem, unstartedItem } from "./outcome-items.ts";
 import type { ChildExit } from "./slot-child.ts";
 import { SlotKiller } from "./slot-killer.ts";
-import { SlotProcess, type Stream } from "./slot-process.ts";
+import { SlotProcess } from "./slot-process.ts";
+import type { Stream } from "./slot-services.ts";
 import type { Passes, SlotSupport } from "./slot-support.ts";
 
 export class ProcessSlot implements Slot {
@@ -100,7 +101,7 @@ export class ProcessSlot implements Slot {
   }
 
   get owesFollowUps(): boolean {
-    return this.#process.followUps.areOwed;
+    return this.#process.services.followUps.areOwed;
   }
 
   get isAppStopping(): boolean {
@@ -153,7 +154,7 @@ export class ProcessSlot implements Slot {
   }
 
   #sendNext(): void {
-    if (!this.#ready || !this.#code || this.#process.uploads.size >= uploadsMax) return;
+    if (!this.#ready || !this.#code || this.#process.services.uploads.size >= uploadsMax) return;
     const runsCommands = this.#code.kind === "command";
     const sent = this.#queue.next(runsCommands || this.#printsRaw);
     const [first] = sent;
@@ -185,18 +186,18 @@ export class ProcessSlot implements Slot {
       case "running":
         return this.#onRunning(message.seq, message.phase, message.forMs);
       case "rows":
-        return this.#process.readRows(message.bytes);
+        return this.#process.services.readRows(message.bytes);
       case "value":
       case "outputs":
         return this.#onStored(message);
       case "question":
-        return void this.#process.files.answer(this.#queue.find(message.seq), message);
+        return void this.#process.services.files.answer(this.#queue.find(message.seq), message);
       case "followUps":
-        return this.#process.followUps.said(message);
+        return this.#process.services.followUps.said(message);
       case "read":
-        return this.#process.files.read(message.path);
+        return this.#process.services.files.read(message.path);
       case "log":
-        return this.#process.printed(message);
+        return this.#process.services.printed(message);
       case "progress":
         return this.#onProgress(message.seq, message.percent, message.message);
       case "dropped":
@@ -227,8 +228,8 @@ export class ProcessSlot implements Slot {
     const entry = this.#end(row.seq, row.micros);
     if (!entry) return;
     this.#items.push(rowItem(entry, row));
-    this.#process.followUps.ended(entry, row);
-    this.#process.files.ended(entry);
+    this.#process.services.followUps.ended(entry, row);
+    this.#process.services.files.ended(entry);
   }
 
   #onRunning(seq: number, phase: number, forMs: number): void {
@@ -246,7 +247,7 @@ export class ProcessSlot implements Slot {
   }
 
   stall(given: SlotAttempt, on: boolean): void {
-    this.#process.uploads.stall(given, on);
+    this.#process.services.uploads.stall(given, on);
   }
 
   sleep(given: SlotAttempt, on: boolean): void {
@@ -269,12 +270,12 @@ export class ProcessSlot implements Slot {
   #print(entry: SentAttempt | undefined, stream: Stream, bytes: Uint8Array): void {
     if (!entry) return;
     this.#timers.moved();
-    this.#process.print(entry, stream, bytes);
+    this.#process.services.print(entry, stream, bytes);
   }
 
   #onStored(message: Extract<FromSlot, { kind: "value" | "outputs" }>): void {
     const entry = this.#end(message.seq, message.micros);
-    const item = entry && this.#process.store(entry, message);
+    const item = entry && this.#process.services.store(entry, message);
     if (item) this.#items.push(item);
   }
 
@@ -284,7 +285,7 @@ export class ProcessSlot implements Slot {
     this.#timers.ended(entry);
     this.#started.ended(entry);
     this.#killer.armKill();
-    this.#process.ended(entry);
+    this.#process.services.ended(entry);
     return entry;
   }
 
@@ -327,23 +328,23 @@ export class ProcessSlot implements Slot {
       return queueMicrotask(() => this.#handlers.onOutcomes([unstartedItem(given, code)]));
     }
     const entry = this.#queue.findSent(given);
-    if (!entry) return this.#process.uploads.cancel(given, code);
+    if (!entry) return this.#process.services.uploads.cancel(given, code);
     const verdict = cancelVerdict(code, graceMs);
     this.#process.stopper.noteCancel(code, graceMs);
-    this.#process.stalls.whenDue(entry, verdict, () => this.#killer.abort(entry, verdict));
+    this.#process.services.stalls.whenDue(entry, verdict, () => this.#killer.abort(entry, verdict));
   }
 
   // ── 5. stop ────────────────────────────────────────────────────────────────────────────
 
   handOver(on: boolean): void {
     this.#isDraining = on;
-    this.#process.handOver(on || this.#stopping);
+    this.#process.services.handOver(on || this.#stopping);
     if (this.isAppStopping) this.#feed();
   }
 
   stop(force: boolean): void {
     this.#stopping = true;
-    this.#process.isForced ||= force;
+    this.#process.services.isForced ||= force;
     // Uploads may be pending, but the process is gone and its pid may have been reused.
     if (this.#process.isGone) return;
     if (force) {
@@ -351,14 +352,14 @@ export class ProcessSlot implements Slot {
       this.#killer.kill();
       return;
     }
-    if (this.#queue.openCount > 0) this.#process.handOver(true);
+    if (this.#queue.openCount > 0) this.#process.services.handOver(true);
     this.#leaveIfIdle();
   }
 
   stopAfterRecording(): void {
-    const { stalls, stopper } = this.#process;
-    stalls.afterRecording(0, () => {
-      this.#process.isForced = true;
+    const { services, stopper } = this.#process;
+    services.stalls.afterRecording(0, () => {
+      this.#process.services.isForced = true;
       stopper.cutShort(() => this.stop(true));
     });
   }
@@ -370,7 +371,7 @@ export class ProcessSlot implements Slot {
     this.#stopping = true;
     // A process that leaves by itself does so between two attempts.
     const sent = stopper.isCuttingShort ? [] : this.#queue.takeOpen();
-    for (const entry of sent) this.#process.ended(entry);
+    for (const entry of sent) this.#process.services.ended(entry);
     this.#dropSoon([...sent.map(({ given }) => given), ...this.#queue.takeHeld()]);
   }
 
@@ -395,7 +396,7 @@ export class ProcessSlot implements Slot {
     this.#started.stop();
     this.#killer.exited();
     const open = this.#queue.takeOpen();
-    for (const entry of open) this.#process.ended(entry);
+    for (const entry of open) this.#process.services.ended(entry);
     const ran = open[0] && this.#blame(open[0], exit);
     if (ran) this.#items.push(ran);
     const unstarted = (ran ? open.slice(1) : open).map(({ given }) => given);
@@ -411,7 +412,7 @@ export class ProcessSlot implements Slot {
     return exitItem(entry, {
       exit,
       killedForMemory: this.#killer.killedFor !== undefined,
-      forced: this.#process.isForced || this.#process.stopper.isCuttingShort,
+      forced: this.#process.services.isForced || this.#process.stopper.isCuttingShort,
       deliberate: this.#leaving !== undefined,
       loading: this.#loading,
       stderr: this.#process.stderr,

@@ -9,6 +9,8 @@ import { outputsItem, storedItem } from "./outcome-items.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import type { SlotOutputs, SlotValue } from "../common/wire.ts";
 
+export type UploadSupport = Pick<SlotSupport, "log" | "storeResult" | "forgetResults" | "onUnstored">;
+
 export interface UploadHandlers {
   /** The slot's folder. */
   readonly folder: string;
@@ -35,11 +37,11 @@ interface Stored {
 const patienceMinMs = 10_000;
 
 export class ResultUploads {
-  readonly #support: SlotSupport;
+  readonly #support: UploadSupport;
   readonly #handlers: UploadHandlers;
   readonly #all = new Map<SlotAttempt, Stored>();
 
-  constructor(support: SlotSupport, handlers: UploadHandlers) {
+  constructor(support: UploadSupport, handlers: UploadHandlers) {
     this.#support = support;
     this.#handlers = handlers;
   }

@@ -89,6 +89,8 @@ export interface StepHost {
   readonly warn: (text: string) => void;
   /** Called when a step has finished or a wait has ended, which gives the task all its attempts again. */
   readonly onProgress: () => void;
+  /** Called when a step has failed and will be retried. The leader then counts its tries as the task's failures. */
+  readonly onRetry?: (tries: number) => void;
   /** Called at most once. The function's promise then never counts. */
   readonly onHalt: (halt: Halt) => void;
   /** Called if the attempt must fail with this error although the function will never end. */

@@ -222,8 +222,10 @@ export class StepWork {
       await this.#record(call, { type: "exhausted", name, value }, doomed ? {} : { tries });
       return true;
     }
-    if (isCounted && host.code !== undefined)
+    if (isCounted && host.code !== undefined) {
       await this.#record(call, { type: "failed", name, value: retriedLine(error) }, { tries });
+      host.onRetry?.(tries);
+    }
     if (isLast) call.reject(errors.deliver(name, errors.thrown(name, error), unmarked));
     else call.reject(error);
     return false;

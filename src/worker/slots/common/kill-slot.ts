@@ -1,7 +1,7 @@
 // Kills a slot from the inside when its worker is gone. Either of its threads may notice first.
 
-import { cookieName, killGroup, killStrays } from "../common/process-tree.ts";
-import { cell } from "../common/rows.ts";
+import { cookieName, killGroup, killStrays } from "./process-tree.ts";
+import { cell } from "./rows.ts";
 
 /** Kills the running command's group, any strays, and then this process and its group. Never returns. */
 export function killSlot(cells: Int32Array): void {

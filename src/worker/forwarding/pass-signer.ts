@@ -1,0 +1,37 @@
+// Signs the passes of a worker's attempts with the key from the masters' welcome.
+
+import { makePass } from "../../payloads/transfer/passes.ts";
+import type { PassAttempt } from "../../protocol/access/token.ts";
+import type { MasterWelcome } from "../../protocol/messages.ts";
+import type { Labels } from "../../protocol/model.ts";
+import type { Passes } from "../slots/parent/slot-support.ts";
+
+export class PassSigner {
+  readonly #openTunnel: () => Promise<string>;
+  /** Every master tells the same key. The pin stays known once any master has told it. */
+  #signing: { readonly key: string; readonly pin: string | undefined } | undefined;
+
+  /** `openTunnel` returns the address that leads to the leader (leader-tunnel.ts). */
+  constructor(openTunnel: () => Promise<string>) {
+    this.#openTunnel = openTunnel;
+  }
+
+  welcomed({ key, pin }: MasterWelcome): void {
+    if (key !== undefined) this.#signing = { key, pin: pin ?? this.#signing?.pin };
+  }
+
+  /** Returns `SKEIN_URL` and `SKEIN_TOKEN`, or nothing if the masters gave this worker no key. */
+  readonly issue = async (attempt: PassAttempt): Promise<Labels> => {
+    const passes = await this.open();
+    return passes ? { SKEIN_URL: passes.url, SKEIN_TOKEN: passes.sign(attempt) } : {};
+  };
+
+  readonly open = async (): Promise<Passes | undefined> => {
+    const key = this.#signing?.key;
+    if (key === undefined) return undefined;
+    return {
+      url: await this.#openTunnel(),
+      sign: (attempt) => makePass(this.#signing?.key ?? key, attempt, this.#signing?.pin),
+    };
+  };
+}

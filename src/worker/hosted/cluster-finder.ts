@@ -1,0 +1,88 @@
+// Finds the masters and the token of a hosted worker and its producer. With `data`, both come from a launcher, and
+// change whenever the master restarts.
+//
+// A build also loads the module that creates a worker, and has no environment variables. So nothing is read before the
+// first use.
+
+import { delay } from "../../lib/abort.ts";
+import { backoffMs } from "../../lib/backoff.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { urlOfAddress } from "../../sdk/address.ts";
+import { ensureMaster } from "./local-master.ts";
+import type { ClusterAccess } from "./thread-wire.ts";
+import type { HostedWorkerOptions } from "./types.ts";
+
+type FinderOptions = Pick<HostedWorkerOptions, "app" | "data" | "url" | "token">;
+
+const launchBackoff = { firstMs: 200, maxMs: 5_000 };
+/** The backoff begins again once no launch was needed for this long. */
+const steadyMs = 10_000;
+
+export class ClusterFinder {
+  readonly #o: FinderOptions;
+  #known: ClusterAccess | undefined;
+  #launching: Promise<ClusterAccess> | undefined;
+  #launches = 0;
+  #launchedAt = -Infinity;
+
+  /** @throws SkeinError `invalid` */
+  constructor(options: FinderOptions) {
+    this.#o = options;
+    this.#checkAlone();
+  }
+
+  get isLocal(): boolean {
+    return this.#o.data !== undefined;
+  }
+
+  /** @throws SkeinError `unreachable` if another call may succeed */
+  async find(): Promise<ClusterAccess> {
+    const { data } = this.#o;
+    if (this.#known) return this.#known;
+    if (data === undefined) return (this.#known = givenAccess(this.#o));
+    return (this.#launching ??= this.#launch(data).finally(() => (this.#launching = undefined)));
+  }
+
+  /** Makes the next `find` run the launcher, unless that has happened since `url` was found. */
+  lost(url: string | undefined): void {
+    if (this.isLocal && this.#known?.masters[0] === url) this.#known = undefined;
+  }
+
+  async #launch(dataDir: string): Promise<ClusterAccess> {
+    // The application may have loaded an env file since it created the worker.
+    if (this.#launchedAt === -Infinity) this.#checkAlone();
+    if (systemClock.now() - this.#launchedAt > steadyMs) this.#launches = 0;
+    if (this.#launches++ > 0) await delay(backoffMs(this.#launches - 2, launchBackoff));
+    try {
+      const { url, token } = await ensureMaster({ dataDir, app: this.#o.app });
+      return (this.#known = { masters: [new URL(url).origin], token });
+    } finally {
+      this.#launchedAt = systemClock.now();
+    }
+  }
+
+  /** A guess would leave jobs in a cluster that the application no longer uses. */
+  #checkAlone(): void {
+    const { data, url, token } = this.#o;
+    const others = { url, token, SKEIN_URL: process.env["SKEIN_URL"] };
+    const [other] = Object.entries(others).find(([, value]) => value) ?? [];
+    if (data === undefined || other === undefined) return;
+    throw new SkeinError("invalid", `The worker has both data and ${other}.`, {
+      hint: 'Set only one. To switch by environment, use data: process.env.SKEIN_URL ? undefined : ".skein".',
+    });
+  }
+}
+
+function givenAccess({ app, url, token: given }: FinderOptions): ClusterAccess {
+  const addresses = (url || process.env["SKEIN_URL"])?.match(/[^\s,]+/g) ?? [];
+  const token = (given || process.env["SKEIN_TOKEN"] || "").trim();
+  const hint = `Pass data: ".skein" for a local master, or set SKEIN_URL and SKEIN_TOKEN, which \`skein token create ${app} --role app\` prints.`;
+  if (addresses.length === 0 || token === "") {
+    const missing = addresses.length === 0 ? "address" : "token";
+    throw new SkeinError("invalid", `The worker has no ${missing}.`, { hint });
+  }
+  if (!/^[!-~]+$/.test(token))
+    throw new SkeinError("invalid", "The token is malformed.", { hint: "Copy it again." });
+  return { masters: [...new Set(addresses.map(urlOfAddress))], token };
+}

@@ -1,0 +1,294 @@
+// `createWorker`: the public face of a hosted worker. It decides when the worker has a thread, and what follows when
+// that thread ends. The application's process lives on in every case.
+
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { setImmediate } from "node:timers";
+import { delay, unlessAborted } from "../../lib/abort.ts";
+import { asError } from "../../lib/as-error.ts";
+import { backoffMs } from "../../lib/backoff.ts";
+import { version } from "../../lib/version.ts";
+import { createProducer, type Producer } from "../../producer/producer.ts";
+import { workerIdPrefix } from "../../protocol/access/app-scope.ts";
+import { isErrorCode, SkeinError } from "../../protocol/errors.ts";
+import { checkNames } from "../../protocol/policy/policy-spec.ts";
+import { type Duration, parseDuration } from "../../protocol/policy/units.ts";
+import { listed } from "../../protocol/text.ts";
+import type { SessionRefusal } from "../sessions/session.ts";
+import type { TaskDefinition } from "../slots/child/slot-scope.ts";
+import { type AgentExit, AgentThread } from "./agent-thread.ts";
+import { ClusterFinder } from "./cluster-finder.ts";
+import { Listeners } from "./listeners.ts";
+import { hostedJobs } from "./hosted-jobs.ts";
+import type { HostedTasks } from "./hosted-runner.ts";
+import { hostedTasks } from "./hosted-tasks.ts";
+import { Offers } from "./offers.ts";
+import { afterGraceMs, type ClusterAccess, isAboutOffer } from "./thread-wire.ts";
+import type { HostedWorker, HostedWorkerOptions, WorkerEvents, WorkerListener } from "./types.ts";
+
+/**
+ * Creates a worker that runs jobs inside this process. It does nothing until `start` or the first call of `jobs`.
+ * `App` is the type of an object or a module that has the tasks, and gives `jobs` their names and types.
+ *
+ * @example
+ * const worker = createWorker({ app: "shop", data: ".skein" }).handle(send).handle(resize);
+ * await worker.start();
+ * @throws SkeinError `invalid`
+ */
+export function createWorker<App = unknown>(options: HostedWorkerOptions): HostedWorker<App> {
+  checkOptions(options);
+  // Types do not cross the wire, so trust the app's definitions.
+  return new Host(options) as unknown as HostedWorker<App>;
+}
+
+const optionNames = ["app", "data", "url", "token", "version", "labels", "wrap", "callTimeout", "schema"];
+const restartBackoff = { firstMs: 200, maxMs: 30_000 };
+/** An incarnation that has lived this long resets the backoff. */
+const steadyMs = 60_000;
+
+function checkOptions(options: HostedWorkerOptions | undefined): void {
+  const { app, version: own = "1", data = ".", wrap = () => {} } = options ?? {};
+  const refuse = (message: string, hint: string) => new SkeinError("invalid", message, { hint });
+  for (const [name, value] of Object.entries({ app, version: own })) {
+    if (typeof value === "string" && /^[!-~]{1,214}$/.test(value)) continue;
+    const hint = `Use 1 to 214 ASCII characters without spaces, as in createWorker({ app: "shop" }).`;
+    throw refuse(`${JSON.stringify(value)} is not valid as the option ${name}.`, hint);
+  }
+  checkNames("", options ?? {}, optionNames);
+  if (typeof data !== "string" || data === "")
+    throw refuse("The option data is not a path.", 'Pass a directory, such as ".skein".');
+  if (typeof wrap !== "function")
+    throw refuse("wrap is not a function.", "Use wrap: async (ctx, next) => { await next(); }.");
+}
+
+class Host implements AsyncDisposable {
+  readonly jobs: Producer;
+  readonly #o: HostedWorkerOptions;
+  readonly #id: string;
+  readonly #finder: ClusterFinder;
+  readonly #offers: Offers;
+  readonly #tasks: HostedTasks;
+  readonly #listeners = new Listeners();
+  readonly #closing = new AbortController();
+  #isStarted = false;
+  /** The calls of `start` that have not returned. They get an error in place of a `problem`. */
+  #starts = 0;
+  #isSyncDue = false;
+  #running: Promise<void> | undefined;
+  #thread: AgentThread | undefined;
+  #wasAccepted = false;
+  #closed: Promise<void> | undefined;
+
+  constructor(options: HostedWorkerOptions) {
+    const { app, callTimeout, schema } = options;
+    const host = hostname().replace(/[^\w.-]/g, "-").slice(0, 63);
+    this.#o = options;
+    this.#id = `${workerIdPrefix(app)}${host}-${randomBytes(4).toString("hex")}`;
+    this.#finder = new ClusterFinder(options);
+    this.#offers = new Offers(app, options.version);
+    this.#tasks = hostedTasks(options, (name) => this.#offers.find(name));
+    const skein = hostedJobs(this.#finder, () => (this.#isStarted ? this.#offers.pending : undefined));
+    this.jobs = createProducer({ skein, callTimeout, schema });
+  }
+
+  // ── the API ────────────────────────────────────────────────────────────────────────────
+
+  handle(task: TaskDefinition): this {
+    this.#closing.signal.throwIfAborted();
+    this.#offers.handle(task);
+    return this.#syncSoon();
+  }
+
+  setConcurrency(of: unknown, limit: number): this {
+    this.#offers.setLimit(of, limit);
+    return this.#syncSoon();
+  }
+
+  on<Name extends keyof WorkerEvents>(name: Name, listener: WorkerListener<Name>): this {
+    this.#listeners.add(name, listener);
+    return this;
+  }
+
+  off<Name extends keyof WorkerEvents>(name: Name, listener: WorkerListener<Name>): this {
+    this.#listeners.remove(name, listener);
+    return this;
+  }
+
+  async start(): Promise<void> {
+    this.#closing.signal.throwIfAborted();
+    this.#isStarted = true;
+    this.#starts++;
+    try {
+      await this.#reach();
+      this.#sync();
+      const error = await this.#offers.pending;
+      if (error) throw error;
+    } catch (error) {
+      if (!this.#thread) this.#stop(asError(error));
+      throw error;
+    } finally {
+      this.#starts--;
+    }
+  }
+
+  async close({ grace = "10s" }: { readonly grace?: Duration | undefined } = {}): Promise<void> {
+    return (this.#closed ??= this.#close(parseDuration(grace, "grace")));
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #close(graceMs: number): Promise<void> {
+    const endsAt = performance.now() + graceMs + afterGraceMs;
+    const hint = "Create a new worker with createWorker.";
+    const closed = new SkeinError("invalid", "The worker is closed.", { hint });
+    this.#closing.abort(closed);
+    this.#stop(closed);
+    this.#thread?.leave(graceMs);
+    await this.#running;
+    const cleanUps = this.#tasks.end.abortAndCollect(closed).map(async (returned) => {
+      try {
+        await returned;
+      } catch (thrown) {
+        const error = asError(thrown);
+        const message = `A listener for the signal of setup has thrown: ${error.message}`;
+        this.#listeners.emit("problem", { kind: "listener", message, error });
+      }
+    });
+    if (cleanUps.length === 0) return;
+    const over = new AbortController();
+    const leftMs = Math.min(Math.max(0, endsAt - performance.now()), 2 ** 31 - 1);
+    await Promise.race([Promise.all(cleanUps), delay(leftMs, over.signal)]);
+    over.abort();
+  }
+
+  // ── registering ────────────────────────────────────────────────────────────────────────
+
+  /** The changes of one turn of the event loop share a registration. */
+  #syncSoon(): this {
+    if (this.#isSyncDue || !this.#isStarted) return this;
+    this.#isSyncDue = true;
+    setImmediate(() => {
+      this.#isSyncDue = false;
+      this.#sync();
+    });
+    return this;
+  }
+
+  #sync(): void {
+    if (!this.#isStarted || !this.#offers.hasTasks) return;
+    if (this.#thread) {
+      const offer = this.#offers.next();
+      if (offer) this.#thread.offer(offer);
+    } else {
+      // From here on, `start` and `jobs` wait for the registration.
+      this.#offers.first();
+      this.#running ??= this.#run();
+    }
+  }
+
+  #undo(error: SkeinError): boolean {
+    const undone = this.#offers.undo(error);
+    if (undone.length === 0) return false;
+    const message = `The worker has dropped ${listed(undone)}, because the cluster rejected the change: ${error.message}`;
+    this.#listeners.emit("problem", { kind: "refused", message, error });
+    this.#syncSoon();
+    return true;
+  }
+
+  // ── incarnations ───────────────────────────────────────────────────────────────────────
+
+  /** Waits out a launcher that fails only temporarily. */
+  async #reach(): Promise<ClusterAccess> {
+    const { signal } = this.#closing;
+    for (;;) {
+      try {
+        return await unlessAborted(this.#finder.find(), signal);
+      } catch (error) {
+        if (!(error instanceof SkeinError) || error.code !== "unreachable") throw error;
+        this.#listeners.emit("problem", { kind: "warning", message: error.message, error });
+      }
+    }
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<void> {
+    try {
+      for (let tries = 0; ; tries++) {
+        const begunAt = performance.now();
+        const exit = await this.#live(await this.#reach());
+        if (!this.#isStarted || !this.#restartsAfter(exit)) return;
+        if (performance.now() - begunAt > steadyMs) tries = 0;
+        await delay(backoffMs(tries, restartBackoff), this.#closing.signal);
+      }
+    } catch (thrown) {
+      const error = asError(thrown);
+      const isNews = this.#isStarted && this.#starts === 0;
+      this.#stop(error);
+      const message = `The worker has stopped: ${error.message}`;
+      // A listener may call `start`, which needs this run to be over.
+      if (isNews) setImmediate(() => this.#listeners.emit("problem", { kind: "stopped", message, error }));
+    } finally {
+      this.#running = undefined;
+    }
+  }
+
+  async #live(access: ClusterAccess): Promise<AgentExit> {
+    this.#closing.signal.throwIfAborted();
+    const { isLocal } = this.#finder;
+    const labels = this.#o.labels ?? {};
+    this.#thread = new AgentThread({
+      start: { id: this.#id, version, labels, access, isLocal, offer: this.#offers.first() },
+      tasks: this.#tasks,
+      listeners: this.#listeners,
+      finder: this.#finder,
+      onAccepted: () => {
+        this.#wasAccepted = true;
+        this.#offers.accept();
+        this.#sync();
+      },
+      onRefused: (refusal) => void this.#undo(errorOf(refusal)),
+    });
+    this.#sync();
+    const exit = await this.#thread.exited;
+    this.#thread = undefined;
+    this.#finder.lost(access.masters[0]);
+    return exit;
+  }
+
+  /** @throws the reason for which the worker stops */
+  #restartsAfter(exit: AgentExit): boolean {
+    if (exit.kind === "left")
+      throw new SkeinError("conflict", "An operator has drained it.", { hint: "Call start again." });
+    if (exit.kind === "refused") {
+      const error = errorOf(exit.refusal);
+      // The first task of a started worker is as late a change as any other.
+      if (this.#starts === 0 && isAboutOffer(exit.refusal) && this.#undo(error)) return false;
+      throw error;
+    }
+    const error = exit.kind === "died" ? exit.error : new SkeinError("older_copy", exit.reason);
+    if (!this.#wasAccepted) throw error;
+    const why = exit.kind === "died" ? "its thread died" : "the cluster's data was replaced";
+    const message = `The worker has aborted its attempts and is restarting, because ${why}: ${error.message}`;
+    this.#listeners.emit("problem", { kind: "restarted", message, error });
+    return true;
+  }
+
+  #stop(error: Error): void {
+    this.#isStarted = false;
+    this.#offers.interrupt(error);
+  }
+}
+
+const hints: Readonly<Record<string, string>> = {
+  unauthorized: "Use a token from `skein token create NAME --role app`.",
+  bad_request: "Correct the indicated setting. The tasks are numbered in the order of their names.",
+  conflict: "Rename the task, or give both workers the same app name.",
+};
+
+function errorOf({ code, message, hint }: SessionRefusal): SkeinError {
+  const known = code === "bad_request" ? "invalid" : isErrorCode(code) ? code : "internal";
+  const advice = hint ?? hints[code];
+  return new SkeinError(known, message, advice === undefined ? {} : { hint: advice });
+}

@@ -1,0 +1,53 @@
+// The connection behind `worker.jobs`. It uses the worker's token and never the pass of an attempt, so it does not
+// matter which timer or rate limiter makes a call. It does not depend on the thread, so it outlives `close`.
+
+import { createClient, type WholeClient } from "../../client/client.ts";
+import type { NamedJobs } from "../../client/named/named-jobs.ts";
+import { namedJobsOf } from "../../client/named/over-client.ts";
+import { unlessAborted } from "../../lib/abort.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import type { ClusterFinder } from "./cluster-finder.ts";
+import { poolTransport } from "./pool-transport.ts";
+import type { ClusterAccess } from "./thread-wire.ts";
+
+const connectionsMax = 256;
+
+/** `registering` returns a promise while the leader does not know all of the worker's tasks and limits. */
+export function hostedJobs(
+  finder: ClusterFinder,
+  registering: () => Promise<unknown> | undefined,
+): NamedJobs {
+  let last: { readonly access: ClusterAccess; readonly client: WholeClient } | undefined;
+  const connect = async (signal: AbortSignal) => {
+    const access = await unlessAborted(finder.find(), signal);
+    if (last?.access === access) return last;
+    const transport = poolTransport(access.token, connectionsMax);
+    return (last = { access, client: createClient({ ...access, transport }) });
+  };
+  const explained = (error: unknown, { masters: [url] }: ClusterAccess): unknown => {
+    if (!finder.isLocal || !(error instanceof SkeinError)) return error;
+    if (error.code !== "unreachable" && error.code !== "unauthorized") return error;
+    finder.lost(url);
+    // Another master may have taken the port, so the call is retried either way.
+    const hint = "Check the master's log in the data directory.";
+    return new SkeinError("unreachable", error.message, { cause: error, hint });
+  };
+  return namedJobsOf({
+    async request(request, options) {
+      const registered = registering();
+      if (registered) await unlessAborted(registered, options.signal);
+      const { access, client } = await connect(options.signal);
+      return client.request(request, options).catch((error: unknown) => {
+        throw explained(error, access);
+      });
+    },
+    async *waitJobs(body, options) {
+      const { access, client } = await connect(options.signal);
+      try {
+        yield* client.waitJobs(body, options);
+      } catch (error) {
+        throw explained(error, access);
+      }
+    },
+  });
+}

@@ -1,0 +1,285 @@
+// One incarnation of a hosted worker, inside its thread. It wires the same agent as ../worker.ts does, but keeps
+// everything in memory, and has the application's main thread as its only slot.
+
+import { randomBytes } from "node:crypto";
+import type { Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { Dialer } from "../../lib/tls/dialer.ts";
+import { parseToken } from "../../protocol/access/token.ts";
+import { hostedProtocol } from "../../protocol/apps/places.ts";
+import { limits } from "../../protocol/limits.ts";
+import { sharingLabel } from "../../protocol/model.ts";
+import { duration } from "../../protocol/text.ts";
+import type { Agent } from "../agent/agent.ts";
+import { offeredNames } from "../apps/task-policy.ts";
+import { LeaderTunnel } from "../forwarding/leader-tunnel.ts";
+import { PassSigner } from "../forwarding/pass-signer.ts";
+import { LeaderLink } from "../leader-link.ts";
+import { MemoryLogs } from "../logs/memory-logs.ts";
+import { busyController } from "../payloads/busy-signal.ts";
+import { InputResolver } from "../payloads/inputs.ts";
+import { Results } from "../payloads/results.ts";
+import { UnstoredResults } from "../payloads/store-failures.ts";
+import { processInfo } from "../process-info.ts";
+import type { Spool } from "../reports/reports.ts";
+import { SeenPosition } from "../sessions/seen.ts";
+import type { SessionRefusal } from "../sessions/session.ts";
+import { HostedExecutor } from "./hosted-executor.ts";
+import { memoryFiles } from "./memory-files.ts";
+import type { LoopState } from "./port-link.ts";
+import { warningLog } from "./thread-log.ts";
+import { afterGraceMs, isAboutOffer } from "./thread-wire.ts";
+import type { ClusterAccess, FromThread, Offer } from "./thread-wire.ts";
+import type { ThreadExit, ThreadStart, ToThread } from "./thread-wire.ts";
+
+export interface LifePorts {
+  /** The host and port that stay open for as long as this incarnation lives. */
+  readonly address: string;
+  /** It times the attempts and the shutdown. */
+  readonly clock: Clock;
+  readonly post: (message: FromThread) => void;
+}
+
+/** The reports themselves stay in memory until they are recorded. */
+const noSpool: Spool = {
+  problem: undefined,
+  fullBytes: limits.hostedSpoolBytesMax,
+  append() {},
+  recorded() {},
+};
+/** After the grace period, aborted attempts get the first part of `afterGraceMs`, and the last logs get the second. */
+const settleMs = 2_000;
+const lastOutputMs = 1_000;
+/** How long to wait for the goodbye to leave the socket. */
+const goodbyeMs = 50;
+
+export class HostedLife {
+  readonly #start: ThreadStart;
+  readonly #ports: LifePorts;
+  readonly #log: Log;
+  readonly #link: LeaderLink;
+  readonly #logs: MemoryLogs;
+  readonly #executor: HostedExecutor;
+  readonly #agent: Agent;
+  readonly #passes: PassSigner;
+  readonly #tunnel = new LeaderTunnel();
+  readonly #unstored = new UnstoredResults();
+  /** Aborts all requests to masters. */
+  readonly #ending = busyController();
+  readonly #app: { manifest: Offer["manifest"]; offers: (task: string) => boolean };
+  #offer: Offer;
+  #accepted: Offer | undefined;
+  #loop: LoopState = "responsive";
+  #onLocated: ((access: ClusterAccess | undefined) => void) | undefined;
+  #hasEnded = false;
+
+  constructor(start: ThreadStart, ports: LifePorts) {
+    const { id, version, offer } = start;
+    const { address, clock, post } = ports;
+    this.#start = start;
+    this.#ports = ports;
+    this.#offer = offer;
+    this.#app = appOf(offer);
+    const log = (this.#log = warningLog((message) =>
+      post({ kind: "problem", type: "warning", message }),
+    ));
+    const incarnation = randomBytes(8).toString("hex");
+    const dialer = new Dialer({ pin: parseToken(start.access.token)?.pin });
+    this.#passes = new PassSigner(() => this.#tunnel.open(dialer.trusted));
+    const { http, logPush, sessions } = (this.#link = this.#createLink(incarnation, dialer));
+    this.#logs = new MemoryLogs({
+      workerId: id,
+      clock,
+      log,
+      masters: () => sessions.openUrls(this.#link.leader),
+      push: logPush,
+      isHeld: ({ job, task, attempt }) => this.#agent.attempts.holds(job, task, attempt),
+    });
+    const { signal } = this.#ending;
+    const results = new Results({ folder: undefined, http, log, signal, found: [] });
+    const inputs = new InputResolver(http, log, undefined, limits.hostedValueBytesMax);
+    this.#executor = this.#createExecutor(results, inputs);
+    const info = {
+      ...processInfo({ id, version }, incarnation, address),
+      amounts: {},
+      hosted: offer.places,
+      labels: { ...start.labels, [sharingLabel.name]: sharingLabel.value },
+    };
+    this.#agent = this.#link.createAgent(
+      { info, slotsMax: 1, predecessor: [] },
+      {
+        executor: this.#executor,
+        stepping: this.#executor,
+        app: this.#app,
+        spool: noSpool,
+        results,
+        resolveInput: inputs.resolve,
+        machine: () => this.#condition(),
+        onExit: () => void this.#end({ kind: "left" }),
+      },
+    );
+    sessions.start();
+  }
+
+  #createLink(incarnation: string, dialer: Dialer): LeaderLink {
+    const { id, version, access, isLocal } = this.#start;
+    const seen = () => ({ position: null, term: 0 });
+    return new LeaderLink({
+      ...access,
+      dialer,
+      log: this.#log,
+      identity: { id, incarnation, version, journalId: null, seen },
+      seen: new SeenPosition(),
+      protocolMin: hostedProtocol,
+      locate: isLocal ? (url) => this.#locate(url) : undefined,
+      readLog: (query, onPart) => this.#logs.read(query, onPart),
+      onWelcome: (welcome) => this.#passes.welcomed(welcome),
+      onRegistered: (url) => this.#registered(url),
+      takesRefusal: (refusal, isUnanimous) => this.#takesRefusal(refusal, isUnanimous),
+      onRefused: (refusal) => void this.#end({ kind: "refused", refusal }),
+      onOlderCopy: (reason) => void this.#end({ kind: "outdated", reason }),
+    });
+  }
+
+  #createExecutor(results: Results, inputs: InputResolver): HostedExecutor {
+    const { clock, post } = this.#ports;
+    return new HostedExecutor({
+      post,
+      rows: this.#start.rows,
+      onLoop: (state) => this.#onLoop(state),
+      onAbortIgnored: (message) => post({ kind: "problem", type: "abortIgnored", message }),
+      onOutcomes: (outcomes) => post({ kind: "outcomes", outcomes }),
+      support: {
+        workerId: this.#start.id,
+        clock,
+        log: this.#log,
+        logs: this.#logs,
+        isLeaving: () => this.#agent.draining,
+        graceMs: () => this.#agent.drainLeftMs,
+        storeResult: (source, _encoding, wishes) => results.store(source, wishes),
+        forgetResults: (hashes) => results.forget(hashes),
+        openFiles: () => memoryFiles(inputs),
+        issuePass: this.#passes.issue,
+        onFollowUps: (followUps) => this.#agent.followUp(followUps),
+        onUnstored: (at, why) => {
+          this.#unstored.set(at, why);
+          this.#agent.loadChanged();
+        },
+      },
+    });
+  }
+
+  receive(message: ToThread): void {
+    if (this.#hasEnded) return;
+    switch (message.kind) {
+      case "frame":
+        return this.#executor.receive(message.bytes);
+      case "offer":
+        this.#setOffer(message.offer);
+        return this.#link.renew("its tasks or limits have changed");
+      case "located":
+        return this.#onLocated?.(message.access);
+      case "leave":
+        return this.#leave(message.graceMs);
+      default:
+        message satisfies never;
+    }
+  }
+
+  // ── registering ────────────────────────────────────────────────────────────────────────
+
+  #setOffer(offer: Offer): void {
+    this.#offer = offer;
+    Object.assign(this.#app, appOf(offer));
+    this.#agent.setPlaces(offer.places);
+  }
+
+  /** Each change replaces the leader's session, so this verdict is about the current offer. */
+  #registered(url: string): void {
+    this.#tunnel.leadTo(url);
+    if (this.#accepted === this.#offer) return;
+    this.#accepted = this.#offer;
+    this.#ports.post({ kind: "accepted" });
+  }
+
+  #takesRefusal(refusal: SessionRefusal, isUnanimous: boolean): boolean {
+    const accepted = this.#accepted;
+    if (accepted && accepted !== this.#offer && isAboutOffer(refusal) && !refusal.ended) {
+      this.#setOffer(accepted);
+      this.#ports.post({ kind: "refused", refusal });
+      setImmediate(() => this.#dialNow());
+    } else if (refusal.ended ?? (isAboutOffer(refusal) || (isUnanimous && !accepted))) {
+      void this.#end({ kind: "refused", refusal });
+    } else if (isUnanimous && refusal.code === "foreign_journal") {
+      void this.#end({ kind: "outdated", reason: refusal.message });
+    } else return false;
+    return true;
+  }
+
+  #locate(url: string): Promise<ClusterAccess | undefined> {
+    this.#ports.post({ kind: "locate", url });
+    return new Promise((resolve) => (this.#onLocated = resolve));
+  }
+
+  #dialNow(): void {
+    if (!this.#hasEnded && this.#loop !== "stuck") this.#link.sessions.dialNow();
+  }
+
+  // ── blocks ─────────────────────────────────────────────────────────────────────────────
+
+  /** This thread keeps the jobs of a blocked application alive, so it must also let go of them at some point (H8). */
+  #onLoop(state: LoopState): void {
+    const before = this.#loop;
+    this.#loop = state;
+    this.#agent.ails(state !== "responsive");
+    if (before === "stuck") this.#dialNow();
+    if (state !== "stuck") return;
+    const why = `the event loop was blocked for ${duration(limits.hostedBlockMs)}`;
+    this.#log.warn(`the worker disconnected until the application responds, because ${why}`);
+    this.#link.sessions.stop(why);
+  }
+
+  #condition() {
+    const unstored = this.#unstored.first();
+    return {
+      memoryFreeMiB: Math.floor(process.availableMemory() / 2 ** 20),
+      diskFreeBytes: 0,
+      ...(this.#loop !== "responsive" && { ailing: "its application's event loop is blocked" }),
+      ...(unstored.length > 0 && { unstored }),
+    };
+  }
+
+  // ── leaving ────────────────────────────────────────────────────────────────────────────
+
+  #leave(graceMs: number): void {
+    const { clock } = this.#ports;
+    // For a drain, 0 would mean no deadline.
+    this.#agent.leave("its application closed it", Math.max(1, graceMs));
+    clock.after(graceMs + settleMs, () => this.#agent.stop());
+    clock.after(graceMs + afterGraceMs - lastOutputMs, () => this.#agent.end());
+  }
+
+  /** The first call determines the exit. */
+  async #end(exit: ThreadExit): Promise<void> {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
+    const { sessions, leader } = this.#link;
+    const masters = sessions.openUrls(leader);
+    sessions.expectClosing();
+    this.#agent.end();
+    this.#ending.abort(new Error("the worker is shutting down"));
+    if (exit.kind === "left" && this.#agent.unrecorded.length > 0)
+      this.#log.warn("no leader has recorded the last outcomes, so those jobs will run again");
+    await Promise.all([
+      this.#logs.flush(masters, lastOutputMs),
+      this.#link.sayGoodbye("its application stopped it", goodbyeMs),
+    ]);
+    await this.#link[Symbol.asyncDispose]();
+    this.#ports.post({ kind: "exit", exit });
+  }
+}
+
+function appOf({ manifest }: Offer) {
+  const names = offeredNames(manifest.tasks);
+  return { manifest, offers: (task: string) => names.has(task) };
+}

@@ -1,0 +1,158 @@
+// The tasks and limits of a hosted worker, and which of them the leader has accepted.
+//
+// Changes are registered in batches, one at a time. So a refusal is always about one known batch, which can be undone
+// without touching the earlier or later ones.
+
+import { createHash } from "node:crypto";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { ManifestTask } from "../../protocol/model/apps.ts";
+import { count } from "../../protocol/text.ts";
+import { defer } from "../../sdk/deferred.ts";
+import type { TaskDefinition } from "../slots/child/slot-scope.ts";
+import { checkName, describeTask } from "./describe-task.ts";
+import type { Offer } from "./thread-wire.ts";
+
+type Change =
+  | { readonly kind: "handler"; readonly task: TaskDefinition; readonly described: ManifestTask }
+  | { readonly kind: "queue" | "task"; readonly name: string; readonly limit: number };
+
+/** Each key says what its change is about, such as "the task send". */
+type Changes = Map<string, Change>;
+
+class Batch {
+  readonly changes: Changes = new Map();
+  /** It resolves to the error if the leader does not accept the batch. */
+  done = defer<Error | undefined>();
+}
+
+export class Offers {
+  readonly #app: string;
+  readonly #version: string | undefined;
+  readonly #accepted: Changes = new Map();
+  #sent: Batch | undefined;
+  #unsent = new Batch();
+
+  constructor(app: string, version: string | undefined) {
+    this.#app = app;
+    this.#version = version;
+  }
+
+  // ── changes ────────────────────────────────────────────────────────────────────────────
+
+  /** @throws SkeinError `invalid` */
+  handle(task: TaskDefinition): void {
+    const described = describeTask(task);
+    if (this.find(task.name)) {
+      throw new SkeinError("invalid", `This worker already handles a task named ${task.name}.`, {
+        hint: "Give each task a unique name, and call handle once for each.",
+      });
+    }
+    this.#unsent.changes.set(handlerKey(task.name), { kind: "handler", task, described });
+  }
+
+  /** @throws SkeinError `invalid` */
+  setLimit(of: unknown, limit: number): void {
+    const [[kind, given] = [], ...more] = Object.entries(Object(of));
+    if ((kind !== "queue" && kind !== "task") || more.length > 0) {
+      throw new SkeinError("invalid", "setConcurrency needs either a queue or a task.", {
+        hint: 'Use setConcurrency({ queue: "mail" }, 5) or setConcurrency({ task: "send" }, 5).',
+      });
+    }
+    const name = checkName(kind, given);
+    const key = `the concurrency of ${kind} ${name}`;
+    if (!Number.isInteger(limit) || limit < 0 || limit > limits.placesMax) {
+      const shown = typeof limit === "string" ? JSON.stringify(limit) : String(limit);
+      throw new SkeinError("invalid", `${shown} is not valid as ${key}.`, {
+        hint: `Specify an integer from 0 to ${count(limits.placesMax)}.`,
+      });
+    }
+    // A batch in flight may still be undone, so only the accepted value makes a change needless.
+    const known = this.#sent?.changes.has(key) ? undefined : this.#accepted.get(key);
+    if (known && "limit" in known && known.limit === limit) this.#unsent.changes.delete(key);
+    else this.#unsent.changes.set(key, { kind, name, limit });
+  }
+
+  find(name: string): TaskDefinition | undefined {
+    const key = handlerKey(name);
+    const change =
+      this.#accepted.get(key) ?? this.#sent?.changes.get(key) ?? this.#unsent.changes.get(key);
+    return change?.kind === "handler" ? change.task : undefined;
+  }
+
+  get hasTasks(): boolean {
+    return [this.#accepted, this.#sent?.changes, this.#unsent.changes].some((changes) =>
+      [...(changes?.values() ?? [])].some(({ kind }) => kind === "handler"),
+    );
+  }
+
+  // ── registrations ──────────────────────────────────────────────────────────────────────
+
+  /** Resolves when the leader has decided about all changes so far. Undefined if it already has. */
+  get pending(): Promise<Error | undefined> | undefined {
+    const batch = this.#unsent.changes.size > 0 ? this.#unsent : this.#sent;
+    return batch && this.hasTasks ? batch.done.promise : undefined;
+  }
+
+  /** The offer of a new incarnation. */
+  first(): Offer {
+    this.#sent ??= this.#takeUnsent();
+    return this.#offerWith(this.#sent);
+  }
+
+  /** Undefined while a batch is in flight, or if nothing has changed. */
+  next(): Offer | undefined {
+    if (this.#sent) return undefined;
+    if (this.#unsent.changes.size > 0) return this.first();
+    // A change may have been taken back after someone began to wait for it.
+    this.#takeUnsent().done.resolve(undefined);
+    return undefined;
+  }
+
+  #takeUnsent(): Batch {
+    const batch = this.#unsent;
+    this.#unsent = new Batch();
+    return batch;
+  }
+
+  accept(): void {
+    for (const [key, change] of this.#sent?.changes ?? []) this.#accepted.set(key, change);
+    this.#sent?.done.resolve(undefined);
+    this.#sent = undefined;
+  }
+
+  /** Undoes the batch in flight, and returns what its changes were about. */
+  undo(error: Error): string[] {
+    const undone = [...(this.#sent?.changes.keys() ?? [])];
+    this.#sent?.done.resolve(error);
+    this.#sent = undefined;
+    return undone;
+  }
+
+  /** Ends all waits. The changes stay, for the next start. */
+  interrupt(error: Error): void {
+    for (const batch of [this.#sent ?? [], this.#unsent].flat()) {
+      batch.done.resolve(error);
+      batch.done = defer();
+    }
+  }
+
+  #offerWith({ changes }: Batch): Offer {
+    const all = [...new Map([...this.#accepted, ...changes]).values()];
+    const tasks = all
+      .flatMap((change) => (change.kind === "handler" ? change.described : []))
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1));
+    const limitsOf = (kind: "queue" | "task") =>
+      Object.fromEntries(all.flatMap((one) => (one.kind === kind ? [[one.name, one.limit]] : [])));
+    // A closure cannot be hashed, so only a change of the names or settings is a new version.
+    const hash = () => createHash("sha256").update(JSON.stringify(tasks)).digest("hex");
+    return {
+      manifest: { app: this.#app, version: this.#version ?? hash().slice(0, 12), tasks },
+      places: { queues: limitsOf("queue"), tasks: limitsOf("task") },
+    };
+  }
+}
+
+function handlerKey(name: string): string {
+  return `the task ${name}`;
+}

@@ -1,0 +1,118 @@
+// Links a hosted worker's shared slot to the application's main thread. Nothing there can be killed or replaced (H7).
+//
+// - An attempt that ignores its abort is reported after `limits.retireMs`, while its function may still be running.
+// - A blocked event loop ends nothing. The link only says how long the block has lasted.
+// - Outcomes that a block holds up are read from shared memory, as the watchdog of a process does.
+
+import { limits } from "../../protocol/limits.ts";
+import type { JobDescriptor } from "../../protocol/messages.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { duration } from "../../protocol/text.ts";
+import { SlotFrameReader } from "../slots/common/frames.ts";
+import { RowWatch } from "../slots/common/rows.ts";
+import type { FromSlot, SharedNews, ToSlot } from "../slots/common/wire.ts";
+import { cancelVerdict, type SentAttempt, type Verdict } from "../slots/parent/attempt-queue.ts";
+import { jobMessage } from "../slots/parent/give-message.ts";
+import { verdictItem } from "../slots/parent/outcome-items.ts";
+import type { LinkedSlot, SlotLink } from "../slots/parent/slot-link.ts";
+import { type ServiceSupport, SlotServices } from "../slots/parent/slot-services.ts";
+import type { ToRunner } from "./thread-wire.ts";
+
+/** It is "blocked" after `limits.blockedMs`, and "stuck" after `limits.hostedBlockMs`. */
+export type LoopState = "responsive" | "blocked" | "stuck";
+
+export interface MainThread {
+  readonly post: (message: ToRunner) => void;
+  readonly rows: SharedArrayBuffer;
+  readonly onLoop: (state: LoopState) => void;
+  readonly onAbortIgnored: (message: string) => void;
+}
+
+export class PortLink implements SlotLink {
+  readonly services: SlotServices;
+  readonly pid = undefined;
+  readonly ownBytes = undefined;
+  readonly isPaused = false;
+  readonly canIsolate = false;
+  isRetiring = false;
+  readonly #main: MainThread;
+  readonly #slot: LinkedSlot;
+  readonly #reader = new SlotFrameReader();
+  readonly #rows: RowWatch;
+  #loop: LoopState = "responsive";
+
+  constructor(job: JobDescriptor, main: MainThread, support: ServiceSupport, slot: LinkedSlot) {
+    this.#main = main;
+    this.#slot = slot;
+    this.#rows = new RowWatch(main.rows);
+    this.services = new SlotServices({ folder: "", isApp: false, send: main.post }, support, slot);
+    const worker = { workerId: support.workerId, environmentOf: () => undefined };
+    main.post(jobMessage(job, { kind: "function", file: "" }, worker));
+    queueMicrotask(() => !this.isRetiring && slot.onReady());
+  }
+
+  send(message: ToSlot): void {
+    this.#main.post(message);
+  }
+
+  receive(frame: Uint8Array): void {
+    // Only Skein's own code can post to this port.
+    for (const message of this.#reader.push(frame) as (FromSlot | SharedNews)[]) {
+      this.#slot.onMessage(message);
+      if (message.kind === "pong") this.#setLoop("responsive");
+    }
+    this.#slot.flush();
+  }
+
+  silent(forMs: number): void {
+    const rows = this.#rows.stuck();
+    if (rows) this.services.readRows(rows);
+    this.#slot.flush();
+    if (forMs >= limits.hostedBlockMs) this.#setLoop("stuck");
+    else if (forMs >= limits.blockedMs) this.#setLoop("blocked");
+  }
+
+  #setLoop(state: LoopState): void {
+    if (state !== this.#loop) this.#main.onLoop((this.#loop = state));
+  }
+
+  /** Waiting is the only way to keep a retry from running beside the attempt, so it gets more than a process would. */
+  graceMsOf({ graceMs }: Verdict): number {
+    return graceMs === 0 ? 0 : limits.retireMs;
+  }
+
+  overdue(entry: SentAttempt, verdict: Verdict): void {
+    const { id, task } = entry.job;
+    const when = verdict.graceMs === 0 ? "" : ` ${duration(limits.retireMs)}`;
+    this.#main.onAbortIgnored(
+      `Job ${id} of task ${task} is still running${when} after it was aborted (${verdict.reason}). Its result will be dropped, and a retry may run beside it. Pass ctx.signal to what it awaits.`,
+    );
+    this.#giveUp(entry, verdict);
+    this.#slot.flush();
+  }
+
+  #giveUp(entry: SentAttempt, verdict: Verdict): void {
+    this.#main.post({ kind: "giveUp", seq: entry.seq });
+    this.#slot.giveUp(entry, (micros) => verdictItem(entry, verdict, micros));
+    this.services.files.ended(entry);
+  }
+
+  handOver(on: boolean): void {
+    this.services.handOver(on);
+  }
+
+  /** The agent stops this slot only when the worker exits. */
+  stop(): void {
+    if (this.isRetiring) return;
+    this.isRetiring = this.services.isForced = true;
+    const slot = this.#slot;
+    const drained = cancelVerdict(endReasons.drained.code, 0);
+    for (const entry of slot.open.values()) {
+      slot.abort(entry, drained);
+      this.#giveUp(entry, entry.verdict ?? drained);
+    }
+    slot.flush();
+    slot.onGone();
+    void this.services.uploads.settled().then(() => slot.onExit("its worker has stopped"));
+  }
+}

@@ -1,0 +1,24 @@
+// Turns the warnings of a hosted worker's parts into sentences for the application. The worker prints nothing itself.
+
+import { type Log, type LogFields, silentLog } from "../../lib/log.ts";
+
+export function warningLog(onWarning: (text: string) => void, common: LogFields = {}): Log {
+  const warn = (message: string, fields?: LogFields) => {
+    // The hints are meant for the command line.
+    const { hint: _, ...facts } = { ...common, ...fields };
+    const pairs = Object.entries(facts).map(([name, value]) => `${name}: ${textOf(value)}`);
+    const sentence = message.charAt(0).toUpperCase() + message.slice(1);
+    onWarning(pairs.length === 0 ? `${sentence}.` : `${sentence} (${pairs.join(", ")}).`);
+  };
+  return {
+    ...silentLog,
+    warn,
+    error: warn,
+    with: (more) => warningLog(onWarning, { ...common, ...more }),
+  };
+}
+
+function textOf(value: unknown): string {
+  if (value instanceof Error) return value.message;
+  return typeof value === "string" ? value : JSON.stringify(value);
+}

@@ -1,0 +1,76 @@
+// The messages between an application's main thread and the thread of its hosted worker. The main thread is the
+// worker's one shared slot, so most of them are those of a slot (../slots/common/wire.ts).
+
+import type { Manifest } from "../../protocol/model/apps.ts";
+import type { Labels } from "../../protocol/model.ts";
+import type { Hosted } from "../../protocol/model/workers.ts";
+import type { SessionRefusal } from "../sessions/session.ts";
+import type { ToSlot } from "../slots/common/wire.ts";
+
+/** What the worker registers with. */
+export interface Offer {
+  readonly manifest: Manifest;
+  readonly places: Hosted;
+}
+
+export interface ClusterAccess {
+  readonly masters: readonly string[];
+  readonly token: string;
+}
+
+/** The `workerData` of the thread. */
+export interface ThreadStart {
+  readonly id: string;
+  /** The version of Skein. */
+  readonly version: string;
+  readonly labels: Labels;
+  readonly access: ClusterAccess;
+  /** The master may move, so the thread sends `locate` before it reconnects. */
+  readonly isLocal: boolean;
+  readonly offer: Offer;
+  /** The memory of the main thread's `RowBuffer`. */
+  readonly rows: SharedArrayBuffer;
+}
+
+export type ToThread =
+  /** Messages of the slot, as a process would write them to its pipe. */
+  | { readonly kind: "frame"; readonly bytes: Uint8Array }
+  /** The next one follows only after `accepted` or `refused`. */
+  | { readonly kind: "offer"; readonly offer: Offer }
+  | { readonly kind: "located"; readonly access: ClusterAccess | undefined }
+  | { readonly kind: "leave"; readonly graceMs: number };
+
+/** An attempt's outcome as the worker reports it. `error` is the JSON of a `TaskError`. */
+export type FinalOutcome = readonly [job: string, task: number, attempt: number, code: number, error?: string];
+
+export type ToRunner =
+  | ToSlot
+  /** The worker has reported this aborted attempt, although it has not settled. */
+  | { readonly kind: "giveUp"; readonly seq: number };
+
+export type ThreadExit =
+  /** It has drained, because the application or an operator asked for that. */
+  | { readonly kind: "left" }
+  | { readonly kind: "refused"; readonly refusal: SessionRefusal }
+  /** Its knowledge of the cluster is void, and a new incarnation can take its place. */
+  | { readonly kind: "outdated"; readonly reason: string };
+
+/** The thread posts arrays of these. */
+export type FromThread =
+  | ToRunner
+  | { readonly kind: "outcomes"; readonly outcomes: readonly FinalOutcome[] }
+  | { readonly kind: "accepted" }
+  /** The thread has returned to the last offer that was accepted. */
+  | { readonly kind: "refused"; readonly refusal: SessionRefusal }
+  /** `url` has stopped responding. */
+  | { readonly kind: "locate"; readonly url: string }
+  | { readonly kind: "problem"; readonly type: "warning" | "abortIgnored"; readonly message: string }
+  | { readonly kind: "exit"; readonly exit: ThreadExit };
+
+/** Whether a refusal is about what the worker offers, so that asking again cannot help. */
+export function isAboutOffer({ code }: SessionRefusal): boolean {
+  return ["bad_request", "conflict", "forbidden", "not_yet"].includes(code);
+}
+
+/** After its grace period, a worker needs at most this long to exit. */
+export const afterGraceMs = 5_000;

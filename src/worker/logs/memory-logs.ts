@@ -1,0 +1,204 @@
+// The logs of a worker that has no disk. It keeps the newest output of all attempts as pieces (protocol/log-push.ts),
+// pushes them to the masters, and serves readers from them.
+//
+// No attempt ever waits for its log. If the masters cannot keep up, the oldest pieces are dropped, and the masters
+// report the gap in the positions to their readers.
+
+import { crc32 } from "node:zlib";
+import { delay } from "../../lib/abort.ts";
+import { backoffMs } from "../../lib/backoff.ts";
+import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Log } from "../../lib/log.ts";
+import { limits } from "../../protocol/limits.ts";
+import { cutRecords, encodePieces, pieceBytes, pieceBytesMax } from "../../protocol/log-push.ts";
+import { pieceFlags, placeFlags, type UnsealedPiece } from "../../protocol/log-push.ts";
+import type { LogRecord } from "../../protocol/log-record.ts";
+import { AttemptLog } from "./attempt-log.ts";
+import { type AttemptAddress, keyOf } from "./log-address.ts";
+import { type LogPush, pushCopies, pushRetry } from "./log-push.ts";
+import type { LogFilePart, LogQuery } from "./log-reader.ts";
+
+export interface MemoryLogsOptions {
+  readonly workerId: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Addresses of masters with an open session, the leader first. */
+  readonly masters: () => readonly string[];
+  readonly push: Pick<LogPush, "push">;
+  /** Whether the attempt is on this worker and has not ended. */
+  readonly isHeld: (address: AttemptAddress) => boolean;
+}
+
+type OnPart = (part: LogFilePart) => void | Promise<void>;
+
+/** What a piece takes in memory beyond its bytes. */
+const overheadBytes = 256;
+const followMs = 100;
+const notKept = "its worker keeps only the newest output in memory";
+
+export class MemoryLogs {
+  readonly #o: MemoryLogsOptions;
+  readonly #open = new Map<string, AttemptLog>();
+  /** The logs with output that is in no piece yet. */
+  #unsealed = new Set<AttemptLog>();
+  /** The oldest comes first. */
+  readonly #pieces: UnsealedPiece[] = [];
+  #bytes = 0;
+  /** Both count pieces since the start. */
+  #dropped = 0;
+  #pushed = 0;
+  #tries = 0;
+  #timer: CancelTimer | undefined;
+  #pushing: Promise<number> | undefined;
+
+  constructor(options: MemoryLogsOptions) {
+    this.#o = options;
+  }
+
+  // ── for the slot ───────────────────────────────────────────────────────────────────────
+
+  of(address: AttemptAddress): AttemptLog {
+    const log = new AttemptLog(address, keyOf(address));
+    this.#open.set(log.key, log);
+    return log;
+  }
+
+  /** Returns how many bytes were kept. */
+  print(log: AttemptLog, record: LogRecord): number {
+    if (log.isCut) return 0;
+    const kept = log.add(record, this.#o.clock.wall(), limits.logBytesMax);
+    if (log.pendingBytes >= limits.logShortBytesMax) this.#seal(log);
+    else this.#unsealed.add(log);
+    this.#pushAfter(limits.logPushMs);
+    return kept;
+  }
+
+  ended(job: string, task: number, attempt: number): void {
+    const log = this.#open.size > 0 ? this.#open.get(keyOf({ job, task, attempt })) : undefined;
+    if (!log) return;
+    this.#open.delete(log.key);
+    log.hasEnded = true;
+    this.#seal(log);
+    this.#pushAfter(limits.logPushMs);
+  }
+
+  #seal(log: AttemptLog): void {
+    this.#unsealed.delete(log);
+    let rest: Uint8Array = log.take();
+    do {
+      const { length, at, after } = cutRecords(rest, pieceBytesMax, log.place);
+      // A view would keep a much larger buffer alive.
+      const bytes = new Uint8Array(rest.subarray(0, length));
+      rest = rest.subarray(length);
+      const ends = log.hasEnded && rest.length === 0 ? pieceFlags.ends : 0;
+      const flags = placeFlags(log.place) | ends;
+      this.#pieces.push({ ...log.address, flags, from: log.written, at, bytes });
+      this.#bytes += overheadBytes + length;
+      log.written += length;
+      log.place = after;
+    } while (rest.length > 0);
+    if (this.#bytes > limits.hostedLogBytesMax) this.#dropOldest();
+  }
+
+  /** Drops an eighth more than it must, because removing from the front moves all other pieces. */
+  #dropOldest(): void {
+    let count = 0;
+    for (const { bytes } of this.#pieces) {
+      if (this.#bytes <= (limits.hostedLogBytesMax * 7) / 8) break;
+      this.#bytes -= overheadBytes + bytes.length;
+      count++;
+    }
+    this.#pieces.splice(0, count);
+    this.#dropped += count;
+  }
+
+  // ── pushing ────────────────────────────────────────────────────────────────────────────
+
+  get #isPushed(): boolean {
+    return this.#unsealed.size === 0 && this.#pushed >= this.#dropped + this.#pieces.length;
+  }
+
+  #pushAfter(ms: number): void {
+    this.#timer ??= this.#o.clock.after(ms, () => {
+      void this.#push(this.#o.masters()).then((waitMs) => {
+        this.#timer = undefined;
+        if (!this.#isPushed) this.#pushAfter(waitMs);
+      });
+    });
+  }
+
+  /** Pushes what is left for up to `ms`. `masters` may already have closed their sessions. */
+  async flush(masters: readonly string[], ms: number): Promise<void> {
+    if (this.#isPushed || masters.length === 0) return;
+    const pushAll = async () => {
+      do await this.#push(masters);
+      while (!this.#isPushed && this.#tries === 0);
+    };
+    await Promise.race([pushAll(), delay(ms)]);
+  }
+
+  /** One body is in flight at a time. Returns the delay before the next. */
+  #push(masters: readonly string[]): Promise<number> {
+    return (this.#pushing ??= this.#pushBody(masters).finally(() => (this.#pushing = undefined)));
+  }
+
+  async #pushBody(masters: readonly string[]): Promise<number> {
+    const { push, workerId, log } = this.#o;
+    for (const open of this.#unsealed) this.#seal(open);
+    this.#unsealed = new Set();
+    const first = Math.max(this.#pushed, this.#dropped);
+    const waiting = this.#pieces.slice(first - this.#dropped);
+    let room: number = limits.logPushBytesMax;
+    const pieces = waiting.filter((piece) => (room -= pieceBytes(piece)) >= 0);
+    if (pieces.length === 0) return 0;
+    const body = encodePieces(pieces, crc32);
+    const { stored, afterMs, refused } = await pushCopies(push, masters, workerId, body);
+    if (stored === 0 && refused === undefined)
+      return Math.max(afterMs, backoffMs(this.#tries++, pushRetry));
+    if (stored === 0) log.warn("the masters rejected task output", { why: refused });
+    this.#tries = 0;
+    this.#pushed = first + pieces.length;
+    const rateMs = (body.length * 1_000) / limits.logPushSecondBytes;
+    return Math.max(afterMs, pieces.length < waiting.length ? rateMs : limits.logPushMs);
+  }
+
+  // ── reading ────────────────────────────────────────────────────────────────────────────
+
+  /** Streams a log to `onPart`, awaiting each call, and returns a cancel function. Masters ask for both streams. */
+  readonly read = (query: LogQuery, onPart: OnPart): (() => void) => {
+    const stop = new AbortController();
+    void this.#stream(query, onPart, stop.signal);
+    return () => stop.abort();
+  };
+
+  async #stream(query: LogQuery, onPart: OnPart, stop: AbortSignal): Promise<void> {
+    let next = query.from;
+    const end = (problem?: string) => {
+      const bytes = new Uint8Array();
+      return onPart({ offset: next, next, bytes, end: true, ...(problem && { problem }) });
+    };
+    while (!stop.aborted) {
+      const isLive = this.#o.isHeld(query);
+      const { pieces, endsAt } = this.#piecesOf(query, isLive);
+      for (const { from, bytes } of pieces) {
+        if (from > next) return end(notKept);
+        if (from + bytes.length <= next) continue;
+        const [offset, rest] = [next, bytes.subarray(next - from)];
+        await onPart({ offset, next: (next += rest.length), bytes: rest, end: false });
+      }
+      if (next < endsAt) return end(notKept);
+      if (!isLive || !query.follow) return end();
+      await delay(followMs);
+    }
+  }
+
+  /** `endsAt` is infinite if the log may have been dropped entirely. */
+  #piecesOf(address: AttemptAddress, isLive: boolean) {
+    const key = keyOf(address);
+    const open = this.#open.get(key);
+    if (open && this.#unsealed.has(open)) this.#seal(open);
+    const pieces = this.#pieces.filter((one) => one.job === address.job && keyOf(one) === key);
+    const mayBeDropped = !isLive && pieces.length === 0 && this.#dropped > 0;
+    return { pieces, endsAt: open?.written ?? (mayBeDropped ? Infinity : 0) };
+  }
+}
