@@ -66,7 +66,7 @@ const files = {
     "src/protocol/command-line.test.ts",
     "src/sdk/{laptop,bundling/*}.test.ts",
     "src/testing/*.test.ts",
-    "src/worker/{worker,replicas/*-replica}.test.ts",
+    "src/worker/{worker,hosted/port-link,replicas/*-replica}.test.ts",
     "src/worker/slots/{*,child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
     "test/{deploy,readme,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
   ],

@@ -556,3 +556,8 @@ export function errorOf({ name, message, stack }: Thrown): Error {
   if (stack !== undefined) error.stack = stack;
   return error;
 }
+
+/** Whether a call has failed only because the attempt that made it has ended. */
+export function isAttemptOver(error: unknown): boolean {
+  return error instanceof SkeinError && error.code === "attempt_over";
+}

@@ -16,7 +16,8 @@ import type {
 import { onAbort } from "../client/wait.ts";
 import type { NamedRetryOptions } from "../client/named/types.ts";
 import type { Given } from "../client/past-types.ts";
-import { SkeinError } from "../protocol/errors.ts";
+import { handledIf } from "../lib/handled.ts";
+import { isAttemptOver, SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { isEndState } from "../protocol/model.ts";
 import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
@@ -157,7 +158,11 @@ export class JobHandle<out Output> {
    * @throws SkeinError `task_failed` for the first task that did not succeed, with that task's error as the
    * cause.
    */
-  async results(options: ResultsOptions = {}): Promise<Output[]> {
+  results(options: ResultsOptions = {}): Promise<Output[]> {
+    return endingWithAttempt(this.#results(options));
+  }
+
+  async #results(options: ResultsOptions): Promise<Output[]> {
     if (options.whole) return resultsFrom(this.id, this.outcomes(options));
     const source = sourceOf(this.#client, options);
     const events = this.#events(options, this.#tasks <= limits.smallJobTasksMax);
@@ -186,7 +191,11 @@ export class JobHandle<out Output> {
    *
    * @throws SkeinError `wait_expired` after `timeout`, or `unreachable` if no master responded by then
    */
-  async wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
+  wait(options: WaitOptions & { readonly timeout?: Duration } = {}): Promise<JobView> {
+    return endingWithAttempt(this.#wait(options));
+  }
+
+  async #wait(options: WaitOptions & { readonly timeout?: Duration }): Promise<JobView> {
     const { timeout, signal } = options;
     if (timeout === undefined) {
       await multiplexed(this.#client)?.wait(this.id, { signal });
@@ -357,14 +366,22 @@ export class TaskHandle<out Output> {
   }
 
   /** Waits for the task's result. @throws SkeinError `task_failed` */
-  async result(options: WaitOptions = {}): Promise<Output> {
+  result(options: WaitOptions = {}): Promise<Output> {
+    return endingWithAttempt(this.#result(options));
+  }
+
+  async #result(options: WaitOptions): Promise<Output> {
     const outcome = await this.outcome(options);
     if (outcome.state === "succeeded") return outcome.value;
     throw taskFailed(this.id, outcome);
   }
 
   /** Waits for the task to finish and returns its outcome. */
-  async outcome(options: WaitOptions = {}): Promise<Outcome<Output>> {
+  outcome(options: WaitOptions = {}): Promise<Outcome<Output>> {
+    return endingWithAttempt(this.#outcome(options));
+  }
+
+  async #outcome(options: WaitOptions): Promise<Outcome<Output>> {
     let found: Outcome<Output> | undefined;
     // Read to the end of the stream, which follows immediately, so that the connection can be reused.
     for await (const outcome of this.job.outcomes(options)) found ??= outcome;
@@ -398,4 +415,9 @@ export class TaskHandle<out Output> {
   logs(options: LogOptions = {}): AsyncGenerator<LogRecord, void, undefined> {
     return this.job.logs(0, options);
   }
+}
+
+/** Inside a task, a wait fails when the attempt ends. If nothing awaits it, that must not end an application's process. */
+function endingWithAttempt<T>(wait: Promise<T>): Promise<T> {
+  return handledIf(wait, isAttemptOver);
 }

@@ -291,7 +291,11 @@ function parseManifest(manifest: unknown): Manifest {
   const { data, error } = manifestSchema.safeParse(manifest);
   if (data) return data;
   const [issue] = error.issues;
-  throw new MessageError(`manifest.${issue?.path.join(".")} is invalid: ${issue?.message}`);
+  const [field, index] = issue?.path ?? [];
+  // A hosted worker does not check the settings of its tasks, so a person reads this.
+  const task: unknown = field === "tasks" && Object(manifest).tasks?.[index ?? ""]?.name;
+  const of = typeof task === "string" ? ` of task ${truncateText(task, 128)}` : "";
+  throw new MessageError(`manifest.${issue?.path.join(".")}${of} is invalid: ${issue?.message}`);
 }
 
 /** Truncates human-readable text, and parses a manifest. */

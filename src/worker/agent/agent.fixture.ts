@@ -243,6 +243,7 @@ export interface WorldOptions {
   readonly app?: AgentPorts["app"];
   readonly amounts?: Amounts;
   readonly devices?: WorkerInfo["devices"];
+  readonly hosted?: WorkerInfo["hosted"];
   readonly slotsMax?: number;
   readonly predecessor?: readonly WorkerReport[];
   readonly resolveInput?: ResolveInput;
@@ -308,7 +309,8 @@ export class World {
         this.exit = reason;
       },
     };
-    const info = infoOf(options.amounts ?? { cpu: 1_000 });
+    const { amounts = { cpu: 1_000 }, hosted } = options;
+    const info = { ...infoOf(amounts), ...(hosted && { hosted }) };
     const { slotsMax = 16, predecessor = [] } = options;
     const blobs = options.blobs && { blobs: options.blobs(ports) };
     this.agent = new Agent({ info, slotsMax, predecessor }, { ...ports, ...blobs });

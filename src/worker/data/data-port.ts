@@ -50,12 +50,7 @@ export class DataPort {
     this.#extend(() => this.#open(listens));
   }
 
-  /** A registration must name the port, so the events of sessions wait while it opens. */
-  get isOpening(): boolean {
-    return this.#opening !== undefined;
-  }
-
-  /** Runs the steps in the order of the calls. */
+  /** A registration must name the port, so the events of sessions wait while it opens. They keep their order. */
   whenOpen(step: () => void): void {
     if (this.#opening) this.#extend(step);
     else step();

@@ -18,6 +18,7 @@ import type { SessionRefusal } from "../sessions/session.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
 import { type AgentExit, AgentThread } from "./agent-thread.ts";
 import { ClusterFinder } from "./cluster-finder.ts";
+import { checkName } from "./describe-task.ts";
 import { Listeners } from "./listeners.ts";
 import { hostedJobs } from "./hosted-jobs.ts";
 import type { HostedTasks } from "./hosted-runner.ts";
@@ -57,6 +58,10 @@ function checkOptions(options: HostedWorkerOptions | undefined): void {
   checkNames("", options ?? {}, optionNames);
   if (typeof data !== "string" || data === "")
     throw refuse("The option data is not a path.", 'Pass a directory, such as ".skein".');
+  for (const [name, value] of Object.entries(options?.labels ?? {})) {
+    if (typeof value !== "string") throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
+    checkName("label", name);
+  }
   if (typeof wrap !== "function")
     throw refuse("wrap is not a function.", "Use wrap: async (ctx, next) => { await next(); }.");
 }
@@ -253,7 +258,7 @@ class Host implements AsyncDisposable {
     this.#sync();
     const exit = await this.#thread.exited;
     this.#thread = undefined;
-    this.#finder.lost(access.masters[0]);
+    if (exit.kind !== "left") this.#finder.lost(access.masters[0]);
     return exit;
   }
 
@@ -283,7 +288,7 @@ class Host implements AsyncDisposable {
 
 const hints: Readonly<Record<string, string>> = {
   unauthorized: "Use a token from `skein token create NAME --role app`.",
-  bad_request: "Correct the indicated setting. The tasks are numbered in the order of their names.",
+  bad_request: "Correct the indicated setting.",
   conflict: "Rename the task, or give both workers the same app name.",
 };
 

@@ -227,7 +227,7 @@ export class HostedLife {
 
   // ── blocks ─────────────────────────────────────────────────────────────────────────────
 
-  /** This thread keeps the jobs of a blocked application alive, so it must also let go of them at some point (H8). */
+  /** This thread keeps the jobs of a blocked application alive, so it must also let go of them at some point (H9). */
   #onLoop(state: LoopState): void {
     const before = this.#loop;
     this.#loop = state;

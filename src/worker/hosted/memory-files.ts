@@ -13,7 +13,8 @@ export function memoryFiles(inputs: InputResolver): TaskFiles {
   return {
     read: async (file, from, to) => {
       checkFits(file);
-      return (await inputs.payload(file, ending.signal)).subarray(from, to);
+      // Posting a view would copy the entire file to the main thread.
+      return new Uint8Array((await inputs.payload(file, ending.signal)).subarray(from, to));
     },
     kept: (name) => inputs.kept(name, ending.signal),
     need: noDisk,

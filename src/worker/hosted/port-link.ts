@@ -1,4 +1,4 @@
-// Links a hosted worker's shared slot to the application's main thread. Nothing there can be killed or replaced (H7).
+// Links a hosted worker's shared slot to the application's main thread. Nothing there can be killed or replaced (H8).
 //
 // - An attempt that ignores its abort is reported after `limits.retireMs`, while its function may still be running.
 // - A blocked event loop ends nothing. The link only says how long the block has lasted.

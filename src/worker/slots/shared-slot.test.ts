@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { type Clock, systemClock } from "../../lib/clock.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { hostedTrial } from "../hosted/hosted-trial.fixture.ts";
 import { Trial, type TrialOptions } from "./slot-trial.fixture.ts";
 
 /** Each input is the name of what the attempt does. "wait" lasts until an attempt does "go". */
@@ -40,6 +41,10 @@ function sharing({ job, executor }: TrialOptions = {}): Trial {
   return new Trial({ module, job: { perSlot: 10, ...job }, ...(executor && { executor }) });
 }
 
+function hosted({ job, executor }: TrialOptions = {}): Promise<Trial> {
+  return hostedTrial({ module, job: { perSlot: 10, ...job }, ...(executor && { executor }) });
+}
+
 async function ready(trial: Trial): Promise<Trial> {
   await trial.until(() => trial.ready);
   return trial;
@@ -48,9 +53,12 @@ async function ready(trial: Trial): Promise<Trial> {
 const reasons = ({ ends }: Trial) =>
   ends.toSorted((a, b) => a.task - b.task).map((end) => end.reason);
 
-describe("a shared slot", () => {
+describe.each([
+  ["its own process", async (options?: TrialOptions) => sharing(options)],
+  ["an application's process", hosted],
+])("a shared slot in %s", (_, start) => {
   test("runs many jobs at once, each with its own ctx, output and result, after one setup", async () => {
-    await using trial = await ready(sharing());
+    await using trial = await ready(await start());
     trial.giveJobs(["wait", "wait", "pooled", "late", "large"]);
     await trial.until(() => trial.started.length >= 3 && trial.ends.length === 2);
     trial.give("go");
@@ -65,7 +73,7 @@ describe("a shared slot", () => {
   });
 
   test("fails all who waited for a setup that throws, and runs it again for the next", async () => {
-    await using trial = await ready(sharing({ job: { task: "u" } }));
+    await using trial = await ready(await start({ job: { task: "u" } }));
     trial.give(1, 2);
     // A slot may start them in different turns. It starts attempts in order, so both wait before this one runs.
     trial.giveJobs(["go"], () => ({ task: "t" }));
@@ -76,7 +84,7 @@ describe("a shared slot", () => {
   });
 
   test("goes on after a cancel and a timeout that are obeyed", async () => {
-    await using trial = await ready(sharing({ job: { killGraceMs: 60_000 } }));
+    await using trial = await ready(await start({ job: { killGraceMs: 60_000 } }));
     trial.give("wait", "obeys");
     trial.giveJobs(["obeys"], () => ({ timeouts: { queuedMs: 0, runMs: 20, silenceMs: 0 } }));
     await trial.until(() => trial.ends.length === 1);
@@ -87,6 +95,13 @@ describe("a shared slot", () => {
     expect(trial.takes).toEqual([]);
   });
 
+  test("is not killed for the time for which a setup has blocked it", async () => {
+    await using trial = await ready(await start({ job: { task: "slow" }, executor: { clock: fast } }));
+    expect((await trial.one()).reason).toBe("succeeded");
+  });
+});
+
+describe("a shared slot that has its own process", () => {
   test("retires if a cancel is ignored, and reports that attempt only when the process is dead", async () => {
     await using trial = await ready(sharing());
     trial.give("ignores", "obeys", "go");
@@ -141,11 +156,6 @@ describe("a shared slot", () => {
     await trial.until(() => trial.exit !== undefined);
     expect(reasons(trial)).toEqual(["succeeded", "succeeded", "slot_died", "slot_died"]);
     expect([trial.takes.at(-1), trial.exit]).toEqual([false, expect.stringContaining("blocked")]);
-  });
-
-  test("is not killed for the time for which a setup has blocked it", async () => {
-    await using trial = await ready(sharing({ job: { task: "slow" }, executor: { clock: fast } }));
-    expect((await trial.one()).reason).toBe("succeeded");
   });
 
   test("is recycled without a deadline", async () => {

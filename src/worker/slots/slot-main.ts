@@ -10,7 +10,7 @@
 import { Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
-import { SkeinError } from "../../protocol/errors.ts";
+import { isAttemptOver, SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
 import { AppProducer } from "./child/app-producer.ts";
@@ -149,7 +149,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   // The worker has already ended the attempt that made this request. Its error must not fail the next attempt.
   if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
   // The same applies to an unawaited `ctx.skein` call of an attempt that has ended.
-  if (error instanceof SkeinError && error.code === "attempt_over") return;
+  if (isAttemptOver(error)) return;
   // It also applies to an operation that was aborted by the signal of a suspended attempt.
   const suspension = suspensionBehind(error);
   if (suspension) return suspension.wasUncaught();

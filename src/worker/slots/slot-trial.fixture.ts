@@ -9,13 +9,14 @@ import type { JobDescriptor } from "../../protocol/messages.ts";
 import { type Code, endReason } from "../../protocol/model.ts";
 import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";
 import type { ResultSource } from "../payloads/upload.ts";
-import type { SlotAttempt } from "./executor.ts";
+import type { Executor, SlotAttempt } from "./executor.ts";
 import {
   createExecutor,
   type ExecutorOptions,
   type SlotExecutor,
 } from "./parent/process-executor.ts";
 import type { ProcessSlot } from "./parent/process-slot.ts";
+import type { SlotSupport } from "./parent/slot-support.ts";
 
 /** Shorter than the test timeout, so that a failed wait can report what happened instead. */
 const waitMs = 240_000;
@@ -26,6 +27,12 @@ export interface TrialOptions {
   readonly command?: Omit<Extract<Code, { kind: "command" }>, "kind">;
   readonly job?: Partial<JobDescriptor>;
   readonly executor?: Partial<ExecutorOptions>;
+  /** Starts the slots in place of the executor. */
+  readonly slots?: (support: SlotSupport) => OtherSlots;
+}
+
+interface OtherSlots extends Executor {
+  close(): Promise<unknown>;
 }
 
 /** A decoded outcome. */
@@ -67,6 +74,7 @@ export class Trial {
   /** The slot has asked for a drop, because it cannot tell the output of its jobs apart. */
   isMixed = false;
   slot: ProcessSlot;
+  readonly #others: OtherSlots | undefined;
 
   constructor(options: TrialOptions) {
     mkdirSync(join(this.dataDir, "bundles"));
@@ -80,6 +88,7 @@ export class Trial {
       log: silentLog,
       ...options.executor,
     });
+    this.#others = options.slots?.(this.executor.support);
     this.job = {
       number: 1,
       id: "0123456789abcdef",
@@ -101,7 +110,7 @@ export class Trial {
   start(): ProcessSlot {
     this.exit = undefined;
     this.ready = false;
-    this.slot = this.executor.start(this.job, 1, {
+    this.slot = (this.#others ?? this.executor).start(this.job, 1, {
       onReady: () => (this.ready = true),
       onOutcomes: (items) => {
         for (const item of items) this.#ended(item);
@@ -198,6 +207,7 @@ export class Trial {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.#others?.close();
     await this.executor.close();
     rmSync(this.dataDir, { recursive: true, force: true });
   }

@@ -10,8 +10,9 @@ import { setImmediate } from "node:timers/promises";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import type { Transport } from "../../../client/transport.ts";
+import { handledIf } from "../../../lib/handled.ts";
 import { standIn } from "../../../lib/stand-in.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
@@ -76,12 +77,7 @@ export function namedStandIn(
 
 /** Settles as the call does. If it fails only because its attempt is over, that is never an unhandled rejection. */
 export function handledIfOver<T>(call: Promise<T>): Promise<T> {
-  const own: Promise<T> = call.catch((error: unknown) => {
-    const isOver = error instanceof SkeinError && error.code === "attempt_over";
-    if (isOver || error instanceof Unanswered) own.catch(() => {});
-    throw error;
-  });
-  return own;
+  return handledIf(call, (error) => isAttemptOver(error) || error instanceof Unanswered);
 }
 
 export class SlotSkein {

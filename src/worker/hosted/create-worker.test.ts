@@ -1,0 +1,98 @@
+// Bad input that needs no cluster, and the types of `jobs`.
+
+import { afterEach, describe, expect, expectTypeOf, test, vi } from "vitest";
+import { defineCommand } from "../../sdk/define-task.ts";
+import { createWorker, defineTask, type HostedWorkerOptions } from "./index.ts";
+
+const run = () => 1;
+const send = defineTask({ name: "send", run: (to: string) => ({ to }) });
+const invalid = (text: string) =>
+  expect.objectContaining({ code: "invalid", message: expect.stringContaining(text) });
+
+afterEach(() => void vi.unstubAllEnvs());
+
+describe("createWorker", () => {
+  test.each([
+    [undefined, "option app"],
+    [{ app: "my shop" }, "option app"],
+    [{ app: "shop", version: "" }, "option version"],
+    [{ app: "shop", concurrency: 5 }, "Unknown option concurrency"],
+    [{ app: "shop", data: "" }, "not a path"],
+    [{ app: "shop", wrap: {} }, "wrap"],
+    [{ app: "shop", labels: { zone: 1 } }, "label zone"],
+    [{ app: "shop", data: ".skein", url: "http://127.0.0.1:1" }, "both data and url"],
+    [{ app: "shop", data: ".skein", token: "secret" }, "both data and token"],
+  ])("rejects %j", (options, text) => {
+    expect(() => createWorker(options as HostedWorkerOptions)).toThrow(invalid(text));
+  });
+
+  test("rejects data with SKEIN_URL, even if the variable is set only before the start", async () => {
+    vi.stubEnv("SKEIN_URL", "");
+    const worker = createWorker({ app: "shop", data: ".skein" });
+    vi.stubEnv("SKEIN_URL", "http://127.0.0.1:1");
+    expect(() => createWorker({ app: "shop", data: ".skein" })).toThrow(invalid("SKEIN_URL"));
+    await expect(worker.start()).rejects.toEqual(invalid("SKEIN_URL"));
+  });
+
+  test("needs an address only at the start, which a build never reaches", async () => {
+    vi.stubEnv("SKEIN_URL", "");
+    const worker = createWorker({ app: "shop" }).handle(send);
+    await expect(worker.start()).rejects.toEqual(invalid("no address"));
+    await expect(worker.jobs.enqueue("send", "ada")).rejects.toEqual(invalid("no address"));
+  });
+});
+
+describe("handle", () => {
+  test.each([
+    ["already handles", defineTask({ name: "send", run })],
+    ["is a command", defineCommand({ name: "list", argv: ["ls"] })],
+    ["is a gang", defineTask({ name: "train", gang: true, run })],
+    ["needs gpu", defineTask({ name: "render", needs: { gpu: 1 }, run })],
+    ["needs licence", defineTask({ name: "solve", needs: { custom: { licence: 1 } }, run })],
+    ["memoryMax", defineTask({ name: "big", needs: { memory: 64 }, retry: { memoryMax: 512 }, run })],
+    ["valid queue name", defineTask({ name: "mail", queue: "{email-queue}", run })],
+    ["Unknown option attempts", defineTask({ name: "typo", run, ...{ attempts: 3 } })],
+    ["not a task", { name: "plain", run }],
+  ])("throws for a task that %s", (text, task) => {
+    const worker = createWorker({ app: "shop" }).handle(send);
+    expect(() => worker.handle(task as typeof send)).toThrow(invalid(text));
+  });
+
+  test("types the names, inputs and results of `jobs`, as does a type argument", () => {
+    const count = defineTask({ name: "count", run: (words: string[]) => words.length });
+    const chained = createWorker({ app: "shop" }).handle(send).handle(count);
+    const declared = createWorker<{ send: typeof send; count: typeof count }>({ app: "shop" });
+    for (const { jobs } of [chained, declared]) {
+      expectTypeOf(jobs.job("count", "7").result).returns.resolves.toEqualTypeOf<number>();
+      // @ts-expect-error The input has the wrong type.
+      void (() => jobs.enqueue("send", 7));
+      // @ts-expect-error No handler has this name.
+      void (() => jobs.enqueue("sned", "ada"));
+    }
+  });
+});
+
+test.each([-1, 1.5, 10_001, Number.NaN, "5"])("a concurrency of %j is invalid", (limit) => {
+  const set = () => createWorker({ app: "shop" }).setConcurrency({ queue: "mail" }, limit as number);
+  expect(set).toThrow(invalid("the concurrency of queue mail"));
+});
+
+test.each(["mail", {}, { queue: "mail", task: "send" }])("a concurrency for %j is invalid", (of) => {
+  const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
+  expect(set).toThrow(invalid("either a queue or a task"));
+});
+
+test("a listener for an event that does not exist is invalid", () => {
+  const on = () => createWorker({ app: "shop" }).on("completed" as "succeeded", run);
+  expect(on).toThrow(invalid("no event"));
+});
+
+test("start and close can be repeated, and after close neither handle nor start works", async () => {
+  const worker = createWorker({ app: "shop", url: "http://127.0.0.1:1", token: "secret" });
+  // Without handlers, it dials nothing.
+  await Promise.all([worker.start(), worker.start()]);
+  await expect(worker.close({ grace: "soon" })).rejects.toEqual(invalid("grace"));
+  await Promise.all([worker.close(), worker.close()]);
+  expect(() => worker.handle(send)).toThrow(invalid("closed"));
+  await expect(worker.start()).rejects.toEqual(invalid("closed"));
+});

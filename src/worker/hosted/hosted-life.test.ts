@@ -1,0 +1,90 @@
+// The thread's side, against a scripted master and an application that answers only when the test says so.
+
+import { expect, onTestFinished, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { hostedProtocol } from "../../protocol/apps/places.ts";
+import { limits } from "../../protocol/limits.ts";
+import type { ManifestTask } from "../../protocol/model/apps.ts";
+import { jobOf, rangeOf, startOf } from "../agent/agent.fixture.ts";
+import { FakeMaster } from "../sessions/master.fixture.ts";
+import { encodeSlotFrame } from "../slots/common/frames.ts";
+import { RowBuffer } from "../slots/common/rows.ts";
+import { HostedLife } from "./hosted-life.ts";
+import type { FromThread } from "./thread-wire.ts";
+
+const manifest = { app: "shop", version: "1", tasks: [{ name: "noop" } as ManifestTask] };
+
+async function begin(protocol = hostedProtocol) {
+  const master = await FakeMaster.start();
+  master.greet = () => [master.welcome({ protocol }), { kind: "lead", term: 1 }];
+  master.answer = (messages, socket) => {
+    if (messages.some(({ kind }) => kind === "register"))
+      master.send(socket, { kind: "verdict", term: 1, kill: [], recorded: 0 });
+  };
+  const clock = new HandClock();
+  const posted: FromThread[] = [];
+  const start = {
+    id: "shop@test",
+    version: "0.0.0",
+    labels: {},
+    access: { masters: [master.url], token: "secret" },
+    isLocal: false,
+    offer: { manifest, places: { queues: {}, tasks: {} } },
+    rows: new RowBuffer().shared,
+  };
+  const life = new HostedLife(start, { address: "", clock, post: (one) => posted.push(one) });
+  const until = (kind: FromThread["kind"]) => master.until(() => posted.some((one) => one.kind === kind));
+  onTestFinished(async () => {
+    life.receive({ kind: "leave", graceMs: 0 });
+    clock.pass(60_000);
+    await until("exit");
+    await master[Symbol.asyncDispose]();
+  });
+  const order = () => {
+    const job = { ...jobOf(1), code: { kind: "app", app: "shop" } } as const;
+    master.send(master.sockets.at(-1) as never, startOf(1, [job], rangeOf(1, 0, 1)));
+    return until("give");
+  };
+  return { master, clock, posted, life, until, order };
+}
+
+test("a blocked application is ailing, disconnects after five minutes, and returns when it responds", async () => {
+  const { master, clock, life, until, order } = await begin();
+  await until("accepted");
+  await order();
+  clock.pass(2 * limits.blockedMs);
+  await master.until(() => master.ofKind("progress").some(({ load }) => load.ailing !== undefined));
+  clock.pass(limits.hostedBlockMs);
+  await master.until(() => master.sockets[0]?.readyState === master.sockets[0]?.CLOSED);
+  expect(master.sockets).toHaveLength(1);
+  life.receive({ kind: "frame", bytes: encodeSlotFrame([{ kind: "pong" }]) });
+  await master.until(() => master.ofKind("register").length === 2);
+  expect(master.ofKind("register")[1]?.held).toEqual([{ job: 1, first: 0, count: 1, attempt: 1 }]);
+});
+
+test("time at a breakpoint is not a block", async () => {
+  const { clock, life, posted, until, order } = await begin();
+  await until("accepted");
+  await order();
+  life.receive({ kind: "frame", bytes: encodeSlotFrame([{ kind: "inspector", isOpen: true }]) });
+  clock.pass(2 * limits.hostedBlockMs);
+  expect(posted.filter(({ kind }) => kind === "problem")).toEqual([]);
+  life.receive({ kind: "frame", bytes: encodeSlotFrame([{ kind: "inspector", isOpen: false }]) });
+});
+
+test("a leader that never records the last outcomes delays the exit by at most 5 s after the grace", async () => {
+  const { clock, life, posted, until, order } = await begin();
+  await until("accepted");
+  await order();
+  life.receive({ kind: "leave", graceMs: 600_000 });
+  clock.pass(605_000);
+  await until("exit");
+  expect(posted).toContainEqual(expect.objectContaining({ kind: "giveUp" }));
+});
+
+test("a master that does not know hosted workers gets no registration", async () => {
+  const { master, posted, until } = await begin(hostedProtocol - 1);
+  await until("exit");
+  expect(posted.at(-1)).toMatchObject({ exit: { kind: "refused", refusal: { code: "not_yet" } } });
+  expect(master.ofKind("register")).toEqual([]);
+});

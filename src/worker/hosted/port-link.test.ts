@@ -1,0 +1,89 @@
+// What differs from a shared slot in a process. ../slots/shared-slot.test.ts runs against both links.
+
+import { expect, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { hostedTrial } from "./hosted-trial.fixture.ts";
+
+const module = `
+let go, late;
+const gone = new Promise((resolve) => (go = resolve));
+const acts = {
+  go: async () => { go(); return late; },
+  quick: () => 1,
+  ignores: (ctx) => {
+    ctx.progress(1);
+    late = gone.then(() => ctx.step("late", () => "began")).catch((error) => error.name);
+    return late;
+  },
+  blocks: blockUntilReleased,
+  huge: () => "x".repeat(${limits.hostedValueBytesMax}),
+};
+export const t = task("t", (act, ctx) => acts[act](ctx));
+export const hangs = task("hangs", () => 1, { setup: (ctx) => new Promise(() => {}) });
+`;
+
+async function hosted(job = {}) {
+  const clock = new HandClock();
+  const trial = await hostedTrial({ module, job: { perSlot: 10, ...job }, executor: { clock } });
+  await trial.until(() => trial.ready);
+  return Object.assign(trial, { clock });
+}
+
+test("an ignored abort keeps its place for 30 s, and then its result and its steps are dropped", async () => {
+  await using trial = await hosted();
+  trial.give("ignores");
+  await trial.until(() => trial.progress.length === 1);
+  trial.cancel(0, endReasons.cancelled.code, limits.killGraceMs);
+  trial.clock.pass(limits.retireMs - 1);
+  expect([trial.events, trial.ignored]).toEqual([[], []]);
+  trial.clock.pass(1);
+  expect(trial.events).toEqual(["cancelled 0"]);
+  expect(trial.ignored).toEqual([expect.stringContaining("a retry may run beside it")]);
+  expect((await trial.one("go")).value).toBe("AbortError");
+  expect([trial.events, trial.exit]).toEqual([["cancelled 0", "succeeded 1"], undefined]);
+});
+
+test("a block loses no outcome and ends no attempt, however long it lasts", async () => {
+  await using trial = await hosted();
+  await trial.one("quick");
+  trial.give("quick", "blocks");
+  await trial.until(() => trial.isBlocked());
+  trial.clock.pass(2 * limits.blockedMs);
+  expect([trial.events, trial.loop]).toEqual([["succeeded 0", "succeeded 1"], ["blocked"]]);
+  trial.clock.pass(limits.hostedBlockMs);
+  expect(trial.loop).toEqual(["blocked", "stuck"]);
+  trial.release();
+  await trial.until(() => trial.ends.length === 3 && trial.loop.length === 3);
+  expect([trial.events.at(-1), trial.loop.at(-1)]).toEqual(["succeeded 2", "responsive"]);
+});
+
+test("an attempt that blocks beyond its timeout is charged, because no process could isolate it", async () => {
+  await using trial = await hosted({ timeouts: { queuedMs: 0, runMs: 5_000, silenceMs: 0 } });
+  await trial.one("quick");
+  trial.give("blocks");
+  await trial.until(() => trial.isBlocked());
+  trial.clock.pass(6_000);
+  trial.release();
+  await trial.until(() => trial.ends.length === 2);
+  expect(trial.events.at(-1)).toBe("run_timeout 1");
+});
+
+test("a setup that hangs fails each attempt that waits for it, and the slot stays", async () => {
+  await using trial = await hosted({ task: "hangs" });
+  for (const count of [1, 2]) {
+    trial.give(null);
+    await trial.until(() => {
+      trial.clock.pass(60_000);
+      return trial.ends.length === count;
+    });
+  }
+  expect([trial.events, trial.exit]).toEqual([["run_timeout 0", "run_timeout 1"], undefined]);
+});
+
+test("a result above 16 MiB fails without a retry", async () => {
+  await using trial = await hosted();
+  const { reason, value } = await trial.one("huge");
+  expect([reason, value.message]).toEqual(["result_too_large", expect.stringContaining("16 MiB")]);
+});

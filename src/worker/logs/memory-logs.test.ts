@@ -1,0 +1,77 @@
+import { crc32 } from "node:zlib";
+import { expect, test } from "vitest";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { silentLog } from "../../lib/log.ts";
+import { limits } from "../../protocol/limits.ts";
+import { decodePieces, type LogPiece, pieceFlags } from "../../protocol/log-push.ts";
+import { LogRecordReader } from "../../protocol/log-record.ts";
+import type { LogFilePart } from "./log-reader.ts";
+import { MemoryLogs } from "./memory-logs.ts";
+
+const address = { job: "0123456789abcdef", task: 0, attempt: 1 };
+
+function begin() {
+  const world = { isUp: true, isHeld: true, stored: [] as LogPiece[], bodies: [] as number[] };
+  const logs = new MemoryLogs({
+    workerId: "w",
+    clock: new HandClock(1_700_000_000_000),
+    log: silentLog,
+    masters: () => [],
+    isHeld: () => world.isHeld,
+    push: {
+      async push(_url, body) {
+        if (!world.isUp) return { kind: "later", afterMs: 0 };
+        world.bodies.push(body.length);
+        world.stored.push(...decodePieces(body, crc32));
+        return { kind: "stored", afterMs: 0 };
+      },
+    },
+  });
+  const log = logs.of(address);
+  const parts: LogFilePart[] = [];
+  return Object.assign(world, {
+    parts,
+    print: (text: string) => logs.print(log, { stream: "stdout", bytes: Buffer.from(text) }),
+    end() {
+      logs.ended(address.job, 0, 1);
+      world.isHeld = false;
+    },
+    flush: () => logs.flush(["leader"], 60_000),
+    follow: () => logs.read({ ...address, stream: "both", from: 0, follow: true }, (part) => void parts.push(part)),
+  });
+}
+
+function textOf(all: readonly { readonly bytes: Uint8Array }[]): string {
+  const records = new LogRecordReader().push(Buffer.concat(all.map(({ bytes }) => bytes)));
+  return Buffer.concat(records.map(({ bytes }) => bytes)).toString();
+}
+
+test("a follower and the masters get every line once, also across an outage", async () => {
+  const world = begin();
+  world.print("one\n");
+  world.follow();
+  world.isUp = false;
+  await world.flush();
+  world.print("two\n");
+  world.end();
+  world.isUp = true;
+  await world.flush();
+  await expect.poll(() => world.parts.at(-1)?.end).toBe(true);
+  expect([textOf(world.parts), world.parts.at(-1)?.problem]).toEqual(["one\ntwo\n", undefined]);
+  expect([textOf(world.stored), world.stored.at(-1)?.flags]).toEqual(["one\ntwo\n", pieceFlags.ends]);
+});
+
+test("a flood keeps only its newest output, and neither the masters nor a reader miss the gap", async () => {
+  const world = begin();
+  world.print(`${"x".repeat(3 * limits.hostedLogBytesMax)}\n`);
+  world.print("last\n");
+  world.end();
+  await world.flush();
+  const pushed = world.stored.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  expect(pushed).toBeLessThanOrEqual(limits.hostedLogBytesMax);
+  expect(Math.max(...world.bodies)).toBeLessThanOrEqual(limits.logPushBytesMax);
+  expect(world.stored[0]?.from).toBeGreaterThan(limits.hostedLogBytesMax);
+  expect(textOf(world.stored).slice(-7)).toBe("x\nlast\n");
+  world.follow();
+  expect(world.parts).toMatchObject([{ end: true, problem: expect.stringContaining("newest") }]);
+});

@@ -1,0 +1,92 @@
+// A real application with a hosted worker: what the worker leaves alone in it, and what a kill -9 loses.
+
+import { fork, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { endProcess, isAlive, processesIn, tryKill, until } from "../tools.ts";
+import { Stage } from "./stage.ts";
+
+function shop(env: Record<string, string> = {}) {
+  const dir = mkdtempSync(join(tmpdir(), "skein-shop-"));
+  const trail = join(dir, "trail");
+  const started: ChildProcess[] = [];
+  const data = `${trail}.data`;
+  writeFileSync(trail, "");
+  onTestFinished(async () => {
+    for (const child of started) await endProcess(child, "SIGKILL");
+    await killMaster();
+    rmSync(dir, { recursive: true, force: true });
+  });
+  const killMaster = async () => {
+    const pids = processesIn(data);
+    for (const pid of pids) tryKill(pid);
+    await until(() => !pids.some((pid) => isAlive(pid)));
+  };
+  const count = (line: string) => readFileSync(trail, "utf8").split("\n").filter((one) => one === line).length;
+  return {
+    trail,
+    killMaster,
+    count,
+    reaches: (line: string, times = 1) => expect.poll(() => count(line)).toBe(times),
+    open: (gate: string) => writeFileSync(`${trail}.${gate}`, ""),
+    start(...args: string[]): ChildProcess {
+      const own = { PATH: process.env["PATH"], TRAIL: trail, ...(env["SKEIN_URL"] ? env : { VITEST: "1" }) };
+      const child = fork(join(import.meta.dirname, "shop.mjs"), args, { env: own, execArgv: [], silent: true });
+      started.push(child);
+      return child;
+    },
+  };
+}
+
+test("the worker leaves the application's output, signals, handlers, files and globals alone, and lets it exit", async () => {
+  await using stage = await Stage.start();
+  const { token } = await stage.newApp("shop");
+  // With this variable, a slot's own process would register a tracer.
+  const app = shop({ SKEIN_URL: stage.url, SKEIN_TOKEN: token, OTEL_TRACES_EXPORTER: "otlp" });
+  const child = app.start("inspect");
+  const [stdout, stderr, [code]] = await Promise.all([text(child.stdout as never), text(child.stderr as never), once(child, "exit")]);
+  expect({ stdout, stderr, code }).toEqual({ stdout: "", stderr: "", code: 0 });
+  expect(JSON.parse(readFileSync(`${app.trail}.report`, "utf8"))).toEqual({
+    // The enqueue of a handler that then blocks beyond the call's timeout succeeds, in the first attempt.
+    results: [100_000, "task_failed", [true, 1]],
+    changed: [],
+    kept: Array(3).fill("the application's"),
+  });
+});
+
+test("with `data`, no finished step runs again and no job is lost when the app, the master or both are killed", async () => {
+  const app = shop();
+  const start = async (times: number) => {
+    const child = app.start();
+    await app.reaches("started", times);
+    return child;
+  };
+  let child = await start(1);
+  child.send({ task: "order", id: "order" });
+  await app.reaches("ship begins");
+  await endProcess(child, "SIGKILL");
+  child = await start(2);
+  await app.reaches("ship begins", 2);
+
+  // The step finishes while there is no master, and the worker starts the next one.
+  await app.killMaster();
+  app.open("ship");
+  child.send({ task: "order", id: "order" });
+  await app.reaches("order returned 0");
+  expect([app.count("charge"), app.count("ship begins")]).toEqual([1, 2]);
+
+  // A success that no master has recorded is lost with the application.
+  child.send({ task: "plain", id: "mail" });
+  await Promise.all([app.reaches("mail begins"), app.reaches("mail enqueued")]);
+  for (const pid of processesIn(`${app.trail}.data`)) process.kill(pid, "SIGSTOP");
+  app.open("mail");
+  await app.reaches("mail succeeded");
+  await endProcess(child, "SIGKILL");
+  await app.killMaster();
+  await start(3);
+  await app.reaches("mail succeeded", 2);
+});
