@@ -13,6 +13,8 @@ export interface HostedTrial extends Trial {
   /** Ends a call of the module's `blockUntilReleased`. */
   release(): void;
   isBlocked(): boolean;
+  /** Resolves when the application has answered a ping. */
+  answered(): Promise<unknown>;
 }
 
 const blocking = `import { workerData } from "node:worker_threads";
@@ -48,5 +50,9 @@ export async function hostedTrial(options: TrialOptions): Promise<HostedTrial> {
     Atomics.store(gate, 0, 1);
     Atomics.notify(gate, 0);
   };
-  return Object.assign(trial, { loop, ignored, release, isBlocked: () => Atomics.load(gate, 1) === 1 });
+  const answered = () => {
+    thread.postMessage({ kind: "ping" });
+    return once(thread, "message");
+  };
+  return Object.assign(trial, { answered, loop, ignored, release, isBlocked: () => Atomics.load(gate, 1) === 1 });
 }

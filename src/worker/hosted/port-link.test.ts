@@ -36,9 +36,13 @@ test("an ignored abort keeps its place for 30 s, and then its result and its ste
   trial.give("ignores");
   await trial.until(() => trial.progress.length === 1);
   trial.cancel(0, endReasons.cancelled.code, limits.killGraceMs);
-  trial.clock.pass(limits.retireMs - 1);
+  // A block would not count, so the application must answer a ping in each second.
+  for (let ms = 500; ms < limits.retireMs; ms += 500) {
+    trial.clock.pass(500);
+    await trial.answered();
+  }
   expect([trial.events, trial.ignored]).toEqual([[], []]);
-  trial.clock.pass(1);
+  trial.clock.pass(500);
   expect(trial.events).toEqual(["cancelled 0"]);
   expect(trial.ignored).toEqual([expect.stringContaining("a retry may run beside it")]);
   expect((await trial.one("go")).value).toBe("AbortError");
@@ -51,6 +55,7 @@ test("a block loses no outcome and ends no attempt, however long it lasts", asyn
   trial.give("quick", "blocks");
   await trial.until(() => trial.isBlocked());
   trial.clock.pass(2 * limits.blockedMs);
+  await trial.until(() => trial.ends.length === 2);
   expect([trial.events, trial.loop]).toEqual([["succeeded 0", "succeeded 1"], ["blocked"]]);
   trial.clock.pass(limits.hostedBlockMs);
   expect(trial.loop).toEqual(["blocked", "stuck"]);
@@ -59,15 +64,17 @@ test("a block loses no outcome and ends no attempt, however long it lasts", asyn
   expect([trial.events.at(-1), trial.loop.at(-1)]).toEqual(["succeeded 2", "responsive"]);
 });
 
-test("an attempt that blocks beyond its timeout is charged, because no process could isolate it", async () => {
+test("an attempt that blocks beyond its timeout is charged once it ends, and one behind it is not", async () => {
   await using trial = await hosted({ timeouts: { queuedMs: 0, runMs: 5_000, silenceMs: 0 } });
   await trial.one("quick");
   trial.give("blocks");
   await trial.until(() => trial.isBlocked());
-  trial.clock.pass(6_000);
+  trial.give("quick");
+  trial.clock.pass(3 * limits.retireMs);
+  expect(trial.events).toEqual(["succeeded 0"]);
   trial.release();
-  await trial.until(() => trial.ends.length === 2);
-  expect(trial.events.at(-1)).toBe("run_timeout 1");
+  await trial.until(() => trial.events.length === 3);
+  expect([trial.events.toSorted(), trial.ignored]).toEqual([["dropped 2", "run_timeout 1", "succeeded 0"], []]);
 });
 
 test("a setup that hangs fails each attempt that waits for it, and the slot stays", async () => {

@@ -82,6 +82,11 @@ export class PortLink implements SlotLink {
   }
 
   overdue(entry: SentAttempt, verdict: Verdict): void {
+    // Code that cannot run has not ignored anything.
+    if (verdict.graceMs > 0 && this.#loop !== "responsive") {
+      const again = () => void (entry.done || this.overdue(entry, verdict));
+      return void this.services.stalls.afterRecording(limits.retireMs, again, entry);
+    }
     const { id, task } = entry.job;
     const when = verdict.graceMs === 0 ? "" : ` ${duration(limits.retireMs)}`;
     this.#main.onAbortIgnored(

@@ -4,6 +4,7 @@
 
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import type { Round } from "../../../protocol/messages.ts";
+import { endReasons } from "../../../protocol/model.ts";
 import type {
   Amounts,
   CommandCode,
@@ -153,6 +154,8 @@ export interface SlotAbort {
   /** After this long a command's group is killed; a function's is killed by the worker. */
   readonly graceMs: number;
 }
+
+export const timeoutCodes = [endReasons.runTimeout.code, endReasons.silenceTimeout.code];
 
 /** Starts or stops handing attempts over between two steps. The slot answers a start with its last `followUps`. */
 export interface SlotDrain {

@@ -6,7 +6,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import type { Row } from "../common/rows.ts";
-import type { FromSlot, SharedNews, SlotValue } from "../common/wire.ts";
+import { type FromSlot, type SharedNews, type SlotValue, timeoutCodes } from "../common/wire.ts";
 import { cancelVerdict, type SentAttempt, type Verdict } from "./attempt-queue.ts";
 import { giveMessage } from "./give-message.ts";
 import { LoopWatch } from "./loop-watch.ts";
@@ -19,7 +19,6 @@ interface Entry extends SentAttempt {
   readonly sentAt: number;
 }
 
-const timeoutCodes = [endReasons.runTimeout.code, endReasons.silenceTimeout.code];
 const blockedText = "it timed out while its process was blocked";
 
 export class SharedSlot<Link extends SlotLink> implements Slot {
