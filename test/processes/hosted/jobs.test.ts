@@ -117,7 +117,7 @@ describe("a hosted worker", () => {
     const told = defer<unknown>();
     worker.handle(defineTask({ name: "sell", run: () => Promise.reject(new Error("sold out")) }));
     await worker.handle(defineTask({ name: "alert", run: told.resolve })).start();
-    await stage.admin.setHook("alert", { on: ["job.failed"], tasks: ["sell"], task: "alert" });
+    await stage.admin.setHook("alert", { on: ["job.failed"], for: ["sell"], task: "alert" });
     const { jobId } = await jobs.enqueue("sell", { item: 7 });
     expect(await told.promise).toMatchObject({ job: { id: jobId, input: { item: 7 } } });
   });
