@@ -174,12 +174,14 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
       (_, key: string) => `/${encodeURIComponent(String((params[key] as Value) ?? ""))}`,
     );
   }
-  let separator = "?";
+  return path + queryText(query);
+}
+
+export function queryText(query: Values): string {
+  let text = "";
   for (const key of Object.keys(query)) {
     const value = query[key] as Value;
-    if (value === undefined) continue;
-    path += `${separator}${key}=${encodeURIComponent(String(value))}`;
-    separator = "&";
+    if (value !== undefined) text += `${text ? "&" : "?"}${key}=${encodeURIComponent(String(value))}`;
   }
-  return path;
+  return text;
 }

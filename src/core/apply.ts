@@ -36,7 +36,7 @@ import type { State } from "./state.ts";
 import { applyTroubleSet } from "./troubles/set-trouble.ts";
 import { unreachable } from "./invariants.ts";
 import { applyAppSet } from "./apps/records.ts";
-import { applyJobRetried } from "./ids/enqueue.ts";
+import { applyTakeover } from "./ids/enqueue.ts";
 import { applyJobChanged } from "./ids/change.ts";
 import { applyKeyPaused, applyKeyResumed } from "./rates/key-pauses.ts";
 import { applyJobsDeleted } from "./deletion/delete.ts";
@@ -60,7 +60,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
     case "jobChanged":
       return applyJobChanged(state, entry);
     case "jobRetried":
-      return applyJobRetried(state, entry, effects);
+    case "idReused":
+      return applyTakeover(state, entry, effects);
     case "jobCreated":
       return applyJobCreated(state, entry, effects);
     case "partAdded":

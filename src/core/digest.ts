@@ -225,8 +225,8 @@ function describeJob(job: Job): string {
   ]);
 }
 
-function describeEnqueued({ callerId, wakeTime, retriedBy = "" }: Job): string {
-  return `${callerId} ${wakeTime} ${retriedBy}`;
+function describeEnqueued({ callerId, wakeTime, retriedBy = "", idReusedBy }: Job): string {
+  return `${callerId} ${wakeTime} ${retriedBy}${idReusedBy === undefined ? "" : ` ${idReusedBy}`}`;
 }
 
 function describeWorker(worker: Worker): string {

@@ -95,8 +95,8 @@ export type Effect =
       readonly records: readonly StepRecord[];
     }
   | { readonly kind: "jobEnded"; readonly job: JobNumber }
-  /** The job with the id `by` retries this one, which may have left the state. */
-  | { readonly kind: "retried"; readonly job: JobNumber; readonly by: string }
+  /** The job with the id `by` retries this one, or reuses its caller's id. This one may have left the state. */
+  | { readonly kind: "retried" | "idReused"; readonly job: JobNumber; readonly by: string }
   | { readonly kind: "retired"; readonly job: JobNumber }
   /** The job is not in the state, and the archive must remove all that it has of it. */
   | { readonly kind: "deleted"; readonly job: JobNumber }

@@ -15,7 +15,7 @@ import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
-import type { JobChanged, JobRetried } from "./ids/entries.ts";
+import type { IdReused, JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
@@ -544,6 +544,7 @@ export type Entry =
   | JobChanged
   | MemoryRaised
   | JobRetried
+  | IdReused
   | JobCreated
   | PartAdded
   | JobClosed

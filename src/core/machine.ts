@@ -69,6 +69,7 @@ import type { State } from "./state.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
+import { pinKey, type PinKeyRequest } from "./ids/pin.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
 import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
@@ -89,6 +90,7 @@ type Command =
   | SubmitRequest
   | AwaitLeadRequest
   | ChangeJobRequest
+  | PinKeyRequest
   | PartRequest
   | CloseRequest
   | WaitRequest
@@ -162,6 +164,7 @@ export interface Answers {
   readonly submit: ReturnType<typeof submit>;
   readonly awaitLead: Answer;
   readonly changeJob: Answer;
+  readonly pinKey: ReturnType<typeof pinKey>;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
@@ -233,6 +236,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return { ok: true };
     case "changeJob":
       return audited(turn, request, changeJob);
+    case "pinKey":
+      return pinKey(turn, request);
     case "part":
       return compared(turn, request, () => part(turn, request));
     case "close":

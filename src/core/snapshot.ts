@@ -7,6 +7,7 @@ import { awakeOn, countAhead, useSlots } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
+import { countPhase } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
@@ -241,6 +242,7 @@ function versionFor(state: State): number {
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));
     if (job.waivesUndos) needs(levelOf("undosWaived"));
+    if (job.idReusedBy) needs(levelOf("idReused"));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }
@@ -328,6 +330,7 @@ function restoreJob(state: State, job: Job): void {
   holdCallerId(state, job);
   noteUnderway(state, job);
   holdKind(state, job.kind);
+  countPhase(job, 1);
   noteKindRuns(job.kind, job.runMicros, job.runCount);
   recomputeSums(job);
   derive(state, job);

@@ -214,6 +214,8 @@ export interface Kind {
   readonly payloads: ReadonlyMap<PayloadHash, number>;
   /** Derived: its jobs in the state. */
   jobs: number;
+  /** Derived: its unfinished jobs by phase, with the children apart (see jobs/phases.ts). */
+  readonly phases: number[];
   /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
   runMicros: number;
   runCount: number;
@@ -248,6 +250,8 @@ export interface Job {
   readonly callerId: string;
   /** The id of the job that retries this named one, and has taken over its caller's id. */
   retriedBy?: string;
+  /** The id of the job that was enqueued with `reuseId`, and has taken over this one's caller's id. */
+  idReusedBy?: string;
   readonly classKey: string;
   /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
   readonly shareKey: string;

@@ -32,6 +32,7 @@ import { keyChanged } from "./open-jobs.ts";
 import { sumKey } from "./sums.ts";
 import type { Job, RunColumns, State, Worker } from "./state.ts";
 import { beginBackoff, endBackoff } from "./wall-waits.ts";
+import { countPhase } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { dropSteps, endSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
 import { markUndoDue, noteUndoReady } from "./undos/due.ts";
@@ -42,8 +43,11 @@ export function addTasks(state: State, job: Job, added: number, areReady: boolea
   countTasks(state, job, added);
   const first = job.tasks.count;
   const to = areReady ? taskState.ready : taskState.waiting;
-  if (job.tasks.shared && first + added === 1 && added === 1) job.tasks = oneTask(areReady);
-  else {
+  if (job.tasks.shared && first + added === 1 && added === 1) {
+    countPhase(job, -1);
+    job.tasks = oneTask(areReady);
+    countPhase(job, 1);
+  } else {
     growColumns(ownColumns(job), added);
     job.tasks.state.fill(to, first, first + added);
     count(job, to, added);
@@ -366,7 +370,9 @@ function move(job: Job, task: number, from: number, to: number): void {
 }
 
 function count(job: Job, taskStateByte: number, change: number): void {
+  countPhase(job, -1);
   job.tasks.counts[taskStateByte] = (job.tasks.counts[taskStateByte] ?? 0) + change;
+  countPhase(job, 1);
 }
 
 function useKey(state: State, job: Job, change: number): void {

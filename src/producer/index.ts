@@ -23,5 +23,18 @@ export type {
   SqlOptions,
   SqlStatement,
 } from "../client/named/types.ts";
+export type {
+  NamedQueue,
+  QueueBulkResult,
+  QueueChange,
+  QueuedJob,
+  QueuedState,
+  QueueFilter,
+  QueueListOptions,
+  QueuePage,
+  QueueSettingsView,
+} from "../client/named/queue-types.ts";
+export type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
+export type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 export { SkeinError } from "../protocol/errors.ts";
 export type { JobView } from "../protocol/views.ts";

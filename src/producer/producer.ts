@@ -5,7 +5,12 @@
 
 import { waitBy } from "../client/named/named-job.ts";
 import { NamedJobs } from "../client/named/named-jobs.ts";
+import type { NamedQueue } from "../client/named/queue-types.ts";
+import { namedQueue } from "../client/named/queue.ts";
+import { scheduleCalls } from "../client/named/schedules.ts";
+import type { NamedScheduleOptions, ScheduleTiming } from "../client/named/schedules.ts";
 import { enqueueSql } from "../client/named/sql.ts";
+import type { SendNamed } from "../client/named/tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
 import type {
   NamedCallOptions,
@@ -13,9 +18,11 @@ import type {
   SqlOptions,
   SqlStatement,
 } from "../client/named/types.ts";
+import type { Added } from "../protocol/added.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import { skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
+import type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
 import { openWaitBy, sendByFetch, type FetchSend } from "./fetch-send.ts";
 import { findPlace, variable } from "./place.ts";
@@ -38,10 +45,42 @@ interface Connection {
   enqueue(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued>;
   enqueueMany(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]>;
   job(task: string, id: string): NamedJob;
+  /** The connections of 0.7.0 lack it. */
+  readonly sendNamed?: SendNamed;
+}
+
+interface QueueCalls<App> {
+  /**
+   * Returns a handle that counts, lists and changes the jobs of a queue. Like the calls about schedules, it needs a
+   * token with the role `app`, or an operator's.
+   *
+   * @example
+   * const { ready, failed } = await jobs.queue("mail").counts();
+   * await jobs.queue("mail").set({ paused: true });
+   */
+  queue(name: string): NamedQueue;
+  /**
+   * Creates or replaces a schedule. Every process can call it at every start: the next run moves only if the timing
+   * has changed, and a paused schedule stays paused.
+   *
+   * @example
+   * await jobs.schedule("digest", { cron: "0 7 * * *", timezone: "Europe/Berlin" }, "sendDigest");
+   * @throws SkeinError `invalid`, `bad_input`, `forbidden`, `unknown_task`
+   */
+  schedule<Name extends TaskName<App>>(
+    name: string,
+    timing: ScheduleTiming,
+    task: Name,
+    ...rest: InputAnd<InputOf<App, Name>, NamedScheduleOptions>
+  ): Promise<ScheduleChangedView>;
+  /** Removes a schedule, whose jobs keep running. Returns false if there was none. */
+  unschedule(name: string, options?: NamedCallOptions): Promise<boolean>;
+  /** Returns all schedules that the token may read, sorted by name. */
+  schedules(options?: NamedCallOptions): Promise<ScheduleView[]>;
 }
 
 /** Enqueues and manages the jobs of an app. `App` is the type of the module that exports its tasks. */
-export interface Producer<App = unknown> {
+export interface Producer<App = unknown> extends Added<QueueCalls<App>> {
   /**
    * Enqueues one job, and resolves when the cluster has stored it durably. The input is plain JSON. Calls that
    * are made at the same time are batched.
@@ -93,7 +132,11 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
   };
   const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
     Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
+  const send: SendNamed = (request, subject, given) =>
+    use((jobs) => jobs.sendNamed?.(request, subject, timed(given)) ?? tooOld());
   const producer: Producer = {
+    ...scheduleCalls(send),
+    queue: (name) => namedQueue(send, name),
     enqueue: (task, input, given) => use((jobs) => jobs.enqueue(task, input, timed(given))),
     enqueueMany: (all, given) => use((jobs) => jobs.enqueueMany(all, timed(given))),
     sql: (task, input, given) =>
@@ -153,4 +196,9 @@ function ofSlot({ url, token }: ProducerOptions): Connection | Promise<Connectio
   throw new SkeinError("not_yet", "This worker is too old to support a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",
   });
+}
+
+function tooOld(): never {
+  const message = "This connection is too old to manage queues and schedules.";
+  throw new SkeinError("not_yet", message, { hint: "Upgrade it to Skein 0.8.0 or later." });
 }

@@ -265,6 +265,8 @@ export interface JobSpec {
   readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
   /** The leader sets this for a retry and for an invoked child. Any other job's seed is its id. */
   readonly origin?: Origin | undefined;
+  /** For a job that was enqueued with `reuseId`: the key by which a resend of that call recognizes it. */
+  readonly callKey?: string | undefined;
 }
 
 /** What a job's `ctx.stepKey` is derived from (Q13). */

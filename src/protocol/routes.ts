@@ -223,9 +223,9 @@ export const routes = {
     body: z.strictObject({
       ...bulkBody,
       ...bulkRange,
-      onlyMatching: z.boolean().optional().meta({
+      onlyUnchanged: z.boolean().optional().meta({
         description:
-          "Skips a job that has been retried, or that no longer matches the filter when its turn comes.",
+          "Skips a job that has been retried, or whose state or phase changes during the request.",
       }),
     }),
     answer: bulkSchema,

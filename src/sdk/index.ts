@@ -35,10 +35,12 @@ export type { UndoneTask } from "./undone-task.ts";
 export type { Saved } from "./data/saves.ts";
 export type { Gang, SetupContext, TaskContext, TaskLog } from "./task-context.ts";
 export type { InvokeOptions, StepValue } from "./step-context.ts";
-export type { Skein, MapInputs, MapOptions } from "./skein.ts";
+export type { Skein } from "./skein.ts";
+export type { MapInputs, MapOptions } from "./map-options.ts";
 export type { SubmitOptions } from "./spec.ts";
 export type { Enqueued, EnqueueOptions, JobToEnqueue, NamedJob } from "../client/named/types.ts";
 export type { SqlOptions, SqlStatement } from "../client/named/types.ts";
+export type { NamedQueue, QueuedJob, QueuedState } from "../client/named/queue-types.ts";
 export type {
   JobHandle,
   JobProgress,
@@ -53,7 +55,8 @@ export type {
 export type { Outcome } from "./results/outcomes.ts";
 export type { OutputsRef, Ref, WithRefs } from "./refs.ts";
 export type { FunctionCallOptions } from "./services/call.ts";
-export type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
+export type { ScheduleOptions } from "./schedule.ts";
+export type { ScheduleTiming } from "../client/named/schedules.ts";
 export type { HookEvent, JobHookEvent, TroubleHookEvent } from "../protocol/hooks/hook-event.ts";
 export type { FetchInit } from "./services/fetch.ts";
 export type { Servable, Served, ServeOptions } from "./services/serve.ts";

@@ -2,16 +2,17 @@
 
 import { EventEmitter } from "node:events";
 import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../client/index.ts";
+import type { ScheduleView } from "../client/index.ts";
 import type { NamedJobs } from "../client/named/named-jobs.ts";
 import { namedJobsOf } from "../client/named/over-client.ts";
+import type { NamedQueue } from "../client/named/queue-types.ts";
+import { namedQueue } from "../client/named/queue.ts";
+import { scheduleCalls, type ScheduleTiming } from "../client/named/schedules.ts";
+import type { SendNamed } from "../client/named/tries.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "../client/named/types.ts";
-import type {
-  NamedCallOptions,
-  NamedJob,
-  SqlOptions,
-  SqlStatement,
-} from "../client/named/types.ts";
+import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
+import type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -25,9 +26,10 @@ import { codeOf, warnOfUntrackedPackages, type TaskCode } from "./submit/task-co
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
 import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
-import { isOutputs, type OutputsRef, type WithRefs } from "./refs.ts";
+import type { MapInputs, MapOptions } from "./map-options.ts";
+import { isOutputs, type WithRefs } from "./refs.ts";
 import { fileMaker, firstOutcome, taskFailed } from "./results/outcomes.ts";
-import type { ScheduleOptions, ScheduleTiming } from "./schedule.ts";
+import type { ScheduleOptions } from "./schedule.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
 import type { ServiceCaller } from "./services/calling.ts";
 import type { FetchInit } from "./services/fetch.ts";
@@ -38,27 +40,12 @@ import { toNamedSpec, toSpec, type SubmitOptions } from "./spec.ts";
 import { Cancels } from "./submit/cancels.ts";
 import { eachOutput } from "./submit/each-output.ts";
 import { feed, watchPromises, type InputFeed } from "./submit/feed.ts";
-import { PartBuilder, type InputRules } from "./submit/inputs.ts";
+import { noInputFor, PartBuilder, type InputRules } from "./submit/inputs.ts";
 import { JobWriter, Skipped, whenThereIsRoom, type JobPlan } from "./submit/job-writer.ts";
 import { inherited, traced } from "./submit/trace-submit.ts";
 import { Uploads } from "./submit/uploads.ts";
 import { wholeIds } from "./submit/whole-ids.ts";
 import type { Cores } from "../protocol/policy/units.ts";
-
-/**
- * The inputs of a map, one per task. They may be promises: the first tasks then run while later inputs are
- * still being produced. With a job's `outputs`, input i is that job's result i.
- */
-export type MapInputs<Input> =
-  | Iterable<WithRefs<Input> | PromiseLike<WithRefs<Input>>>
-  | AsyncIterable<WithRefs<Input>>
-  | OutputsRef<Input>;
-
-/** The options of `map`. */
-export interface MapOptions<Output, Cpu = number> extends SubmitOptions<Cpu> {
-  /** Called as soon as the job exists, while inputs are still being sent. Use it to watch a long map. */
-  readonly onJob?: ((job: JobHandle<Output>) => void) | undefined;
-}
 
 type AnyTask = Task<never, unknown>;
 type InputOf<T> = T extends Task<infer Input, unknown> ? Input : unknown;
@@ -253,6 +240,16 @@ export class Skein implements AsyncDisposable {
     return setSchedule(cluster, name, timing, { ...plan, part: builder.take(), gangSize });
   }
 
+  /** Removes a schedule, whose jobs keep running. Returns false if there was none. */
+  unschedule(name: string, options?: NamedCallOptions): Promise<boolean> {
+    return scheduleCalls(this.sendNamed).unschedule(name, options);
+  }
+
+  /** Returns all schedules, sorted by name. */
+  schedules(options?: NamedCallOptions): Promise<ScheduleView[]> {
+    return scheduleCalls(this.sendNamed).schedules(options);
+  }
+
   /**
    * Deploys a module or a command as a service, and waits until it accepts calls. If the service already exists,
    * this deploys a new version, and omitted settings keep their current values.
@@ -316,6 +313,14 @@ export class Skein implements AsyncDisposable {
   sql(task: string, input?: unknown, options?: SqlOptions): SqlStatement {
     return enqueueSql(task, input, options);
   }
+
+  /** Returns a handle that counts, lists and changes the jobs of a queue, as a producer does. */
+  queue(name: string): NamedQueue {
+    return namedQueue(this.sendNamed, name);
+  }
+
+  /** Only for `createProducer({ skein })`, whose calls about queues and schedules go through it. */
+  readonly sendNamed: SendNamed = (...all) => this.#namedJobs().sendNamed(...all);
 
   /** Returns a handle for the named job with this caller-assigned id. */
   job<Output = unknown>(task: string, id: string): NamedJob<Output>;
@@ -484,12 +489,4 @@ export class Skein implements AsyncDisposable {
     // Best effort: the caller gets the abort error whether or not the cluster is reachable.
     await this.client.cancelJob(id, { reason }, { retryMs: 5_000 }).catch(() => {});
   }
-}
-
-/**
- * A task without an input gets null, because JSON has no undefined. A command that contains a literal `{}`
- * gets "{}" instead, so that even the oldest workers leave its braces unchanged.
- */
-export function noInputFor({ command }: InputRules): "{}" | null {
-  return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
 }

@@ -3,6 +3,7 @@
 import { skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
+import { namedQueue } from "../client/named/queue.ts";
 import { enqueueSql } from "../client/named/sql.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -21,11 +22,14 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     });
     return { items };
   });
+  const manage = () => Promise.reject(noCluster("manage queues or schedules"));
   const own: Record<string | symbol, unknown> = {
     enqueue: jobs.enqueue.bind(jobs),
     enqueueMany: jobs.enqueueMany.bind(jobs),
     sql: enqueueSql,
     job: jobs.job.bind(jobs),
+    sendNamed: manage,
+    queue: (name: string) => namedQueue(manage, name),
   };
   // `await` looks for `then`.
   const get = (_: object, name: string | symbol) =>

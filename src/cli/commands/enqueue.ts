@@ -21,6 +21,7 @@ import { checkCache } from "../../protocol/compute/cache.ts";
 
 interface EnqueueFlags extends ClusterOptions, JobOptions {
   readonly id?: string;
+  readonly reuseId?: boolean;
   readonly at?: string;
   readonly encoding?: string;
   readonly wait?: boolean;
@@ -47,6 +48,7 @@ export function defineEnqueue(enqueue: Command, cli: Cli): void {
     .argument("<task>", "the name of a task that an app exports")
     .argument("[input]", "the task's input")
     .option("--id <id>", "your own id for the job; duplicates are not enqueued")
+    .option("--reuse-id", "with --id: enqueue again if the job with that id has finished")
     .option("--at <time>", 'earliest start time: "2027-03-01 09:00"')
     .option(...encodingFlag)
     .option("-w, --wait", "wait for the job, and print its result as JSON")
@@ -97,10 +99,11 @@ function settingsOf(flags: EnqueueFlags, cli: Cli): NamedJobOptions {
   if (flags.overlap === "skip" && (flags.wait || flags.waitTimeout !== undefined)) {
     throw usageError("--overlap skip may leave no job to wait for.", "Specify only one of them.");
   }
-  const { id, at } = flags;
+  const { id, reuseId, at } = flags;
+  if (reuseId && id === undefined) throw usageError("--reuse-id requires --id.", "Specify the id.");
   // "now" travels as the word, so that the leader's clock decides.
   const isDated = at !== undefined && at !== "now";
-  return { ...settings, id, at: isDated ? parseDatedTime(at, "--at", cli.io.now()) : at };
+  return { ...settings, id, reuseId, at: isDated ? parseDatedTime(at, "--at", cli.io.now()) : at };
 }
 
 function existsText(task: string, { jobId, skipped, state }: Enqueued): string {

@@ -152,6 +152,7 @@ function jobPage(
       ["undo of", undoOf && `${shortId(undoOf.job)}/${undoOf.task}`],
       ["retry of", job.retryOf === null ? undefined : shortId(job.retryOf)],
       ["retried by", job.retriedBy && shortId(job.retriedBy)],
+      ["id reused by", job.idReusedBy && shortId(job.idReusedBy)],
       ["archived", job.retired ? "yes" : undefined],
     ],
     style,

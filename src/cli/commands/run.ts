@@ -9,7 +9,8 @@ import type { CommandResult, StoredPayload, TaskError } from "../../protocol/mod
 import type { Task } from "../../sdk/task.ts";
 import type { JobHandle, TaskHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
-import { noInputFor, Skein } from "../../sdk/skein.ts";
+import { Skein } from "../../sdk/skein.ts";
+import { noInputFor } from "../../sdk/submit/inputs.ts";
 import type { SubmitOptions } from "../../sdk/spec.ts";
 import type { Cores } from "../../protocol/policy/units.ts";
 import type { Cli } from "../invocation/cli.ts";

@@ -2,7 +2,7 @@
 //
 // - One request is in flight at a time, and the jobs that arrive meanwhile form the next batch. So jobs reach the
 //   leader in the order of their calls, unless it asks for one to be resent.
-// - Every job has an id, so resending it is safe.
+// - Every job has an id, and with `reuseId` also the key of its call, so resending it is safe.
 // - The end of one call does not affect the rest of its batch. A request is aborted when nobody waits for it.
 // - A request that is rejected entirely, as by a proxy's size limit, is resent in halves. So no caller gets an
 //   error for the job of another.
@@ -22,6 +22,7 @@ export interface EncodedJob {
   readonly bytes: number;
   /** The id is random, so only this call can have created a job with it. */
   readonly isOwn: boolean;
+  readonly reuseId: boolean;
 }
 
 interface Member {
@@ -166,7 +167,7 @@ export class EnqueueSender {
     return new SkeinError("outcome_unknown", `${what}: ${whyOver(limit, cause)}`, {
       id: job.id,
       cause: limit.signal?.aborted ? limit.signal.reason : cause,
-      hint: `Enqueue it again with the same id, which cannot create a duplicate.${cause ? ` ${cause.hint}` : ""}`,
+      hint: `Enqueue it again with the same id, which cannot create a duplicate${job.reuseId ? " until the job has ended" : ""}.${cause ? ` ${cause.hint}` : ""}`,
     });
   }
 }

@@ -6,13 +6,12 @@ import { mayRemain } from "../../protocol/apps/may-remain.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
 import type { JobView } from "../../protocol/views.ts";
-import { abortReason, pause } from "../wait.ts";
 import { producerPaths } from "../paths.ts";
-import { backoffMs, namedRetries } from "../retry.ts";
 import { WaitMultiplexer, type Waited } from "../wait-multiplexer.ts";
 import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
 import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
-import { atLimit, isRetried, randomId, whyOver, withoutWait } from "./tries.ts";
+import { resend, unanswered } from "./resend.ts";
+import { isRetried, randomId } from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
 
@@ -39,7 +38,7 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   const path = producerPaths.namedJob
     .replace(":task", segment(task, "A task's name"))
     .replace(":id", segment(id, "A job's id"));
-  const read = <T>(request: NamedRequest, limit: Limit) => resend<T>(line.send, request, limit, id);
+  const read = <T>(request: NamedRequest, limit: Limit) => resend<T>(line.send, request, limit, { id });
   const change = <T>(method: string, to: string, json: object, options: NamedCallOptions) => {
     const request = { method, path: path + to, body: JSON.stringify(json), key: randomId() };
     return line.track(read<T>(request, limitOf(options)));
@@ -80,58 +79,14 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   };
 }
 
-function segment(text: string, what: string): string {
+export function segment(text: string, what: string): string {
   return encodeURIComponent(checkSegment(text, what));
 }
 
-function unlessMissing(error: unknown): undefined {
+export function unlessMissing(error: unknown): undefined {
   if (!(error instanceof SkeinError) || error.code !== "not_found") throw error;
   if (error.details.partial === undefined) return undefined;
   throw mayRemain("the job", error.details.partial);
-}
-
-async function resend<T>(send: Send, request: NamedRequest, limit: Limit, id: string): Promise<T> {
-  const over = new AbortController();
-  const stop = () => over.abort();
-  let forget = atLimit({ ...limit, ms: limit.ms + (request.waitMs ?? 0) }, stop);
-  let last: SkeinError | undefined;
-  try {
-    for (let tries = 0; ; tries++) {
-      try {
-        // Responses are trusted and not validated.
-        return (await send(request, over.signal)) as T;
-      } catch (error) {
-        if (over.signal.aborted || !isRetried(error, limit)) throw error;
-        last = error;
-      }
-      if (request.waitMs) {
-        // A leader may die at the end of a long wait, so the time to find the next begins only now.
-        forget();
-        forget = atLimit(limit, stop);
-        request = withoutWait(request);
-      }
-      await pause(backoffMs(last, namedRetries, tries), over.signal);
-    }
-  } catch (error) {
-    if (!over.signal.aborted) throw error;
-    throw unanswered(request.method, limit, last, id);
-  } finally {
-    forget();
-  }
-}
-
-function unanswered(method: string, limit: Limit, last: SkeinError | undefined, id: string) {
-  const { signal } = limit;
-  const [job, why] = [`job ${JSON.stringify(id)}`, whyOver(limit, last)];
-  const details = { id, cause: signal?.aborted ? signal.reason : last };
-  if (method !== "GET") {
-    const hint = `Check the job's state, or retry the call. ${last?.hint ?? ""}`.trim();
-    const message = `It is unknown whether ${job} was changed: ${why}`;
-    return new SkeinError("outcome_unknown", message, { ...details, hint });
-  }
-  if (signal?.aborted) return abortReason(signal);
-  const hint = last?.hint ?? "Retry the call, or increase callTimeout.";
-  return new SkeinError("unreachable", `Failed to read ${job}: ${why}`, { ...details, hint });
 }
 
 async function resultOf(
@@ -148,7 +103,7 @@ async function resultOf(
     const waitMs = Math.ceil(Math.max(0, Math.min(pollMs, end - performance.now())));
     const query = `${strong}&plain=true&wait=${waitMs}`;
     const request = { method: "GET", path: `${path}/result${query}`, waitMs };
-    return resend<NamedResult>(line.send, request, limit, job.id);
+    return resend<NamedResult>(line.send, request, limit, job);
   };
   for (;;) {
     const known = await fromStream(line, job, end - performance.now(), limit);
@@ -191,7 +146,7 @@ async function fromStream(
       line = await wait({ ...job, waits: false }, { signal, timeoutMs: retryMs, retryMs });
     if (line !== "timeout") return line?.item;
   } catch (error) {
-    throw unanswered("GET", limit, isRetried(error) ? error : undefined, job.id);
+    throw unanswered("GET", limit, isRetried(error) ? error : undefined, job);
   }
-  throw unanswered("GET", limit, undefined, job.id);
+  throw unanswered("GET", limit, undefined, job);
 }

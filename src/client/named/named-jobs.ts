@@ -7,7 +7,8 @@ import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
 import { checkedJob, JsonText } from "./plain-json.ts";
-import { isRetried, limitOf as usualLimitOf, randomId } from "./tries.ts";
+import { resend } from "./resend.ts";
+import { isRetried, limitOf as usualLimitOf, randomId, type NamedRequest } from "./tries.ts";
 import type { Enqueued, EnqueueOptions, JobToEnqueue } from "./types.ts";
 import type { NamedCallOptions, NamedJob } from "./types.ts";
 
@@ -44,6 +45,13 @@ export class NamedJobs {
 
   job<Output>(task: string, id: string): NamedJob<Output> {
     return namedJob(this.#line, task, id);
+  }
+
+  /** The calls about queues and schedules are built on this. */
+  async sendNamed(request: NamedRequest, subject: string, options: NamedCallOptions = {}) {
+    const { send, limitOf, track } = this.#line;
+    const answer = resend<unknown>(send, request, limitOf(options), subject);
+    return request.method === "GET" ? answer : track(answer);
   }
 
   async #one(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued> {
@@ -88,13 +96,14 @@ function encode(given: JobToEnqueue, traceparent: string | undefined, which = ""
   const job = checkedJob(given, which);
   job["traceparent"] ??= traceparent;
   const id = (job.id ??= randomId());
-  const { input } = given;
+  const { input, reuseId = false } = given;
+  if (reuseId) job["callKey"] ??= randomId();
   const json =
     input instanceof JsonText
       ? `${JSON.stringify({ ...job, input: undefined }).slice(0, -1)},"input":${input.text}}`
       : JSON.stringify(job);
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
-  return { task: job.task, id, json, bytes, isOwn: given.id === undefined };
+  return { task: job.task, id, json, bytes, isOwn: given.id === undefined, reuseId };
 }
 
 function partly(

@@ -25,6 +25,13 @@ export function withoutWait({ method, path, body }: NamedRequest): NamedRequest 
 /** Sends a request once, and returns the JSON of the response. After a failure it chooses the next master. */
 export type Send = (request: NamedRequest, signal: AbortSignal) => Promise<unknown>;
 
+/** Makes one request about a queue or a schedule, with all its tries. `subject` names that in errors. */
+export type SendNamed = (
+  request: NamedRequest,
+  subject: string,
+  options?: NamedCallOptions,
+) => Promise<unknown>;
+
 export interface Limit {
   readonly ms: number;
   readonly signal: AbortSignal | undefined;

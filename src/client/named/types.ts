@@ -20,6 +20,13 @@ export interface NamedJobOptions extends Omit<TaskPolicy<Cores>, "gang" | "envir
    * It is random by default.
    */
   readonly id?: string | undefined;
+  /** If the job that has the `id` has ended, a new job takes the id over. So the id only prevents concurrent duplicates. */
+  readonly reuseId?: boolean | undefined;
+  /**
+   * With `reuseId`: a key that is unique to this call, and random by default. A repeat with the same key returns the
+   * job even if it has ended. Set it only if you repeat the call yourself.
+   */
+  readonly callKey?: string | undefined;
   /** The job starts no sooner than this. A string needs a time zone: "2027-03-01T09:00:00Z". A past time means now. */
   readonly at?: Date | string | undefined;
   /** The job waits at least this long. */

@@ -7,9 +7,9 @@ export function jobOfCaller(state: State, task: string, id: string): Job | undef
   return number === undefined ? undefined : state.jobs.get(number);
 }
 
-/** Called when a job enters the state. A retry takes the id over. */
+/** Called when a job enters the state. A retry takes the id over, and so does a job with `reuseId`. */
 export function holdCallerId({ callerIds, deleting }: State, job: Job): void {
-  if (job.callerId === "" || job.retriedBy !== undefined || deleting.has(job.number)) return;
+  if (job.callerId === "" || (job.retriedBy ?? job.idReusedBy) || deleting.has(job.number)) return;
   const ofTask = callerIds.get(job.spec.task);
   if (ofTask) ofTask.set(job.callerId, job.number);
   else callerIds.set(job.spec.task, new Map([[job.callerId, job.number]]));

@@ -16,6 +16,7 @@ import {
   releaseKind,
 } from "../jobs/kind-table.ts";
 import { rareOf, wholeSpec, withRare } from "../jobs/kinds.ts";
+import { countPhase } from "../jobs/phases.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, Kind, State } from "../state.ts";
 import { freeTask } from "../tasks.ts";
@@ -91,8 +92,10 @@ function setKind(state: State, job: Job, kind: Kind): void {
   const spec = withRare(kind.spec, job.spec === before.spec ? null : rareOf(job.spec));
   readyChanged(state, job, -ready, 0);
   if (job.payloads === before.payloads) job.payloads = kind.payloads;
+  countPhase(job, -1);
   // Only a raise of memory also writes these fields, so they stay read-only.
   Object.assign(job, { kind, spec, amounts: kind.amounts }, keysOf(kind, spec));
+  countPhase(job, 1);
   keyByMemory(job);
   holdKind(state, kind);
   releaseKind(state, before);

@@ -4,11 +4,12 @@
 import type { Effect } from "../effect.ts";
 import type { SubmitRequest } from "../jobs/create.ts";
 import { checkLevel, appsLevel } from "../masters/feature-level.ts";
+import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { jobOfCaller } from "./caller-ids.ts";
-import type { Enqueued, JobRetried } from "./entries.ts";
+import type { Enqueued, IdReused, JobRetried } from "./entries.ts";
 
 type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
@@ -16,12 +17,14 @@ type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 export function enqueue(
   turn: Turn,
   request: SubmitRequest,
-  { callerId, term, atWall, retries }: Enqueued,
+  { callerId, term, atWall, retries, reuses }: Enqueued,
   submitJob: (turn: Turn, request: SubmitRequest) => Submitted,
 ): Submitted {
   const { state } = turn;
   const { spec, id } = request;
-  const tooOld = checkLevel(state, appsLevel, "named jobs");
+  const tooOld =
+    checkLevel(state, appsLevel, "named jobs") ??
+    (reuses === undefined ? undefined : checkLevel(state, levelOf("idReused"), "reused ids"));
   if (tooOld) return tooOld;
   if (term !== turn.term) {
     return refuse("stalled", "The leader changed during the id lookup.", { retryAfter: 1 });
@@ -30,21 +33,23 @@ export function enqueue(
     return refuse("not_found", "The job was deleted, so it cannot be retried.");
   }
   const known = jobOfCaller(state, spec.task, callerId);
-  if (known && known.number !== retries) return { ok: true, job: known.number, isNew: false };
+  if (known && known.number !== retries && (known.number !== reuses || known.ended === ""))
+    return { ok: true, job: known.number, isNew: false };
   const delayMs = atWall === undefined ? spec.delayMs : Math.max(0, atWall - turn.wall);
   const timed = delayMs === spec.delayMs ? request : { ...request, spec: { ...spec, delayMs } };
   const answer = submitJob(turn, timed);
-  if (retries !== undefined && answer.ok && answer.isNew) {
-    emit(turn, { kind: "jobRetried", v: 1, job: retries, by: id });
-  }
+  if (!answer.ok || !answer.isNew) return answer;
+  if (retries !== undefined) emit(turn, { kind: "jobRetried", v: 1, job: retries, by: id });
+  if (reuses) emit(turn, { kind: "idReused", v: 1, job: reuses, by: id });
   return answer;
 }
 
-export function applyJobRetried(state: State, entry: JobRetried, effects: Effect[]): void {
+export function applyTakeover(state: State, entry: JobRetried | IdReused, effects: Effect[]): void {
+  const isRetry = entry.kind === "jobRetried";
   const job = state.jobs.get(entry.job);
   if (job) {
-    job.retriedBy = entry.by;
+    job[isRetry ? "retriedBy" : "idReusedBy"] = entry.by;
     state.touched.jobs.add(job.number);
   }
-  effects.push({ kind: "retried", job: entry.job, by: entry.by });
+  effects.push({ kind: isRetry ? "retried" : "idReused", job: entry.job, by: entry.by });
 }

@@ -1,4 +1,4 @@
-// What an enqueue asks of the core, and the entries that change its job later (feature level 7).
+// What an enqueue asks of the core, and the entries that change its job later.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { RequestKey } from "../jobs/request-key.ts";
@@ -15,6 +15,8 @@ export interface Enqueued {
   readonly isByTask?: boolean | undefined;
   /** The job that this one retries. It may have left the state. */
   readonly retries?: JobNumber | undefined;
+  /** With `reuseId`: the ended job whose id this one takes over, or 0 if the id is free. It may have left the state. */
+  readonly reuses?: JobNumber | undefined;
 }
 
 /** A job that does not run gets another time, another priority, or both. */
@@ -35,4 +37,9 @@ export interface JobRetried {
   readonly v: 1;
   readonly job: JobNumber;
   readonly by: string;
+}
+
+/** The job with the id `by`, which is in the same batch, takes over the caller's id of this ended one (I10). */
+export interface IdReused extends Omit<JobRetried, "kind"> {
+  readonly kind: "idReused";
 }

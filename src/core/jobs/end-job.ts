@@ -27,6 +27,7 @@ import type { Job, State } from "../state.ts";
 import { sumDependent, sumKey } from "../sums.ts";
 import { releaseKind } from "./kind-table.ts";
 import { keepForArchive } from "../data/payloads.ts";
+import { countPhase } from "./phases.ts";
 import { noteUnderway } from "./underway.ts";
 import { dropCallerId } from "../ids/caller-ids.ts";
 import { forgetCommand, removeRetired } from "../deletion/deleted.ts";
@@ -41,6 +42,7 @@ import { isUnwinding, originalOf, owesUndo } from "../undos/status.ts";
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.ended !== "" || job.open || unended(job) > 0) return;
   const { counts } = job.tasks;
+  countPhase(job, -1);
   if ((counts[taskState.failed] ?? 0) > 0) job.ended = "failed";
   else if ((counts[taskState.cancelled] ?? 0) > 0 || job.stopping !== null) job.ended = "cancelled";
   else job.ended = "succeeded";

@@ -71,6 +71,7 @@ function createKind(number: number, key: string): Kind {
     amounts: sortedAmounts(spec.needs),
     payloads: new Map(spec.code.kind === "function" ? [[spec.code.bundle, 1]] : []),
     jobs: 0,
+    phases: [],
     runMicros: 0,
     runCount: 0,
     sleeps: false,

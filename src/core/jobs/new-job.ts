@@ -19,6 +19,7 @@ import { rememberKey } from "./keys.ts";
 import { holdKind, keysOf, kindNumbered, takeApart } from "./kind-table.ts";
 import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
+import { countPhase } from "./phases.ts";
 import { noteUnderway } from "./underway.ts";
 import { holdCallerId } from "../ids/caller-ids.ts";
 import { addReader } from "../deletion/readers.ts";
@@ -60,6 +61,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   if (entry.pairedWith.length > 0) job.pairedWith = entry.pairedWith;
   if (spec.gang) job.gang = createGang();
   holdKind(state, job.kind);
+  countPhase(job, 1);
   state.jobs.set(job.number, job);
   state.jobNumbers.set(job.id, job.number);
   holdCallerId(state, job);

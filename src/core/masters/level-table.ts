@@ -36,6 +36,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   jobChanged: { 1: 7 },
   memoryRaised: { 1: 7 },
   jobRetried: { 1: 7 },
+  idReused: { 1: 8 },
   partAdded: { 1: 1, 2: 3 },
   jobClosed: { 1: 1 },
   jobStopping: { 1: 1 },

@@ -5,6 +5,7 @@
 
 import { bytesOfColumns, isLean, isParked, ownColumns, parkedColumns } from "../columns.ts";
 import { present } from "../invariants.ts";
+import { countPhase } from "../jobs/phases.ts";
 import { noteUnderway } from "../jobs/underway.ts";
 import type { Job, State } from "../state.ts";
 import { sumSteps } from "../sums.ts";
@@ -97,12 +98,14 @@ export function leaveSuspension(state: State, job: Job, task: number): void {
 }
 
 function setSuspended(state: State, job: Job, task: number, is: boolean): void {
+  countPhase(job, -1);
   changeSteps(state, job, task, (steps) => {
     steps.isSuspended = is;
     steps.confirmBy = 0;
   });
   const sign = is ? 1 : -1;
   if (job.steps && "byTask" in job.steps) job.steps.suspended += sign;
+  countPhase(job, 1);
   present(state.queues.get(job.spec.queue), "queue").suspended += sign;
 }
 

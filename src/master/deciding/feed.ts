@@ -84,6 +84,7 @@ function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefi
     case "deleted":
       return { kind: effect.kind, job: effect.job };
     case "retried":
+    case "idReused":
       return effect;
     case "note":
       return toNoted(state, effect.note);

@@ -264,12 +264,14 @@ export const jobLimits = {
    */
   namedResultsMax: 100,
   /**
-   * The most jobs in one page of a list that includes inputs and results.
+   * Maximum number of jobs per page of a list that includes inputs and results.
+   * @reached The page ends, and has a cursor for the next.
    * @user
    */
   valuesPageJobsMax: 100,
   /**
-   * Such a page also ends before its values exceed this size.
+   * Maximum size of the inputs, results and errors in such a page.
+   * @reached The page ends, and has a cursor for the next.
    * @user
    */
   valuesPageBytesMax: 4 * mib,

@@ -259,3 +259,11 @@ function isLong(line: string): boolean {
 
 /** What of a task decides how its inputs are read. */
 export type InputRules = Pick<Task<never, unknown>, "kind" | "input" | "command">;
+
+/**
+ * A task without an input gets null, because JSON has no undefined. A command that contains a literal `{}`
+ * gets "{}" instead, so that even the oldest workers leave its braces unchanged.
+ */
+export function noInputFor({ command }: InputRules): "{}" | null {
+  return command?.argv.some((argument) => argument.includes("{}")) ? "{}" : null;
+}

@@ -2,6 +2,7 @@
 
 import type { QueueChange } from "../../../core/jobs/queue.ts";
 import type { Queue, State } from "../../../core/state.ts";
+import { parseRate } from "../../../protocol/data/rate.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { holds } from "../../../protocol/filter.ts";
 import type { QueueDetailView, QueueView } from "../../../protocol/views.ts";
@@ -64,7 +65,8 @@ export async function handleSetQueue(
   { master }: ApiContext,
   { bearer, params, body }: Call<"setQueue">,
 ): Promise<QueueView> {
-  const { paused, pausedReason = "", ...settings } = body;
+  const { paused, pausedReason = "", rate, ...others } = body;
+  const settings = { ...others, rate: typeof rate === "string" ? parseRate(rate) : rate };
   await propose(master, {
     kind: "setQueue",
     name: params.queue,

@@ -34,12 +34,13 @@ export async function handleDeleteJob(
 }
 
 /** @throws SkeinError `conflict` before anything has changed, or `not_found` */
-export function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<DeletedView> {
+function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<DeletedView> {
   // A retry that came between the search and the removal would keep the job's input.
   return holdingIdOf(context, asked, () => deleteWithKin(context, asked, actor));
 }
 
-async function deleteWithKin(
+/** Like `deleteJob`, for a caller that holds the job's id. */
+export async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,

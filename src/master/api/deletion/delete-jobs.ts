@@ -7,8 +7,10 @@ import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { changeAll, changed, fittingJobs, joined, planned } from "../jobs/bulk.ts";
 import type { Match } from "../jobs/list.ts";
-import { isNotFound, lackingPart } from "../jobs/lookup.ts";
-import { deleteJob } from "./delete-job.ts";
+import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
+import { holdingIdOf } from "../jobs/retry-named.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
+import { deleteWithKin } from "./delete-job.ts";
 
 const atOnce = 256;
 
@@ -22,11 +24,17 @@ export async function handleDeleteJobs(
   );
   if (tooEarly) throw toError(tooEarly);
   const everyState = [{ states: jobStates, terms: [] }];
-  const { fitting, note: leftAlone } = await fittingJobs(context, bearer, body, everyState);
-  const note = joined(leftAlone, lackingPart(master.archive));
-  if (body.dryRun) return { ...planned(fitting), note, upTo: fitting[0]?.number ?? 0 };
-  const deleteOne = async ({ number }: Match) => {
-    await deleteJob(context, number, bearer).catch((error: unknown) => {
+  const selected = await fittingJobs(context, bearer, body, everyState);
+  const { upTo, next } = selected;
+  const fitting = selected.fitting.filter(({ retriedBy }) => !(body.onlyUnchanged && retriedBy));
+  const note = joined(selected.note, lackingPart(master.archive));
+  if (body.dryRun) return { ...planned(fitting), note, upTo, next };
+  const spared = new Set<string>();
+  const deleteOne = async (job: Match) => {
+    await holdingIdOf(context, job.number, async () => {
+      if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
+      else await deleteWithKin(context, job.number, bearer);
+    }).catch((error: unknown) => {
       // It has gone with its parent, or with the job that it retries.
       if (!isNotFound(error)) throw error;
     });
@@ -40,5 +48,11 @@ export async function handleDeleteJobs(
     before = refused.length;
     for (const one of await changeAll(refused, 1, deleteOne)) items.set(one.id, one);
   }
-  return { ...changed([...items.values()]), note };
+  for (const id of spared) items.delete(id);
+  return { ...changed([...items.values()], body), note, next };
+}
+
+async function hasChanged(context: ApiContext, { number, stage }: Match): Promise<boolean> {
+  const { phase, state, retriedBy } = await seeJob(context, number, jobView, viewOfRow);
+  return retriedBy !== undefined || (phase ?? state) !== stage;
 }

@@ -6,7 +6,7 @@
 
 import { whom } from "../../../protocol/access/whom.ts";
 import { may } from "../../../protocol/access/may.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { parseFilter, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { BulkView, JobView } from "../../../protocol/views.ts";
@@ -15,7 +15,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { listJobs, liveStates, matchingJobs, type Match } from "./list.ts";
+import { listJobs, liveStates, matchingJobs, type Match, type MatchRange } from "./list.ts";
 import { requireOwner } from "./owner.ts";
 import { retry, type KeyOf } from "./retry.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
@@ -31,18 +31,25 @@ const smallTasksMax = 100;
 interface Eligible {
   readonly states: readonly JobView["state"][];
   readonly terms: readonly Term[];
-  readonly skipsRetried?: true;
 }
 
-interface Selection {
+interface Selection extends MatchRange {
   readonly filter: string;
   readonly expectedCount?: number | undefined;
-  readonly upTo?: number | undefined;
+  readonly dryRun?: boolean;
+}
+
+interface Selected {
+  readonly fitting: readonly Match[];
+  readonly note: string | undefined;
+  /** The number of the newest job that was examined, and with a limit the `upTo` for those that were not. */
+  readonly upTo: number;
+  readonly next: number | undefined;
 }
 
 const retriable: readonly Eligible[] = [
   { states: liveStates, terms: [{ kind: "is", field: "asks", not: false, values: ["true"] }] },
-  { states: ["failed", "cancelled"], terms: [], skipsRetried: true },
+  { states: ["failed", "cancelled"], terms: [] },
 ];
 
 export async function handleCancelJobs(
@@ -79,9 +86,8 @@ export async function handleRetryJobs(
   context: ApiContext,
   { bearer: actor, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
-  const { fitting, note } = await fittingJobs(context, actor, body, retriable);
-  const upTo = fitting.reduce((most, { number }) => Math.max(most, number), 0);
-  if (body.dryRun) return { ...planned(fitting), note, upTo };
+  const { fitting, note, upTo, next } = await fittingJobs(context, actor, body, retriable);
+  if (body.dryRun) return { ...planned(fitting), note, upTo, next };
   const { traceparent: trace } = request.headers;
   const retryOne = async ({ id, number }: Match) => {
     const keyOf: KeyOf = (scope, content) => {
@@ -102,15 +108,16 @@ export async function handleRetryJobs(
   const small = fitting.filter(({ tasks }) => tasks <= smallTasksMax);
   const large = fitting.filter(({ tasks }) => tasks > smallTasksMax);
   const items = await changeAll(small, smallAtOnce, retryOne);
-  return { ...changed(items.concat(await changeAll(large, largeAtOnce, retryOne))), note };
+  const all = items.concat(await changeAll(large, largeAtOnce, retryOne));
+  return { ...changed(all, body), note, next };
 }
 
 export async function fittingJobs(
   context: ApiContext,
   bearer: Bearer,
-  { filter, expectedCount, upTo = Infinity }: Selection,
+  { filter, expectedCount, dryRun, upTo, limit }: Selection,
   eligible: readonly Eligible[],
-): Promise<{ readonly fitting: readonly Match[]; readonly note: string | undefined }> {
+): Promise<Selected> {
   if (filter.trim() === "") {
     throw new SkeinError("invalid", "filter: an empty filter would match all jobs.", {
       hint: "To select all jobs, use state:unfinished or state:failed,cancelled.",
@@ -128,20 +135,24 @@ export async function fittingJobs(
   const ordinary = [...own, { ...inServices, not: true }];
   // A job that ends between two lists is in both.
   const found = new Map<number, Match>();
-  for (const { states, terms, skipsRetried } of eligible) {
-    for (const job of await matchingJobs(context, [...asked, ...ordinary, ...terms], states)) {
-      if (job.number <= upTo && !(skipsRetried && job.retriedBy)) found.set(job.number, job);
-    }
+  for (const { states, terms } of eligible) {
+    const whole = [...asked, ...ordinary, ...terms];
+    for (const job of await matchingJobs(context, whole, states, { upTo, limit }))
+      found.set(job.number, job);
   }
-  const all = [...found.values()];
-  const fitting = eligible === retriable ? withoutInvoked(all) : all;
+  const all = [...found.values()].sort((a, b) => b.number - a.number).slice(0, limit);
+  const fitting = eligible === retriable ? withoutInvoked(all.filter((job) => !job.retriedBy)) : all;
   checkCount(fitting.length, expectedCount);
+  const last = limit === undefined ? undefined : all[limit - 1];
+  const range = { fitting, upTo: all[0]?.number ?? 0, next: last && last.number - 1 };
+  // The note is about all parts, and the dry run has given it.
+  if (limit !== undefined && !dryRun) return { ...range, note: undefined };
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
   const ofOthers = [byName, inServices].map((term) => ({ ...term, not: true }));
   const others =
     own.length === 0 ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
-  return { fitting, note: joined(leftAlone(versions), leftToOwners(others)) };
+  return { ...range, note: joined(leftAlone(versions), leftToOwners(others)) };
 }
 
 /** The retry of a parent retries its invoked children, and would be refused while their own retries run (Q14). */
@@ -197,7 +208,13 @@ export async function changeAll(
   return items;
 }
 
-export function changed(items: Item[]): BulkView {
+/** A part fails as a whole after a transient error, because its sender would otherwise continue with the next. */
+export function changed(items: Item[], { limit }: MatchRange = {}): BulkView {
+  for (const { code, message = "" } of limit === undefined ? [] : items) {
+    // `tried` took the code from such an error.
+    const error = code === undefined ? undefined : new SkeinError(code as ErrorCode, message);
+    if (error?.kind.retryable) throw error;
+  }
   const done = items.filter(({ ok }) => ok).length;
   return { matched: items.length, done, dryRun: false, items };
 }

@@ -1,12 +1,11 @@
 // GET /v1/jobs/:job: one job. With ?wait, the response is held until the job ends or the time is up.
 
-import { stateOf } from "../../../core/columns.ts";
 import type { Job } from "../../../core/state.ts";
-import { taskState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { awaitEnd } from "./long-poll.ts";
 import { findJob, seeJob } from "./lookup.ts";
+import { withProgress } from "./previews.ts";
 import { wholeJobView, wholeViewOfRow } from "./view.ts";
 import { undosOfJob } from "../records/undo-views.ts";
 
@@ -37,7 +36,5 @@ export async function handleJob(context: ApiContext, call: Call<"job">): Promise
 }
 
 function liveView({ master }: ApiContext, job: Job): JobView {
-  const runs = job.tasks.count === 1 && stateOf(job.tasks, 0) === taskState.assigned;
-  const progress = runs ? master.sessions.progressOf(job.number, 0) : undefined;
-  return Object.assign(wholeJobView(job), progress && { progress });
+  return withProgress(master, wholeJobView(job));
 }

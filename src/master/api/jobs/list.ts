@@ -2,10 +2,11 @@
 // Only the state knows whether an unfinished job is open, waiting or running.
 
 import { labelsOf } from "../../../core/jobs/kinds.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
-import type { Job, State } from "../../../core/state.ts";
+import type { Job, Kind, State } from "../../../core/state.ts";
 import {
   holds,
   labelOf,
@@ -14,9 +15,10 @@ import {
   type Term,
 } from "../../../protocol/filter.ts";
 import { labelPrefix } from "../../../protocol/filter-fields.ts";
-import { endStates, isEndState, jobStates } from "../../../protocol/model.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
 import { stepLabel } from "../../../protocol/model/steps.ts";
-import type { EndState, JobState } from "../../../protocol/model.ts";
+import type { EndState, JobPhase, JobState } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";
 import { isTrait, traitsOf } from "../../storage/archive/job-traits.ts";
@@ -24,7 +26,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { findJob, seeJob } from "./lookup.ts";
-import { withPreviews } from "./previews.ts";
+import { withPreviews, withValues } from "./previews.ts";
 import { jobView, viewOfRow } from "./view.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));
@@ -33,9 +35,15 @@ export async function handleJobs(
   context: ApiContext,
   call: Call<"jobs">,
 ): Promise<ListPage<JobView>> {
-  const page = await listJobs(context, call.query);
-  if (!call.query.preview) return page;
-  return { ...page, items: await withPreviews(context.master.archive, page.items) };
+  const { master, clock } = context;
+  const { query } = call;
+  const limit = query.values ? Math.min(query.limit, limits.valuesPageJobsMax) : query.limit;
+  const page = await listJobs(context, { ...query, limit });
+  const found = query.preview ? await withPreviews(master.archive, page.items) : page.items;
+  const items = query.values ? await withValues(master, found) : found;
+  if (items.length === found.length) return { ...page, items };
+  const nextCursor = readJobsListing(query, clock.wall()).next(String(items.at(-1)?.number));
+  return { ...page, items, nextCursor };
 }
 
 export async function listJobs(
@@ -65,41 +73,54 @@ export async function listJobs(
 
 /** What a bulk change needs to know of a job. */
 export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "retriedBy"> & {
+  /** Its phase, or else how it has ended. */
+  readonly stage: JobPhase | JobState | undefined;
   /** The id of its parent, if it has ended and was made by an `invoke`. */
   readonly invokedBy?: string | undefined;
 };
 
+export interface MatchRange {
+  /** The highest number of a job. */
+  readonly upTo?: number | undefined;
+  readonly limit?: number | undefined;
+}
+
 /** The jobs that one read of the archive returns to `matchingJobs`. */
 const matchesAtOnce = 4_000;
 
-/** Returns all jobs that match, newest first, however many they are. */
+/** Returns the jobs that match, newest first. Without a limit, that is all of them, however many they are. */
 export async function matchingJobs(
   context: ApiContext,
   filter: readonly Term[],
   only: readonly JobState[],
+  { upTo = Number.MAX_SAFE_INTEGER - 1, limit = Infinity }: MatchRange = {},
 ): Promise<Match[]> {
   const { master } = context;
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
   const live = await readState(master, (state) =>
-    fittingIn(state, terms, states).map(({ id, number, tasks, spec }) => {
-      return { id, number, task: spec.task, tasks: tasks.count, by: spec.by };
-    }),
+    fittingIn(state, terms, states)
+      .filter(({ number }) => number <= upTo)
+      .slice(-limit)
+      .map((job) => {
+        const { id, number, tasks, spec } = job;
+        return { id, number, task: spec.task, tasks: tasks.count, by: spec.by, stage: phaseOf(job) };
+      }),
   );
   // A job that ends meanwhile is in the archive too.
   const found = new Map<number, Match>(live.map((job) => [job.number, job]));
-  const ended = { ...ofArchive(terms, states), order: "newest", limit: matchesAtOnce } as const;
-  for (let beyond = Number.MAX_SAFE_INTEGER; ended.states.length > 0;) {
+  const atOnce = Math.min(limit, matchesAtOnce);
+  const ended = { ...ofArchive(terms, states), order: "newest", limit: atOnce } as const;
+  for (let beyond = upTo + 1; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
-    for (const { id, number, task, tasks, by, retriedBy, labels, childOf } of items.map(
-      viewOfRow,
-    )) {
+    for (const view of items.map(viewOfRow)) {
+      const { id, number, task, tasks, by, retriedBy, labels, childOf } = view;
       const invokedBy = stepLabel in labels ? childOf?.job : undefined;
-      found.set(number, { id, number, task, tasks, by, retriedBy, invokedBy });
+      found.set(number, { id, number, task, tasks, by, retriedBy, invokedBy, stage: view.state });
       beyond = number;
     }
-    if (items.length < matchesAtOnce) break;
+    if (items.length < matchesAtOnce || found.size >= live.length + limit) break;
   }
-  return [...found.values()].sort((a, b) => b.number - a.number);
+  return [...found.values()].sort((a, b) => b.number - a.number).slice(0, limit);
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {
@@ -180,12 +201,13 @@ async function findJobs(
   return { items: both.slice(0, asked.limit), total: unfinished.total + ended.total };
 }
 
-/** The part of a filter that is for ended jobs. Only the state knows which jobs ask, and one that has ended never does. */
+/** The part of a filter that is for ended jobs. Such a job never asks and has no phase, and only the state knows these. */
 export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
-  const onAsks = terms.filter(({ field }) => field === "asks");
+  const onLive = terms.filter(({ field }) => field === "asks" || field === "phase");
+  const mayBeEnded = holds(onLive, (field) => (field === "asks" ? "false" : undefined));
   return {
-    terms: terms.filter(({ field }) => field !== "asks"),
-    states: endStates.filter((state) => states.includes(state) && holds(onAsks, () => "false")),
+    terms: terms.filter((term) => !onLive.includes(term)),
+    states: endStates.filter((state) => states.includes(state) && mayBeEnded),
   };
 }
 
@@ -224,12 +246,28 @@ function liveJobs(
 }
 
 /** The unfinished jobs that match, oldest first. */
-function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
-  const fits = (job: Job) =>
-    job.ended === "" && states.includes(jobStateOf(job)) && fitsTerms(job, terms);
-  return states.includes("waiting")
+export function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
+  const onPhase = terms.filter(({ field }) => field === "phase");
+  const onKind = terms.filter(({ field }) => isOfKind(field));
+  const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
+  // Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind.
+  const phases = jobPhases.filter((phase) => holds(onPhase, () => phase));
+  const kinds = new Map<Kind, boolean>();
+  const fits = (job: Job) => {
+    const phase = phaseOf(job);
+    if (!phase || !phases.includes(phase)) return false;
+    if (!kinds.has(job.kind)) kinds.set(job.kind, fitsTerms(job, onKind));
+    if (!kinds.get(job.kind) || !states.includes(jobStateOf(job))) return false;
+    return others.length === 0 || fitsTerms(job, others);
+  };
+  return states.includes("waiting") && phases.some((phase) => phase !== "running")
     ? [...state.jobs.values()].filter(fits)
     : findUnderway(state, fits);
+}
+
+/** Whether all jobs of a kind have the same value in this field. */
+export function isOfKind(field: string): field is "queue" | "task" | "by" {
+  return field === "queue" || field === "task" || field === "by";
 }
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */
@@ -250,6 +288,7 @@ function valueOf(job: Job, field: string): FieldValue {
   if (field === "child") return String(spec.childOf !== undefined);
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(spec)[field];
+  if (field === "phase") return phaseOf(job);
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
   const { queue, task, by } = spec;

@@ -1,10 +1,13 @@
-// Adds the first input and the error to each job of a list, because those tell small jobs apart.
+// Adds to each job of a list what tells small jobs apart: the start of its input and its error, or its whole values.
 
-import { shownInput } from "../../../protocol/data/decode.ts";
+import { shownInput, toPlain } from "../../../protocol/data/decode.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
+import type { Master } from "../../wiring/parts.ts";
+import { outcomeError, storedOf } from "./outcome-json.ts";
 
 const charsMax = 200;
 
@@ -29,4 +32,63 @@ export function previewOf(line: Uint8Array): string | undefined {
   const start = Buffer.from(line.subarray(0, 4 * charsMax)).toString("utf8");
   const text = mayHaveTags(start) ? shownInput(Buffer.from(line).toString()) : start;
   return text === "null" ? undefined : text.slice(0, charsMax).replace(/\uFFFD$/, "");
+}
+
+/** This bounds the values that are read in vain when a page ends early. */
+const valuesAtOnce = 16;
+
+/** Returns as many of the jobs as fit into a page, and at least one. */
+export async function withValues(master: Master, jobs: readonly JobView[]): Promise<JobView[]> {
+  const page: JobView[] = [];
+  let bytes = 0;
+  for (let from = 0; from < jobs.length; from += valuesAtOnce) {
+    const some = jobs.slice(from, from + valuesAtOnce).map(async (job) => {
+      if (job.tasks !== 1) return job;
+      return { ...withProgress(master, job), values: await valuesOf(master.archive, job) };
+    });
+    for (const job of await Promise.all(some)) {
+      bytes += Buffer.byteLength(JSON.stringify(job));
+      if (bytes > limits.valuesPageBytesMax && page.length > 0) return page;
+      page.push(job);
+    }
+  }
+  return page;
+}
+
+export function withProgress({ sessions }: Master, job: JobView): JobView {
+  const runs = job.tasks === 1 && job.counts.assigned === 1;
+  const progress = runs ? sessions.progressOf(job.number, 0) : undefined;
+  return progress ? { ...job, progress } : job;
+}
+
+type Values = NonNullable<JobView["values"]>;
+
+/** The archive may be ahead of the view, whose state therefore decides which values apply. */
+async function valuesOf(archive: Archive, { number, state, ended }: JobView): Promise<Values> {
+  const [{ bytes: line }, { outcome, attempts }] = await Promise.all([
+    archive.inputs(number, 0, 1),
+    archive.task(number, 0),
+  ]);
+  const values: Values = {};
+  const add = (name: "input" | "result", json: Uint8Array | undefined) => {
+    values[name] = json && plainOf(json);
+    if (values[name] === undefined) (values.omitted ??= []).push(name);
+  };
+  add("input", line.length === 0 || isReferenceLine(line) ? undefined : line);
+  if (state === "succeeded") add("result", outcome && !storedOf(outcome) ? outcome.value : undefined);
+  else if (ended !== null) values.error = outcome && outcomeError(outcome);
+  else {
+    const failed = attempts.findLast(({ charged }) => charged);
+    values.error = failed && outcomeError({ ...failed, value: failed.error ?? new Uint8Array(0) });
+  }
+  return values;
+}
+
+function plainOf(json: Uint8Array): unknown {
+  try {
+    return json.length === 0 ? null : JSON.parse(toPlain(Buffer.from(json).toString()));
+  } catch {
+    // Masters do not parse what a submit sends. The caller lists the value as omitted.
+    return undefined;
+  }
 }

@@ -154,6 +154,8 @@ async function retryEnded(
   const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);
   const isOnly = isNamed(source) || (hasKeys && (isInvoked(source) || plan.invokes.length > 0));
   const atWall = isNamed(source) ? 0 : undefined;
+  // A job whose id was reused has none to pass on (I10).
+  const callerId = old.idReusedBy === undefined ? (old.callerId ?? "") : "";
   const id = newJobId();
   const { spec, span } = traceSubmit(request.trace, specOfRetry(source.spec), id);
   span?.end();
@@ -164,7 +166,7 @@ async function retryEnded(
     key,
     strictQueues: master.settings.strictQueues,
     enqueued: isOnly
-      ? { callerId: old.callerId ?? "", term, atWall, retries: old.number }
+      ? { callerId, term, atWall, retries: old.number }
       : undefined,
     actor,
   });

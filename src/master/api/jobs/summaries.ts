@@ -1,17 +1,19 @@
 // GET /v1/jobs:counts, /v1/jobs:errors and /v1/queues:activity: what the archive can say about many jobs at once.
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { present } from "../../../core/invariants.ts";
+import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
-import { parseFilter, type Term } from "../../../protocol/filter.ts";
-import { endStates, jobStates, type JobState } from "../../../protocol/model.ts";
+import { holds, parseFilter, type Term } from "../../../protocol/filter.ts";
+import { endStates, jobPhases, jobStates, type JobPhase, type JobState } from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fitsTerms, ofArchive, resolveTerms, splitStates } from "./list.ts";
+import { fittingIn, isOfKind, liveStates, ofArchive, resolveTerms, splitStates } from "./list.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
@@ -27,15 +29,19 @@ export async function handleJobCounts(
   const ended = ofArchive(terms, states);
   // Millions of jobs may wait, so the archive counts those if it can, and the loop matches only the others.
   const isKnown = ended.terms.length === terms.length && master.archive.lacks.length === 0;
-  const counts = await readState(master, (state) => liveCounts(state, terms, !isKnown));
+  const { counts, phases } = await readState(master, (state) => ({
+    counts: liveCounts(state, terms, isKnown ? ["open", "running"] : liveStates),
+    phases: query.phases ? phaseCounts(state, terms, states) : undefined,
+  }));
   const stored = await master.archive.jobCounts(ended.terms);
   if (isKnown) counts.waiting = Math.max(0, stored.unfinished - counts.open - counts.running);
   for (const state of endStates) counts[state] = ended.states.includes(state) ? stored[state] : 0;
   for (const state of jobStates) if (!states.includes(state)) counts[state] = 0;
-  return { total: jobStates.reduce((sum, state) => sum + counts[state], 0), states: counts };
+  const total = jobStates.reduce((sum, state) => sum + counts[state], 0);
+  return { total, states: counts, ...(phases && { phases }) };
 }
 
-function liveCounts(state: State, terms: readonly Term[], withWaiting: boolean) {
+function liveCounts(state: State, terms: readonly Term[], states: readonly JobState[]) {
   const counts: Record<JobState, number> = {
     open: 0,
     waiting: 0,
@@ -44,10 +50,23 @@ function liveCounts(state: State, terms: readonly Term[], withWaiting: boolean) 
     failed: 0,
     cancelled: 0,
   };
-  for (const job of withWaiting ? state.jobs.values() : state.underway) {
-    const now = jobStateOf(job);
-    if (job.ended === "" && (withWaiting || now !== "waiting") && fitsTerms(job, terms))
-      counts[now]++;
+  for (const job of fittingIn(state, terms, states)) counts[jobStateOf(job)]++;
+  return counts;
+}
+
+/** The kinds have these counts, so only a filter on other fields has to visit the jobs. */
+function phaseCounts(state: State, terms: readonly Term[], states: readonly JobState[]) {
+  const counts: Record<JobPhase, number> = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  const isByKind = terms.every(({ field }) => isOfKind(field) || field === "child");
+  if (!isByKind || liveStates.some((one) => !states.includes(one))) {
+    for (const job of fittingIn(state, terms, states)) counts[present(phaseOf(job), "a phase")]++;
+    return counts;
+  }
+  for (const kind of [...state.kinds.byNumber.values(), ...state.kinds.unnumbered.values()]) {
+    for (const isChild of [false, true]) {
+      if (!holds(terms, (field) => (isOfKind(field) ? kind.spec[field] : String(isChild)))) continue;
+      for (const phase of jobPhases) counts[phase] += jobsInPhase(kind, phase, isChild);
+    }
   }
   return counts;
 }

@@ -1,6 +1,7 @@
 // Converts live and archived jobs into the API's JSON views.
 
 import { asksOf } from "../../../core/flows/asks.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
 import type { Job } from "../../../core/state.ts";
 import { shortCommandLine } from "../../../protocol/command-line.ts";
 import type { Code, JobSpec } from "../../../protocol/model.ts";
@@ -11,8 +12,10 @@ import { suspensionOf } from "../records/wait-views.ts";
 
 /** The view for lists, and for responses to changes. */
 export function jobView(job: Job): JobView {
+  const phase = phaseOf(job);
   return Object.assign(
     jobRecord(job),
+    phase && { phase },
     commandOf(job.spec.code),
     optionsOf(job.spec),
     delayOf(job, job.createdWall),

@@ -13,6 +13,7 @@ import { retry, type KeyOf } from "../jobs/retry.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { findByCaller, findNamedJob } from "./find.ts";
 import { readAt } from "./members.ts";
+import { pinnedJob } from "./pin.ts";
 
 export async function handleNamedJob(
   context: ApiContext,
@@ -26,7 +27,10 @@ export async function handleCancelNamedJob(
   context: ApiContext,
   call: Call<"cancelNamedJob">,
 ): Promise<JobView> {
-  const { id: job } = await findByCaller(context, call);
+  const found = await findByCaller(context, call);
+  const pinned = await pinnedJob(context, call, found.number);
+  const { id: job } =
+    pinned === found.number ? found : await seeJob(context, pinned, jobView, viewOfRow);
   return handleCancelJob(context, { ...call, params: { job } });
 }
 

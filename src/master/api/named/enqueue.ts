@@ -1,6 +1,6 @@
-// POST /v1/enqueue: makes a job for each member whose caller's id has none (I1). All that must be awaited comes
-// first, so the members reach the loop together and in their order. Usually nothing must: the filter of ids says
-// that the archive has never seen these (I2).
+// POST /v1/enqueue: makes a job for each member whose caller's id has none (I1), or with `reuseId` only an ended
+// one (I10). All that must be awaited comes first, so the members reach the loop together and in their order. Usually
+// nothing must: the filter of ids says that the archive has never seen these (I2).
 
 import { namedSpec } from "../../../core/apps/named-spec.ts";
 import type { Actor } from "../../../core/audit.ts";
@@ -13,7 +13,7 @@ import { present } from "../../../core/invariants.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
-import type { JobSpec } from "../../../protocol/model.ts";
+import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
@@ -24,7 +24,7 @@ import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/depende
 import { isOfCluster } from "../jobs/submit-group.ts";
 import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
-import { findAll, findArchived, type FoundJob } from "./find.ts";
+import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { readMembers, type Member } from "./members.ts";
 
 type Answer = EnqueuedView | SkeinError;
@@ -43,6 +43,8 @@ interface PendingEnqueue extends CallerRef {
   readonly member: Member;
   readonly jobId: string;
   upstream: ResolvedAfter | undefined;
+  /** The ended job whose id it takes over, or 0. */
+  reuses: number;
   answer: Answer | undefined;
 }
 
@@ -73,26 +75,7 @@ export async function enqueueMembers(
   members: readonly (Member | SkeinError)[],
   term: number,
 ): Promise<Answer[]> {
-  // Of the members with one id, only the first is decided.
-  const firsts = new Map<string, PendingEnqueue>();
-  const places = members.map((member) => (member instanceof SkeinError ? member : want(member)));
-  function want(member: Member): PendingEnqueue {
-    const jobId = newJobId();
-    const { task, id = jobId } = member;
-    const name = IdLocks.nameOf({ task, id });
-    const known = firsts.get(name);
-    if (known) return known;
-    const wanted = { task, id, name, member, jobId, upstream: undefined, answer: undefined };
-    firsts.set(name, wanted);
-    return wanted;
-  }
-  await answerAll(context, sender, [...firsts.values()], term);
-  const answers = places.map((place, i) => {
-    if (place instanceof SkeinError) return place;
-    const answer = present(place.answer, "the response for a member");
-    const isFirst = place.member === members[i] || answer instanceof SkeinError;
-    return isFirst ? answer : { ...answer, created: false };
-  });
+  const answers = await answerMembers(context, sender, members, term);
   const counts = { created: 0, repeated: 0, refused: 0 };
   for (const one of answers) {
     counts[one instanceof SkeinError ? "refused" : one.created ? "created" : "repeated"]++;
@@ -102,6 +85,43 @@ export async function enqueueMembers(
   if (counts.created === 0 && (counts.repeated > 0 || answers.some(dependsOnState)))
     await confirmLead(context, term);
   context.master.metrics.enqueued(counts);
+  return answers;
+}
+
+/** Of the members with one id, only the first is decided, and the others get its answer. */
+async function answerMembers(
+  context: ApiContext,
+  sender: Sender,
+  members: readonly (Member | SkeinError)[],
+  term: number,
+): Promise<Answer[]> {
+  const firsts = new Map<string, PendingEnqueue>();
+  const places = members.map((member) => (member instanceof SkeinError ? member : want(member)));
+  function want(member: Member): PendingEnqueue {
+    const jobId = newJobId();
+    const { task, id = jobId } = member;
+    const name = IdLocks.nameOf({ task, id });
+    const known = firsts.get(name);
+    if (known) return known;
+    // oxfmt-ignore
+    const wanted = { task, id, name, member, jobId, upstream: undefined, reuses: 0, answer: undefined };
+    firsts.set(name, wanted);
+    return wanted;
+  }
+  await answerAll(context, sender, [...firsts.values()], term);
+  // An ended job is no answer for a member with `reuseId`, so that one gets its own turn.
+  const later = new Map<number, Member>();
+  const answers = places.map((place, i) => {
+    if (place instanceof SkeinError) return place;
+    const [member, answer] = [members[i], present(place.answer, "the response for a member")];
+    if (place.member === member || answer instanceof SkeinError) return answer;
+    if (!(member instanceof SkeinError) && member?.reusesId && isEndState(answer.state))
+      later.set(i, member);
+    return { ...answer, created: false };
+  });
+  if (later.size === 0) return answers;
+  const own = await answerMembers(context, sender, [...later.values()], term);
+  for (const [n, i] of [...later.keys()].entries()) answers[i] = present(own[n], "a later answer");
   return answers;
 }
 
@@ -119,15 +139,28 @@ async function answerAll(
     context.idLocks.holding(names, () => decideAll(context, sender, rest, term)),
     live.size > 0 && answerRepeats(context, [...live]),
   ]);
+  // Their jobs have ended meanwhile.
+  const open = all.filter(({ answer }) => !answer);
+  if (open.length > 0) await answerAll(context, sender, open, term);
 }
 
+/** Returns those that repeat a job in the state, and notes which of the others take an id over from one. */
 function inState({ master }: ApiContext, some: readonly PendingEnqueue[]): Set<PendingEnqueue> {
-  return master.loop.peek(
-    (state) => new Set(some.filter(({ task, id }) => jobOfCaller(state, task, id))),
-  );
+  const repeats = new Set<PendingEnqueue>();
+  for (const one of some) {
+    const job = master.loop.peek((state) => jobOfCaller(state, one.task, one.id));
+    one.reuses = job && takesOver(one.member, foundOf(job)) ? job.number : 0;
+    if (job && one.reuses === 0) repeats.add(one);
+  }
+  return repeats;
 }
 
-/** Gives each an answer. No other request makes a job for these ids meanwhile. */
+/** The job that has the member's key was created by an earlier try of the same call. */
+function takesOver({ reusesId, callKey }: Member, job: FoundJob): boolean {
+  return reusesId && isEndState(job.state) && (callKey === undefined || callKey !== job.callKey);
+}
+
+/** Decides all but the repeats whose jobs end meanwhile. No other request makes a job for these ids meanwhile. */
 async function decideAll(
   context: ApiContext,
   sender: Sender,
@@ -137,8 +170,9 @@ async function decideAll(
   const { master } = context;
   // The request that had the lock before may have made some.
   const live = inState(context, all);
-  const doubtful = all.filter(
-    (one) => one.member.id !== undefined && !live.has(one) && master.archive.mayHave(one),
+  const unseen = all.filter((one) => !live.has(one) && one.reuses === 0);
+  const doubtful = unseen.filter(
+    (one) => one.member.id !== undefined && master.archive.mayHave(one),
   );
   if (doubtful.length > 0) await answerFrom(doubtful, findArchived(master, doubtful));
   const fresh = all.filter((one) => !one.answer && !live.has(one));
@@ -165,10 +199,12 @@ async function answerRepeats(
   });
   await answerFrom(repeats, finding);
   const message = "The job with this id was just removed. Retry the request.";
-  for (const one of repeats) one.answer ??= new SkeinError("stalled", message, { retryAfter: 0 });
+  for (const one of repeats) {
+    if (one.reuses === 0) one.answer ??= new SkeinError("stalled", message, { retryAfter: 0 });
+  }
 }
 
-/** Answers those that have a job. If the lookup fails, all get its error. */
+/** Answers those whose id has a job that keeps it. If the lookup fails, all get its error. */
 async function answerFrom(
   some: readonly PendingEnqueue[],
   finding: Promise<ReadonlyMap<PendingEnqueue, FoundJob | undefined>>,
@@ -178,7 +214,9 @@ async function answerFrom(
     if (found instanceof SkeinError) wanted.answer = found;
     else {
       const job = found.get(wanted);
-      wanted.answer = job && { id: wanted.id, jobId: job.id, created: false, state: job.state };
+      if (!job) continue;
+      if (takesOver(wanted.member, job)) wanted.reuses = job.number;
+      else wanted.answer = { id: wanted.id, jobId: job.id, created: false, state: job.state };
     }
   }
 }
@@ -216,10 +254,12 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     return sending.done();
   }
   const after = upstream && { after: upstream.after };
-  const whole = member.own ? Object.assign({}, common, member.own, after) : common;
+  const reuse = member.reusesId ? { callKey: member.callKey ?? jobId } : undefined;
+  const whole = member.own || reuse ? Object.assign({}, common, member.own, after, reuse) : common;
   const trace = member.traceparent ?? sender.traceparent;
   const { spec, span } = traceSubmit(trace, whole, jobId);
   const isByTask = sender.actor.pass !== undefined;
+  const reuses = reuse && wanted.reuses;
   // It has no parent even with a pass, so code that enqueues works the same inside a task.
   const request: SubmitRequest & Request = {
     kind: "submit",
@@ -231,7 +271,7 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
     parts: [member.input],
     archived: upstream?.archived ?? noneArchived,
     strictQueues: master.settings.strictQueues,
-    enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall, isByTask },
+    enqueued: { callerId: wanted.id, term: sending.term, atWall: member.atWall, isByTask, reuses },
   };
   requestSubmit(context, request, member.input.bytes.length + 512, (submitted) => {
     span?.end();

@@ -2,7 +2,7 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
-import type { State } from "../../../core/state.ts";
+import type { Job, State } from "../../../core/state.ts";
 import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobState } from "../../../protocol/model.ts";
@@ -17,6 +17,7 @@ export interface FoundJob {
   /** The id that Skein made. */
   readonly id: string;
   readonly state: JobState;
+  readonly callKey?: string | undefined;
 }
 
 /**
@@ -58,12 +59,16 @@ export async function findAll(
   const live = await readState(master, (state) =>
     callers.map(({ task, id }) => {
       const job = jobOfCaller(state, task, id);
-      return job && { number: job.number, id: job.id, state: jobStateOf(job) };
+      return job && foundOf(job);
     }),
   );
   const rest = callers.filter((caller, i) => !live[i] && master.archive.mayHave(caller));
   const archived = await findArchived(master, rest);
   return callers.map((caller, i) => live[i] ?? archived.get(caller));
+}
+
+export function foundOf(job: Job): FoundJob {
+  return { number: job.number, id: job.id, state: jobStateOf(job), callKey: job.spec.callKey };
 }
 
 /** @throws SkeinError `stalled` if the archive cannot answer */
@@ -91,7 +96,7 @@ export async function findArchived<Caller extends CallerRef>(
   for (const [i, caller] of callers.entries()) {
     const row = rows[i];
     if (!row || deleting.has(row.number)) continue;
-    found.set(caller, { number: row.number, id: row.id, state: row.state ?? "waiting" });
+    found.set(caller, { ...row, state: row.state ?? "waiting" });
   }
   return found;
 }

@@ -30,6 +30,8 @@ export interface Member {
   readonly task: string;
   /** Undefined if the caller gave none. */
   readonly id: string | undefined;
+  readonly reusesId: boolean;
+  readonly callKey: string | undefined;
   readonly input: PartInput;
   readonly atWall: number | undefined;
   /** The options that make its kind. Members with the same ones have the same object. */
@@ -136,15 +138,27 @@ function readMember(member: unknown, exact: unknown, { wall, policies }: Reading
     const hint = "Use the name passed to defineTask: up to 128 letters, digits and _ . : @ # -.";
     throw invalid(`The job's task name is ${task === undefined ? "missing" : "invalid"}.`, hint);
   }
+  const { reusesId, callKey } = reuseOf(member);
   return {
     task,
     id: idOf(exact["id"] ?? undefined),
+    reusesId,
+    callKey,
     input: inputOf(exact["input"] ?? null, exact !== member),
     atWall: timeOf(member, wall),
     policy: policy ? policyOf(policy, policies) : noOptions,
     own: own && ownOf(own),
     traceparent: typeof traceparent === "string" ? traceparent : undefined,
   };
+}
+
+function reuseOf({ reuseId = null, callKey = null }: Fields): Pick<Member, "reusesId" | "callKey"> {
+  if (reuseId !== null && typeof reuseId !== "boolean")
+    throw invalid("reuseId must be true or false.", "Pass the id itself as the option id.");
+  if (callKey === null) return { reusesId: reuseId === true, callKey: undefined };
+  if (!reuseId) throw invalid("callKey requires reuseId.", "Without it, the id alone is enough.");
+  if (typeof callKey === "string" && namePattern.test(callKey)) return { reusesId: true, callKey };
+  throw invalid("callKey is invalid.", "Use up to 128 letters, digits and _ . : @ # -.");
 }
 
 function idOf(id: unknown): string | undefined {
@@ -213,7 +227,7 @@ function ownOf(own: Record<string, unknown>): GivenOptions {
 }
 
 /** Reads options as the SDK spells them. A schema checks the result. */
-function specOf(fields: Fields): ReturnType<typeof givenSpec> {
+export function specOf(fields: Fields): ReturnType<typeof givenSpec> {
   try {
     return givenSpec(withOlderNames(fields as TaskPolicy)); // it is made for programs without types
   } catch (cause) {

@@ -37,13 +37,13 @@ const leftOut =
 
 export function jobsThen(
   state: State,
-  query: ListQuery & { readonly preview?: boolean | undefined },
+  query: ListQuery & { readonly [Flag in "preview" | "values"]?: boolean | undefined },
   wall: number,
 ): ListPage<JobView> {
   const listing = readJobsListing(query, wall);
-  if (query.preview || listing.terms.some(({ field }) => field === "error")) {
+  if (query.preview || query.values || listing.terms.some(({ field }) => field === "error")) {
     throw new SkeinError("bad_request", "Past states do not include job inputs or errors.", {
-      hint: "Omit either the point in time, or `preview` and the `error` filter term.",
+      hint: "Omit either the point in time, or `preview`, `values` and the `error` filter term.",
     });
   }
   const all = listing.terms.map((term) => withWholeIds(state, term));

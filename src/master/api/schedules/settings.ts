@@ -14,6 +14,7 @@ import type { Call } from "../http/handler.ts";
 import { parseJson } from "../http/validation.ts";
 import { toParts } from "../jobs/input-lines.ts";
 import { inputLines, readSubmit, type SubmitHead } from "../jobs/submit-body.ts";
+import { specOf as specOfOptions } from "../named/members.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 
 type Sent = Pick<Call<"setSchedule">, "body" | "bytes">;
@@ -59,7 +60,10 @@ function boundsOf({ start, end, runs }: Body): Bounds | undefined {
   throw invalid("The schedule's end is before its start.", "Change one of them.");
 }
 
-function specOf({ spec, task, options }: Body): object {
+function specOf({ spec, task, options: converted, enqueueOptions }: Body): object {
+  if (converted && enqueueOptions)
+    throw invalid("A schedule cannot have both options and enqueueOptions.", "Omit one of them.");
+  const options = enqueueOptions ? specOfOptions(enqueueOptions) : converted;
   if (spec && task === undefined && !options) return spec;
   if (!spec && task !== undefined) return { task, code: { kind: "app" }, ...options };
   const hint = "Specify `spec`, or `task` and `options` for a task defined by an app.";

@@ -12,6 +12,7 @@ import { exactField, refuseTags } from "../http/validation.ts";
 import { jobIsGone } from "../jobs/lookup.ts";
 import { checkReserve } from "../jobs/submit.ts";
 import { findNamedJob } from "../named/find.ts";
+import { pinnedJob } from "../named/pin.ts";
 import { mayHaveLivedInGap, mayLackLast } from "../records/whole-records.ts";
 
 export async function handleSendEvent(
@@ -21,7 +22,8 @@ export async function handleSendEvent(
   const { master } = context;
   const { bearer: actor, body, params } = call;
   const { name } = params;
-  const job = await findNamedJob(context, call, "send an event");
+  const found = await findNamedJob(context, call, "send an event");
+  const job = "job" in params ? found : await pinnedJob(context, call, found);
   const task = "task" in body ? body.task : undefined;
   const value = jsonOf(call.bytes, body.value);
   checkReserve(master);

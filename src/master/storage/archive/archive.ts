@@ -92,7 +92,7 @@ export interface ArchiveReads extends FactReads, StepReads {
   /** Finds jobs by number, id or id prefix. Returns at most 11 matches. */
   job(ref: JobNumber | string): Promise<readonly JobRow[]>;
   jobs(query: JobsQuery): Promise<JobsPage>;
-  /** For each caller's id, its newest job, unless that was retried. */
+  /** For each caller's id, its newest job, unless that has given the id up. */
   callerJobs(callers: readonly CallerRef[]): Promise<readonly (CallerJob | null)[]>;
   /** Filters `ids` to the retired single-task jobs whose task ended on this worker. The result may be incomplete. */
   endedBy(worker: string, ids: readonly JobId[]): Promise<readonly JobId[]>;
@@ -138,7 +138,7 @@ export type ArchiveEvent =
   | FactsRecorded
   | JobEnded
   | JobRetired
-  | JobRetried
+  | JobTakenOver
   | Noted;
 
 export interface JobAdded {
@@ -196,9 +196,9 @@ export interface JobEnded {
   readonly facts: JobFacts;
 }
 
-/** The job with the id `by` retries this one. */
-export interface JobRetried {
-  readonly kind: "retried";
+/** The job with the id `by` retries this one, or reuses its caller's id. */
+export interface JobTakenOver {
+  readonly kind: "retried" | "idReused";
   readonly job: JobNumber;
   readonly by: JobId;
 }
@@ -365,7 +365,9 @@ export interface JobRow {
   readonly json: string;
 }
 
-export type CallerJob = Pick<JobRow, "number" | "id" | "state">;
+export interface CallerJob extends Pick<JobRow, "number" | "id" | "state"> {
+  readonly callKey?: string | undefined;
+}
 
 export interface JobsQuery {
   readonly limit: number;

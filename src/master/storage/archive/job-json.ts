@@ -73,6 +73,7 @@ export interface JobRecord {
   readonly cache?: Readonly<Record<"reused" | "computed" | "unstored", number>>;
   readonly callerId?: string;
   readonly retriedBy?: string;
+  readonly idReusedBy?: string;
 }
 
 export interface JobJson extends JobRecord {
@@ -91,13 +92,16 @@ export function factsOf(job: Job): JobFacts {
   return { id, spec: kind.key, own, labels, created, progress, caller };
 }
 
-/** A job's `own` once another job retries it. */
-export function ownAsRetried(own: string, retriedBy: string): string {
-  return JSON.stringify({ ...(JSON.parse(own) as StoredOwn), retriedBy });
+/** The fields that name the job which has taken over from this one, by the kind of the archive's event. */
+export const takeoverFields = { retried: "retriedBy", idReused: "idReusedBy" } as const;
+
+/** Adds such a field to a job's `own`, or to its JSON. */
+export function withTakeover(json: string, kind: keyof typeof takeoverFields, by: string): string {
+  return JSON.stringify({ ...(JSON.parse(json) as object), [takeoverFields[kind]]: by });
 }
 
-/** The last two are no part of the spec. */
-type StoredOwn = OwnFields & Pick<JobRecord, "callerId" | "retriedBy">;
+/** The last three are no part of the spec. */
+type StoredOwn = OwnFields & Pick<JobRecord, "callerId" | "retriedBy" | "idReusedBy">;
 
 /** What a job adds to the archive's size, without its kind, inputs and outcomes. The constant is measured. */
 export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): number {
@@ -111,10 +115,11 @@ export function bytesOfOldJob({ spec, own, labels }: JobFacts): number {
 
 export function encodeJob(number: number, facts: JobFacts): string {
   // `factsOf` wrote these.
-  const { callerId = "", retriedBy, ...fields } = JSON.parse(facts.own) as StoredOwn;
+  const { callerId = "", retriedBy, idReusedBy, ...fields } = JSON.parse(facts.own) as StoredOwn;
   const own = { ...fields, labels: labelsOf(facts) };
   const spec = specFrom(JSON.parse(facts.spec) as JobSettings, own);
-  const job = { id: facts.id, number, spec, createdWall: facts.created, callerId, retriedBy };
+  const { id, created: createdWall } = facts;
+  const job = { id, number, spec, createdWall, callerId, retriedBy, idReusedBy };
   const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
   // Spreading the record would take longer than building it.
   return JSON.stringify(Object.assign(record, { spec }) satisfies JobJson);
@@ -148,10 +153,11 @@ function progressOf(job: Job): Progress {
 
 interface Recorded extends Pick<Job, "id" | "number" | "spec" | "createdWall" | "callerId"> {
   readonly retriedBy?: string | undefined;
+  readonly idReusedBy?: string | undefined;
 }
 
 function recordOf(
-  { id, number, spec, createdWall, callerId, retriedBy }: Recorded,
+  { id, number, spec, createdWall, callerId, retriedBy, idReusedBy }: Recorded,
   labels: Labels,
   progress: Progress,
 ): JobRecord {
@@ -188,6 +194,7 @@ function recordOf(
   };
   if (callerId !== "") Object.assign(record, { callerId });
   if (retriedBy !== undefined) Object.assign(record, { retriedBy });
+  if (idReusedBy !== undefined) Object.assign(record, { idReusedBy });
   if (rare?.memory) Object.assign(record, { memoryRaisedMiB: rare.memory / 1_000 });
   if (spec.cache) {
     const [reused, unstored] = rare?.cached ?? [0, 0];

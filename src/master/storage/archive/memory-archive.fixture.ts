@@ -33,7 +33,7 @@ import type {
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
-import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob } from "./job-json.ts";
+import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob, withTakeover } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
 import { copied, itemsOf, valueOf, type Block, type Job } from "./memory-rows.fixture.ts";
@@ -191,10 +191,10 @@ export class MemoryArchive implements Archive {
         job.row = { ...job.row, state, json, ended: wall, endedIndex: index };
         return;
       }
-      case "retried": {
+      case "retried":
+      case "idReused": {
         const job = this.#jobs.get(event.job);
-        const json = job && JSON.stringify({ ...decodeJob(job.row.json), retriedBy: event.by });
-        if (json) job.row = { ...job.row, json };
+        if (job) job.row = { ...job.row, json: withTakeover(job.row.json, event.kind, event.by) };
         return;
       }
       case "retired": {
@@ -385,10 +385,11 @@ export class MemoryArchive implements Archive {
     const rows = [...this.#jobs.values()].map(({ row }) => row);
     return callers.map(({ task, id }) => {
       const row = rows.findLast((one) => {
-        const { callerId, retriedBy } = decodeJob(one.json);
-        return one.task === task && callerId === id && retriedBy === undefined;
+        const { callerId, retriedBy, idReusedBy } = decodeJob(one.json);
+        return one.task === task && callerId === id && (retriedBy ?? idReusedBy) === undefined;
       });
-      return row ? { number: row.number, id: row.id, state: row.state } : null;
+      const callKey = row && decodeJob(row.json).spec.callKey;
+      return row ? { number: row.number, id: row.id, state: row.state, callKey } : null;
     });
   }
 

@@ -6,6 +6,7 @@
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
+import type { NamedJobOptions } from "../../../client/named/types.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
@@ -49,7 +50,7 @@ export class AppProducer {
     return openForApp(await this.#pass(), token);
   }
 
-  /** Each job gets its id here, so that repeating a call cannot create it twice. */
+  /** Each job gets its id and its key here, so that repeating a call cannot create it twice. */
   callsWith(token: Token): NamedCalls {
     return {
       enqueue: async (task, input, options = {}) => {
@@ -63,6 +64,7 @@ export class AppProducer {
         const results = await this.#change(token, (jobs) => jobs.enqueueMany(own, options));
         return results.map((result, i) => asFirstTry(result, given[i]));
       },
+      sendNamed: (...all) => this.#change(token, (jobs) => jobs.sendNamed(...all)),
       job: (task, id) => {
         const changing = namedStandIn(task, id, (act) => this.#change(token, act));
         const waiting = namedStandIn(task, id, (act) => this.#call(token, act, { isWait: true }));
@@ -131,8 +133,9 @@ export class AppProducer {
   }
 }
 
-function withId<Job extends { readonly id?: string | undefined }>(job: Job): Job {
-  return job.id === undefined ? { ...job, id: randomUUID().replaceAll("-", "") } : job;
+function withId<Job extends NamedJobOptions>(job: Job): Job {
+  const random = randomUUID().replaceAll("-", "");
+  return { ...job, id: job.id === undefined ? random : job.id, ...(job.reuseId && { callKey: job.callKey ?? random }) };
 }
 
 /** Only this call can have created a job with a random id. */

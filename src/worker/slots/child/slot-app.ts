@@ -65,16 +65,22 @@ function dryRunCalls(onEnqueue: () => void): NamedCalls {
   return {
     enqueue: async (_task, _input, options) => skip(options),
     enqueueMany: async (jobs) => Array.from(jobs, (job) => skip(job)),
-    job: () => {
-      throw new SkeinError(
-        "inside_task",
-        "While an app is loading, its producer can only enqueue.",
-        {
-          hint: "Read or change jobs later, such as in a task's setup.",
-        },
-      );
+    job: refuseWhileLoading,
+    // These two methods declare a schedule, and set a queue.
+    sendNamed: async ({ method }) => {
+      if (method !== "PUT" && method !== "PATCH") refuseWhileLoading();
+      onEnqueue();
+      return { changed: false, next: [] };
     },
   };
+}
+
+function refuseWhileLoading(): never {
+  const message =
+    "While an app is loading, its producer can only enqueue, declare schedules and set queues.";
+  throw new SkeinError("inside_task", message, {
+    hint: "Read or change jobs later, such as in a task's setup.",
+  });
 }
 
 /** The worker has checked `wrap` before it starts a slot that runs attempts. */

@@ -7,6 +7,7 @@
 // - Steps are still recorded after an abort, until the attempt ends (Q12).
 
 import { setImmediate } from "node:timers/promises";
+import { namedQueue } from "../../../client/named/queue.ts";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -41,7 +42,7 @@ export interface SlotSkeinOptions {
 }
 
 /** The calls that a producer makes. */
-export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany"> & {
+export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany" | "sendNamed"> & {
   job(task: string, id: string): NamedJob;
 };
 
@@ -340,6 +341,7 @@ export class SlotSkein {
         job: ((first: string, id?: unknown) =>
           typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
         sql: enqueueSql,
+        queue: (name) => namedQueue((...all) => this.#use((skein) => skein.sendNamed(...all)), name),
         map: (task, inputs, options) => {
           markHandled(inputs);
           return this.#use((skein) => skein.map(task, inputs, options));

@@ -8,6 +8,8 @@ import type { ArchiveConnection } from "./connection.ts";
 import { hashOfCallerId, inHashes, numberOfKey, type JobHashes } from "./job-hashes.ts";
 import { endStateAt } from "./wire.ts";
 
+type FoundRow = [number: number, id: string, state: number, callKey: string | null];
+
 const sliceMs = 5;
 const sliceRows = 2_000;
 
@@ -28,9 +30,9 @@ export class CallerIndex {
     let until = performance.now() + sliceMs;
     for (const { task, id } of callers) {
       const asked = { $hash: hashOfCallerId(id), $task: task, $id: id };
-      const row = this.#statements.find.get(asked) as [number, string, number] | undefined;
+      const row = this.#statements.find.get(asked) as FoundRow | undefined;
       const state = row?.[2] ? endStateAt(row[2] - 1) : null;
-      found.push(row ? { number: row[0], id: row[1], state } : null);
+      found.push(row ? { number: row[0], id: row[1], state, callKey: row[3] ?? undefined } : null);
       if (performance.now() < until) continue;
       await this.#pause();
       until = performance.now() + sliceMs;
@@ -60,10 +62,12 @@ function prepareAll({ db }: ArchiveConnection) {
   };
   const task = "(SELECT text ->> 1 FROM job_groups WHERE job_groups.id = job_group)";
   return {
+    // Millions of jobs may have had one id. In the order of the index, the search ends at the newest.
     find: prepare(
-      `SELECT number, id, state FROM spans CROSS JOIN hashes ON ${inHashes("span", "$hash")} ` +
+      `SELECT number, id, state, own ->> '$.callKey' FROM spans CROSS JOIN hashes ON ${inHashes("span", "$hash")} ` +
         `CROSS JOIN job_rows ON number = ${numberOfKey} WHERE own ->> '$.callerId' = $id ` +
-        `AND own ->> '$.retriedBy' IS NULL AND ${task} = $task ORDER BY number DESC LIMIT 1`,
+        `AND own ->> '$.retriedBy' IS NULL AND own ->> '$.idReusedBy' IS NULL ` +
+        `AND ${task} = $task ORDER BY span DESC, key DESC LIMIT 1`,
     ),
     after: prepare(
       `SELECT number, ${task}, own ->> '$.callerId' FROM job_rows WHERE number > ? ORDER BY number LIMIT ${sliceRows}`,

@@ -8,9 +8,9 @@
 
 import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
-import type { OutcomesRecorded, PruneQuery } from "../archive.ts";
+import type { JobTakenOver, OutcomesRecorded, PruneQuery } from "../archive.ts";
 import { archiveLimits } from "../archive.ts";
-import { bytesOfOldJob, encodeJob, ownAsRetried, type JobFacts } from "../job-json.ts";
+import { bytesOfOldJob, encodeJob, withTakeover, type JobFacts } from "../job-json.ts";
 import { ownOfStored, ownTraits } from "../job-traits.ts";
 import type { JobsKnown, KnownJob } from "../timeline/timeline-builder.ts";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
@@ -144,9 +144,9 @@ export class JobTable implements JobsKnown {
     this.#ports.onState(this.#groups.get(row.job_group).value[0], row.state, wall);
   }
 
-  retried(job: number, by: string): void {
+  takenOver({ kind, job, by }: JobTakenOver): void {
     const row = this.#change(job);
-    if (row) row.own = ownAsRetried(row.own, by);
+    if (row) row.own = withTakeover(row.own, kind, by);
   }
 
   retire(job: number): void {

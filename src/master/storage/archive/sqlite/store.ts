@@ -181,7 +181,8 @@ export class ArchiveStore {
       case "jobEnded":
         return this.jobs.end(event, index, wall);
       case "retried":
-        return this.jobs.retried(event.job, event.by);
+      case "idReused":
+        return this.jobs.takenOver(event);
       case "retired":
         return this.jobs.retire(event.job);
       case "deleted":

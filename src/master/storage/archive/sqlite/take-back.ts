@@ -2,6 +2,7 @@
 // runs while the archive is being opened.
 
 import type { Agreed } from "../archive.ts";
+import { takeoverFields } from "../job-json.ts";
 import type { ArchiveConnection } from "./connection.ts";
 import { blockAt, inputAt } from "./task-reads.ts";
 import { ArchiveStore } from "./store.ts";
@@ -22,11 +23,13 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
   store.activity.takeBack(to.wall);
-  run(
-    "UPDATE job_rows SET own = json_remove(own, '$.retriedBy') " +
-      "WHERE own ->> '$.retriedBy' IN (SELECT id FROM job_rows WHERE number >= ?)",
-    to.nextJob,
-  );
+  for (const field of Object.values(takeoverFields)) {
+    run(
+      `UPDATE job_rows SET own = json_remove(own, '$.${field}') ` +
+        `WHERE own ->> '$.${field}' IN (SELECT id FROM job_rows WHERE number >= ?)`,
+      to.nextJob,
+    );
+  }
   // The numbers of later jobs will be reused, so nothing of these jobs may be left.
   store.jobs.removeFrom(to.nextJob);
   while (store.clearSlice(sliceRows));

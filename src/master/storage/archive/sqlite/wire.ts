@@ -60,6 +60,7 @@ const kinds = [
   "retired",
   "deleted",
   "retried",
+  "idReused",
   "note",
 ] as const;
 
@@ -139,6 +140,7 @@ export class PackWriter {
         out.byte(endStates.indexOf(event.state));
         return this.#facts(event.facts);
       case "retried":
+      case "idReused":
         return this.#string(event.by);
       case "retired":
       case "deleted":
@@ -260,6 +262,7 @@ export class PackReader {
       case "jobEnded":
         return { kind, job, state: endStateAt(from.byte()), facts: this.#facts() };
       case "retried":
+      case "idReused":
         return { kind, job, by: this.#string() };
       case "retired":
       case "deleted":

@@ -1,0 +1,114 @@
+// The options and results of the calls about a queue, in `skein/producer` and in the SDK alike.
+
+import type { EndState, JobPhase, TaskError } from "../../protocol/model.ts";
+import type { Duration } from "../../protocol/policy/units.ts";
+import type { JobView, QueueView } from "../../protocol/views.ts";
+import type { NamedCallOptions } from "./types.ts";
+
+/** A delayed job waits for its time, a backoff, another job or a manual retry. A suspended one is in a wait such as `ctx.sleep`. */
+export type QueuedState = JobPhase | EndState;
+
+/** A queue of jobs. Creating this handle sends nothing, and the queue need not exist yet. */
+export interface NamedQueue {
+  readonly name: string;
+  /** Counts the jobs by state. Ended jobs count while they are retained, even after a retry. */
+  counts(options?: NamedCallOptions): Promise<Record<QueuedState, number>>;
+  /** Returns one page of jobs with their values, newest first. A page ends at 100 jobs or 4 MiB. */
+  list(options?: QueueListOptions): Promise<QueuePage>;
+  /** Returns the settings, and whether the queue is paused. */
+  settings(options?: NamedCallOptions): Promise<QueueSettingsView>;
+  /** Changes the settings that are given, and creates the queue if necessary. */
+  set(settings: QueueChange, options?: NamedCallOptions): Promise<void>;
+  /**
+   * Retries the failed or cancelled jobs that exist now and have no retry yet. A child is left to the retry of its
+   * parent. `callTimeout` applies to each request of up to 200 jobs.
+   */
+  retry(
+    filter?: Partial<QueueFilter<"failed" | "cancelled">>,
+    options?: NamedCallOptions,
+  ): Promise<QueueBulkResult>;
+  /**
+   * Cancels and deletes the jobs that exist now and match. A job that has been retried is deleted only together with
+   * its last retry. `callTimeout` applies to each request of up to 200 jobs.
+   */
+  delete(filter: QueueFilter, options?: NamedCallOptions): Promise<QueueBulkResult>;
+}
+
+/** Selects jobs of a queue. */
+export interface QueueFilter<State = QueuedState> {
+  /** `retry` defaults to "failed". */
+  readonly state: State;
+  readonly task?: string | undefined;
+  /** Only jobs that ended longer ago than this. For an unfinished state, the time since the enqueue counts. */
+  readonly olderThan?: Duration | undefined;
+}
+
+/** The options of a queue's `list`. */
+export interface QueueListOptions extends Omit<QueueFilter, "state">, NamedCallOptions {
+  /** By default, jobs in every state are listed. */
+  readonly state?: QueuedState | undefined;
+  /** The `next` of the previous page. */
+  readonly after?: string | undefined;
+  /** The most jobs in the page. The default and the maximum are 100. */
+  readonly limit?: number | undefined;
+  /** Lists the oldest job first. */
+  readonly oldestFirst?: boolean | undefined;
+}
+
+/** One page of a queue's jobs. */
+export interface QueuePage {
+  readonly jobs: QueuedJob[];
+  /** The number of matching jobs on all pages. */
+  readonly total: number;
+  /** Pass it as `after` to get the next page. It is undefined on the last one. */
+  readonly next: string | undefined;
+}
+
+/** A job in a queue's list. It also has the other fields of a `JobView`, such as `task`, `progress` and `created`. */
+export interface QueuedJob extends Omit<JobView, "id" | "state" | "error" | "values"> {
+  /** The caller's id. A job that was not enqueued, such as the run of a schedule, has none. */
+  readonly id: string | undefined;
+  /** The id that Skein assigned. */
+  readonly jobId: string;
+  readonly state: QueuedState;
+  /** Plain JSON. */
+  readonly input?: unknown;
+  /** For a job that has succeeded: its result as plain JSON. */
+  readonly result?: unknown;
+  /** Why the job did not succeed, or else why its latest failed attempt did not. */
+  readonly error?: TaskError;
+  /** The values that are too large for a list. Read such a result with `job(task, id).result()`. */
+  readonly omitted?: readonly ("input" | "result")[];
+}
+
+/** The settings of a queue to change. Null removes a setting. */
+export interface QueueChange {
+  /** A paused queue accepts jobs and starts none. */
+  readonly paused?: boolean | undefined;
+  /** The most jobs that run at a time in the whole cluster. 0 means no limit. */
+  readonly runningMax?: number | undefined;
+  /** The most jobs that may wait. 0 means no limit. */
+  readonly queuedMax?: number | undefined;
+  /** The most starts per period, such as "100/1m". */
+  readonly rate?: string | null | undefined;
+  /** How long an ended job is retained. The minimum is one hour. */
+  readonly keep?: Duration | null | undefined;
+  /** The same for failed jobs, which otherwise follow `keep`. */
+  readonly keepFailed?: Duration | null | undefined;
+}
+
+/** The settings that a queue has. */
+export type QueueSettingsView = Pick<
+  QueueView,
+  "paused" | "pausedReason" | "runningMax" | "queuedMax" | "rate" | "keepMs" | "keepFailedMs"
+>;
+
+/** The result of a queue's `retry` or `delete`. */
+export interface QueueBulkResult {
+  /** The number of jobs that were changed. It omits those of a request whose response was lost. */
+  readonly done: number;
+  /** The jobs that could not be changed, such as one that another job still depends on. */
+  readonly refused: { readonly jobId: string; readonly code: string; readonly message: string }[];
+  /** Set if matching jobs were left out, for example because they belong to another submitter. */
+  readonly note?: string | undefined;
+}

@@ -1,0 +1,28 @@
+// Builds the requests about a queue or a schedule.
+
+import { queryText, type Values } from "../paths.ts";
+import { checkPlain } from "./plain-json.ts";
+import { randomId, type SendNamed } from "./tries.ts";
+import type { NamedCallOptions } from "./types.ts";
+
+export interface Page<Item> {
+  readonly items: readonly Item[];
+  readonly total: number;
+  readonly nextCursor: string | null;
+}
+
+/** The casts are needed because responses are trusted and not validated. */
+export function callsOf(send: SendNamed, subject: string) {
+  return {
+    /** A standby that lags would not show what the caller has just changed. */
+    read<T>(to: string, query: Values, options?: NamedCallOptions) {
+      const path = to + queryText({ strong: true, ...query });
+      return send({ method: "GET", path }, subject, options) as Promise<T>;
+    },
+    change<T>(method: string, path: string, json?: object, options?: NamedCallOptions) {
+      checkPlain(json, `A setting of ${subject}`);
+      const request = { method, path, body: JSON.stringify(json), key: randomId() };
+      return send(request, subject, options) as Promise<T>;
+    },
+  };
+}

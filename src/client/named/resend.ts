@@ -1,0 +1,56 @@
+// Sends a request again and again, until it gets a response or its call ends.
+
+import { SkeinError } from "../../protocol/errors.ts";
+import { backoffMs, namedRetries } from "../retry.ts";
+import { abortReason, pause } from "../wait.ts";
+import { atLimit, isRetried, whyOver, withoutWait } from "./tries.ts";
+import type { Limit, NamedRequest, Send } from "./tries.ts";
+
+/** What a request is about, for its errors: a job with its caller's id, or words such as "queue mail". */
+type Subject = { readonly id: string } | string;
+
+export async function resend<T>(send: Send, request: NamedRequest, limit: Limit, subject: Subject): Promise<T> {
+  const over = new AbortController();
+  const stop = () => over.abort();
+  let forget = atLimit({ ...limit, ms: limit.ms + (request.waitMs ?? 0) }, stop);
+  let last: SkeinError | undefined;
+  try {
+    for (let tries = 0; ; tries++) {
+      try {
+        // Responses are trusted and not validated.
+        return (await send(request, over.signal)) as T;
+      } catch (error) {
+        if (over.signal.aborted || !isRetried(error, limit)) throw error;
+        last = error;
+      }
+      if (request.waitMs) {
+        // A leader may die at the end of a long wait, so the time to find the next begins only now.
+        forget();
+        forget = atLimit(limit, stop);
+        request = withoutWait(request);
+      }
+      await pause(backoffMs(last, namedRetries, tries), over.signal);
+    }
+  } catch (error) {
+    if (!over.signal.aborted) throw error;
+    throw unanswered(request.method, limit, last, subject);
+  } finally {
+    forget();
+  }
+}
+
+export function unanswered(method: string, limit: Limit, last: SkeinError | undefined, subject: Subject) {
+  const { signal } = limit;
+  const id = typeof subject === "string" ? undefined : subject.id;
+  const what = typeof subject === "string" ? subject : `job ${JSON.stringify(id)}`;
+  const why = whyOver(limit, last);
+  const details = { ...(id !== undefined && { id }), cause: signal?.aborted ? signal.reason : last };
+  if (method !== "GET") {
+    const hint = `Check its state, or retry the call. ${last?.hint ?? ""}`.trim();
+    const message = `It is unknown whether ${what} was changed: ${why}`;
+    return new SkeinError("outcome_unknown", message, { ...details, hint });
+  }
+  if (signal?.aborted) return abortReason(signal);
+  const hint = last?.hint ?? "Retry the call, or increase callTimeout.";
+  return new SkeinError("unreachable", `Failed to read ${what}: ${why}`, { ...details, hint });
+}

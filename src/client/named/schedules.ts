@@ -1,0 +1,83 @@
+// The calls that declare, remove and list the schedules of tasks by name.
+
+import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
+import type { Overlap } from "../../protocol/model.ts";
+import type { ScheduleChangedView, ScheduleView } from "../../protocol/schedules/schedule-routes.ts";
+import { producerPaths } from "../paths.ts";
+import { segment, unlessMissing } from "./named-job.ts";
+import { checkPlain, timeText } from "./plain-json.ts";
+import { callsOf, type Page } from "./requests.ts";
+import type { SendNamed } from "./tries.ts";
+import type { EnqueueOptions, NamedCallOptions } from "./types.ts";
+
+/** When a schedule runs: by a cron expression, or at an interval. */
+export type ScheduleTiming = (
+  | {
+      /** Minute, hour, day, month and day of the week, such as "30 2 * * MON-FRI". */
+      readonly cron: string;
+      /** A name such as "Europe/Berlin". The default is UTC. */
+      readonly timezone?: string | undefined;
+      readonly every?: undefined;
+    }
+  | {
+      /** At least one second, measured from when the interval was set. */
+      readonly every: Duration;
+      readonly cron?: undefined;
+      readonly timezone?: undefined;
+    }
+) & {
+  /** No run is earlier than this, and an interval is measured from it. A string must include a time zone. */
+  readonly start?: Date | string | undefined;
+  /** No run is later than this. */
+  readonly end?: Date | string | undefined;
+  /** The schedule ends after this many runs. The count resets only when the timing or the start changes. */
+  readonly runs?: number | undefined;
+  /** After a period without a leader, "last" (the default) coalesces all missed runs into one. */
+  readonly missed?: "last" | "none" | undefined;
+  /** What happens to a run while the previous one is unfinished. With "follow" (the default), it waits. */
+  readonly overlap?: Overlap | "allow" | undefined;
+};
+
+/** The options of each run of a producer's schedule. They override those of its task's definition. */
+export type NamedScheduleOptions = Omit<
+  EnqueueOptions,
+  "id" | "reuseId" | "callKey" | "at" | "delay" | "after" | "overlap" | "traceparent"
+>;
+
+export function scheduleCalls(send: SendNamed) {
+  const change = <T>(method: string, name: string, json?: object, options?: NamedCallOptions) => {
+    const path = `${producerPaths.schedules}/${segment(name, "A schedule's name")}`;
+    return callsOf(send, `schedule ${name}`).change<T>(method, path, json, options);
+  };
+  return {
+    schedule: async (
+      name: string,
+      timing: ScheduleTiming,
+      task: string,
+      input: unknown = null,
+      { callTimeout, signal, ...enqueueOptions }: NamedScheduleOptions = {},
+    ) => {
+      checkPlain(input, `The input of ${task}`);
+      const json = { ...timingFields(timing), task, inputs: [input], enqueueOptions };
+      return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal });
+    },
+    unschedule: async (name: string, options?: NamedCallOptions) =>
+      (await change("DELETE", name, undefined, options).catch(unlessMissing)) !== undefined,
+    schedules: async (options?: NamedCallOptions) => {
+      const { read } = callsOf(send, "the schedules");
+      const all: ScheduleView[] = [];
+      for (let cursor: string | null | undefined; cursor !== null;) {
+        const page: Page<ScheduleView> = await read(producerPaths.schedules, { cursor }, options);
+        all.push(...page.items);
+        cursor = page.nextCursor;
+      }
+      return all;
+    },
+  };
+}
+
+/** The timing as the route takes it. */
+export function timingFields({ every, start, end, ...rest }: ScheduleTiming) {
+  const everyMs = every === undefined ? every : parseDuration(every, "every");
+  return { everyMs, start: timeText(start, "start"), end: timeText(end, "end"), ...rest };
+}
