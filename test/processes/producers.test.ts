@@ -125,6 +125,10 @@ test("Python enqueues by plain HTTP calls", async () => {
 
 test("the command line and connect() take a producer's token too", async () => {
   expect((await terminal.ok("skein enqueue square 12 --wait", direct)).stdout).toBe("144\n");
+  for (const n of [2, 3]) {
+    const again = await terminal.ok(`skein enqueue square ${n} --id n --reuse-id --wait`, direct);
+    expect(again.stdout).toBe(`${n * n}\n`);
+  }
   await terminal.write(
     "connect.js",
     `const skein = await (await import("skein")).connect();

@@ -5,7 +5,7 @@ import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { firstAppSeed, firstUndoSeed } from "./apps/knobs.ts";
+import { firstAppSeed, firstReuseSeed, firstUndoSeed } from "./apps/knobs.ts";
 import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
 import { firstObjectSeed } from "./objects/knobs.ts";
@@ -39,6 +39,7 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
     [
       firstObjectSeed,
       firstUndoSeed,
+      firstReuseSeed,
       firstAppSeed,
       firstSharingSeed,
       firstMemorySeed,

@@ -6,7 +6,7 @@ import type { Entry } from "../../src/core/entry.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import type { Log, LogFields } from "../../src/lib/log.ts";
 import { SimApps } from "./apps/apps.ts";
-import { firstAppSeed, firstUndoSeed, withApps } from "./apps/knobs.ts";
+import { firstAppSeed, firstReuseSeed, firstUndoSeed, withApps } from "./apps/knobs.ts";
 import { Checker } from "./checker.ts";
 import { SimClient } from "./clients.ts";
 import type { SimInput } from "./executor.ts";
@@ -176,6 +176,7 @@ export class World {
     const hasBuilds = seed >= firstBuildSeed && seed < firstBuildSeed + 100_000;
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
     this.apps = hasApp ? new SimApps(this, seed >= firstUndoSeed) : undefined;
+    if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
   }
 

@@ -125,6 +125,15 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
     expect([await runsOf("once"), await runsOf("each")]).toEqual([1, 2]);
   });
 
+  test("with reuseId, a row makes a new job once the earlier one has ended", async () => {
+    const again = jobs.sql("echo", "again", { id: "again", reuseId: true });
+    for (let i = 0; i < 2; i++) {
+      await run(again);
+      await settled();
+    }
+    expect(await runsOf("again")).toBe(2);
+  });
+
   test("through PgBouncer, an application's commit makes a job, and its rollback makes none", async () => {
     const client = new pg.Client(postgres.tcpUrl(pooler.port));
     await client.connect();

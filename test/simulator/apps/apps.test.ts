@@ -2,10 +2,11 @@
 
 import { describe, expect, it } from "vitest";
 import { failureText, runAnySeed } from "../run.ts";
-import { firstAppSeed, firstUndoSeed } from "./knobs.ts";
+import { firstAppSeed, firstReuseSeed, firstUndoSeed } from "./knobs.ts";
 
 /** This seed alone meets them all. */
 const first = firstAppSeed + 4;
+const ofReuse = ["takenIds", "endedResends"];
 
 describe("the simulator with an app", () => {
   it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
@@ -13,14 +14,18 @@ describe("the simulator with an app", () => {
     for (let seed = first; seed < first + 40 && unmet?.length !== 0; seed++) {
       const result = await runAnySeed(seed);
       if (result.failure) throw new Error(failureText(result));
-      unmet = (unmet ?? Object.keys(result.apps)).filter((name) => !result.apps[name]);
+      unmet ??= Object.keys(result.apps).filter((name) => !ofReuse.includes(name));
+      unmet = unmet.filter((name) => !result.apps[name]);
     }
     expect(unmet).toEqual([]);
   });
 
-  it("finds nothing wrong in as many seeds with undos as it takes to meet their situations", async () => {
-    let unmet = ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"];
-    for (let seed = firstUndoSeed; seed < firstUndoSeed + 40 && unmet.length > 0; seed++) {
+  it.each([
+    ["undos", firstUndoSeed, ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"]],
+    ["reused ids", firstReuseSeed, ofReuse],
+  ])("finds nothing wrong in as many seeds with %s as it takes to meet their situations", async (_, from, situations) => {
+    let unmet = situations;
+    for (let seed = from; seed < from + 40 && unmet.length > 0; seed++) {
       const result = await runAnySeed(seed);
       if (result.failure) throw new Error(failureText(result));
       unmet = unmet.filter((name) => !result.apps[name]);

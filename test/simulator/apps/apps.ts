@@ -40,7 +40,10 @@ export class SimApps {
     ...{ replayedSteps: 0, copiedSteps: 0, lateSteps: 0, timeouts: 0, invokes: 0, suspensions: 0 },
     ...{ lateSuspensions: 0, retriesLater: 0, pausedKeys: 0, tenantStarts: 0, hookJobs: 0 },
     reloads: 0,
+    ...{ takenIds: 0, endedResends: 0 },
   };
+  /** Only the seeds with `reuseId` draw for it, so the others keep their course. */
+  reusesIds = false;
   readonly versions: readonly Manifest[];
   readonly undos: SimUndos | undefined;
   readonly #producers: readonly SimProducer[];
@@ -133,6 +136,12 @@ export class SimApps {
       if (live.wakeTime > shadow.time + 60_000) producer.runNow(ref);
       for (const name of this.checker.steps.awaited(job))
         if (name !== "never") producer.send(ref, name);
+    }
+    for (const job of this.checker.ids.nameless) {
+      const live = shadow.jobs.get(job);
+      if (live?.ended !== "") continue;
+      for (const name of this.checker.steps.awaited(job))
+        if (name !== "never") producer.send({ job: live.id }, name);
     }
   }
 

@@ -1,8 +1,10 @@
 // Checks callers' ids, retries, changes and deletions, by its own record of which job has had each id since when.
 
 import type { Entry, JobAdded } from "../../../src/core/entry.ts";
-import type { JobChanged, JobRetried } from "../../../src/core/ids/entries.ts";
+import type { IdReused, JobChanged, JobRetried } from "../../../src/core/ids/entries.ts";
 import type { CallerRef } from "../../../src/protocol/apps/caller-id.ts";
+import { isEndState } from "../../../src/protocol/model.ts";
+import type { EnqueuedView } from "../../../src/protocol/routes/enqueue-routes.ts";
 import { keyText } from "../checker.ts";
 import { hashText } from "../random.ts";
 import type { SimApps } from "../world.ts";
@@ -21,6 +23,8 @@ export function startsAnew({ task, id }: CallerRef): boolean {
 export class IdChecker {
   readonly refs = new Map<number, CallerRef>();
   readonly deleted = new Set<number>();
+  /** The retries of jobs whose ids were reused. */
+  readonly nameless = new Set<number>();
   readonly #apps: SimApps;
   readonly #holdings = new Map<string, Holding[]>();
   /** For each job, the first job of its family: the one that it retries or descends from. */
@@ -29,6 +33,9 @@ export class IdChecker {
   readonly #doomed = new Set<number>();
   readonly #gone = new Set<number>();
   readonly #retried = new Set<number>();
+  readonly #callKeys = new Map<number, string>();
+  /** By its value, the job with a call key that has accepted an event. */
+  readonly #accepted = new Map<string, number>();
   readonly #calledNew = new Set<string>();
   readonly #changes = new Set<string>();
   /** The cluster time before which a changed job does not start. */
@@ -57,6 +64,7 @@ export class IdChecker {
     const { world } = this.#apps;
     if (entry.kind === "jobAdded") this.#added(entry, batch);
     else if (entry.kind === "jobRetried") this.#retry(entry);
+    else if (entry.kind === "idReused") this.#reuse(entry);
     else if (entry.kind === "jobChanged") this.#change(entry);
     else if (entry.kind === "jobsDeleted") for (const job of entry.jobs) this.#delete(job);
     else if (entry.kind === "delayEnded" && this.isChanged(entry.job))
@@ -71,16 +79,18 @@ export class IdChecker {
   #added({ job, id, callerId = "" }: JobAdded, batch: readonly Entry[]): void {
     const { world, counts } = this.#apps;
     const { shadow, numbers } = world.checker;
-    const { task = "", childOf, undoOf, retryOf } = shadow.jobs.get(job)?.spec ?? {};
+    const { task = "", childOf, undoOf, retryOf, callKey } = shadow.jobs.get(job)?.spec ?? {};
     const root =
       this.#roots.get(numbers.get(childOf?.job ?? undoOf?.job ?? retryOf ?? "") ?? 0) ?? job;
     this.#roots.set(job, root);
     this.#check(!this.#gone.has(root), `A9: job ${job} continues the deleted job ${root}`);
+    if (callKey !== undefined) this.#callKeys.set(job, callKey);
+    if (callerId === "" && this.refs.has(numbers.get(retryOf ?? "") ?? 0)) this.nameless.add(job);
     if (callerId === "") return;
     const ref = { task, id: callerId };
     const holder = this.#holderOf(ref);
-    const retried = batch.find((one) => one.kind === "jobRetried" && one.by === id);
-    const replaces = retried?.kind === "jobRetried" ? retried.job : 0;
+    const takeovers = batch.filter((one) => one.kind === "jobRetried" || one.kind === "idReused");
+    const replaces = takeovers.find(({ by }) => by === id)?.job ?? 0;
     this.#check(holder === replaces, `I1: job ${job} takes the id that job ${holder} has`);
     if (holder === 0 && this.#historyOf(ref).length > 1) counts.reusedIds++;
     this.refs.set(job, ref);
@@ -96,6 +106,15 @@ export class IdChecker {
     const ref = this.refs.get(job);
     if (ref) checker.steps.copied(job, numbers.get(by) ?? 0, startsAnew(ref));
     counts.retries++;
+  }
+
+  #reuse({ job, by }: IdReused): void {
+    const { world, counts } = this.#apps;
+    const { jobs, numbers } = world.checker;
+    world.check(jobs.get(job)?.ended !== "", `I10: the id of job ${job} is reused before its end`);
+    const isResend = this.#callKeys.get(job) === this.#callKeys.get(numbers.get(by) ?? 0);
+    world.check(!isResend, `I10: a resend of the call that created job ${job} creates another`);
+    counts.takenIds++;
   }
 
   #change({ job, key, waitMs }: JobChanged): void {
@@ -131,6 +150,21 @@ export class IdChecker {
     world.check(!isNew || !this.#calledNew.has(id), `I1: job ${job} is called new twice`);
     if (isNew) this.#calledNew.add(id);
     else counts.repeatedIds++;
+  }
+
+  foundForReuse(callKey: string, { jobId, state, created }: EnqueuedView): void {
+    if (created || !isEndState(state)) return;
+    const { world, counts } = this.#apps;
+    const isOwn = this.#callKeys.get(world.checker.numbers.get(jobId) ?? 0) === callKey;
+    world.check(isOwn, `I10: the call ${callKey} is answered with the ended job of another`);
+    counts.endedResends++;
+  }
+
+  accepted(event: string, job: number): void {
+    if (!this.#callKeys.has(job)) return;
+    const first = this.#accepted.get(event) ?? job;
+    this.#apps.world.check(first === job, `I11: jobs ${first} and ${job} accept the event ${event}`);
+    this.#accepted.set(event, job);
   }
 
   missed(ref: CallerRef, since: number): void {

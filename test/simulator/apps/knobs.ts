@@ -7,6 +7,8 @@ import type { Random } from "../random.ts";
 import { undoName } from "../../../src/protocol/apps/undos.ts";
 
 export const firstAppSeed = 6_000_001;
+/** From this seed on, and until the next range, most enqueues have `reuseId`. */
+export const firstReuseSeed = 6_400_001;
 /** From this seed on, the app's tasks have undos. */
 export const firstUndoSeed = 6_500_001;
 

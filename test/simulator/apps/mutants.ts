@@ -118,6 +118,20 @@ export const appMutants: readonly Mutant[] = [
     seed: 6_000_005,
   },
   one(
+    "reuseId: a resend after the job's end creates a second job",
+    "src/master/api/named/enqueue.ts",
+    "callKey !== job.callKey",
+    "true",
+    6_400_001,
+  ),
+  one(
+    "reuseId: the earlier job gets its id back when the new one is deleted",
+    "src/master/deciding/feed.ts",
+    '    case "idReused":\n',
+    "",
+    6_400_001,
+  ),
+  one(
     "undo: it starts before the attempt is released",
     "src/core/undos/due.ts",
     " || isHeld(job.tasks, task)) return;",

@@ -23,6 +23,7 @@ const tasks = ["order", "order", "order", "mail", "mail", "legacy", "fresh"];
 /** The refusals that a correct cluster has for a producer. */
 const expected = new Set(["not_found", "conflict", "key_expired", "archive_gone", "not_yet"]);
 
+type Member = CallerRef & { readonly callKey?: string };
 type Item = EnqueuedView | { readonly problem: { readonly code: string } };
 
 export class SimProducer {
@@ -73,17 +74,18 @@ export class SimProducer {
   }
 
   #drawMembers() {
-    const { random, tenants } = this.#apps;
+    const { random, tenants, reusesIds } = this.#apps;
     return Array.from({ length: random.pick([1, 1, 4]) }, () => ({
       ...this.#drawRef(),
       input: { n: ++this.#n, run: 0, flow: random.hex(8) },
       tenant: random.pick(tenants) || null,
       delay: random.pick([null, null, 3_000]),
       priority: random.pick([null, null, 1]),
+      ...(reusesIds && random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),
     }));
   }
 
-  async #enqueue(jobs: readonly CallerRef[]): Promise<void> {
+  async #enqueue(jobs: readonly Member[]): Promise<void> {
     const { world, checker } = this.#apps;
     const bytes = Buffer.from(JSON.stringify({ jobs }));
     const call = { ...callOf("POST"), params: undefined, body: undefined, bytes };
@@ -92,7 +94,9 @@ export class SimProducer {
       const answer = (await handleEnqueue(context, call)) as { items: Item[] };
       for (const [i, ref] of jobs.entries()) {
         const item = answer.items[i] ?? world.fail("a member of an enqueue has no answer");
-        if ("jobId" in item) checker.ids.found(ref, since, item.jobId, item.created);
+        if (!("jobId" in item)) continue;
+        checker.ids.found(ref, since, item.jobId, item.created);
+        if (ref.callKey !== undefined) checker.ids.foundForReuse(ref.callKey, item);
       }
       return answer.items;
     });
@@ -117,16 +121,29 @@ export class SimProducer {
     );
   }
 
-  send(ref: CallerRef, name: string): void {
+  /** The retry of a job whose id was reused has only its own id. */
+  send(to: CallerRef | { readonly job: string }, name: string): void {
+    const { checker, reusesIds } = this.#apps;
     const value = `${this.#name} ${++this.#n}`;
-    const call = { ...callOf("POST"), params: { ...ref, name }, body: { value } };
+    const key = reusesIds ? this.#key() : undefined;
+    // Both routes have the same handler.
+    const params = { ...to, name } as CallerRef & { name: string };
+    const call = { ...callOf("POST", key), params, body: { value } };
+    let job = 0;
     const route: Route<void> = async ({ context, asked }) => {
-      // It never sends its response by itself.
-      const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
-      const job = asked.find((one) => one.kind === "sendEvent")?.job ?? 0;
-      this.#apps.checker.steps.told(job, { name, value: JSON.stringify(value) }, outcome);
+      const target = () => asked.find((one) => one.kind === "sendEvent")?.job ?? 0;
+      try {
+        // It never sends its response by itself.
+        const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
+        checker.steps.told(target(), { name, value: JSON.stringify(value) }, outcome);
+        if (outcome === "accepted") checker.ids.accepted(value, target());
+      } finally {
+        job = target();
+      }
     };
-    this.#begin(this.#byId(ref, route));
+    // A repeat means the job that the first request found, even if a newer job has the id.
+    const isGone = () => reusesIds && checker.ids.deleted.has(job);
+    this.#begin("job" in to ? this.#caller.call(route) : this.#byId(to, route, isGone));
   }
 
   #change(params: CallerRef): Promise<unknown> {

@@ -1,9 +1,10 @@
-// Recounts what apps add to a state: steps, suspensions, callers' ids and the tickets of tenants.
+// Recounts what apps add to a state: steps, suspensions, phases, callers' ids and the tickets of tenants.
 
 import { isHeld, isParked, stateOf } from "../../../src/core/columns.ts";
-import type { Job, Queue, State } from "../../../src/core/state.ts";
+import { jobsInPhase, phaseOf } from "../../../src/core/jobs/phases.ts";
+import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
-import { taskState } from "../../../src/protocol/model.ts";
+import { jobPhases, taskState } from "../../../src/protocol/model.ts";
 import { holds, same } from "../counted.ts";
 
 /** Returns their bytes. */
@@ -20,8 +21,10 @@ export function recountApps(state: State): number {
     same(queue.parked, own.filter(isParked).length, `queue ${queue.name} parked`);
     checkTickets(queue, own);
   }
+  checkPhases(state, jobs);
   const holders = jobs.filter(
-    (job) => job.callerId !== "" && job.retriedBy === undefined && !state.deleting.has(job.number),
+    (job) =>
+      job.callerId !== "" && !(job.retriedBy ?? job.idReusedBy) && !state.deleting.has(job.number),
   );
   const known = [...state.callerIds.values()].flatMap((ids) => [...ids.values()]);
   // An archive with a gap lets an id in twice, and the newer job then has it.
@@ -29,6 +32,24 @@ export function recountApps(state: State): number {
   same(known.toSorted(rising).join(), [...newest.values()].toSorted(rising).join(), "callerIds");
   for (const job of state.deleting) holds(state.jobs.has(job), `job ${job} is deleting and gone`);
   return bytes;
+}
+
+function checkPhases({ kinds }: State, jobs: readonly Job[]): void {
+  const left = new Map<Kind, number[]>();
+  for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
+    const counts = (areChildren: boolean) =>
+      jobPhases.map((phase) => jobsInPhase(kind, phase, areChildren));
+    left.set(kind, [...counts(false), ...counts(true)]);
+  }
+  for (const job of jobs) {
+    const [phase, counts = []] = [phaseOf(job), left.get(job.kind)];
+    if (!phase) continue;
+    const place = jobPhases.indexOf(phase) + (job.spec.childOf ? jobPhases.length : 0);
+    counts[place] = (counts[place] ?? 0) - 1;
+  }
+  for (const [{ key }, counts] of left) {
+    if (counts.some(Boolean)) holds(false, `the phases of ${key} are off by ${counts.join()}`);
+  }
 }
 
 function checkSteps({ timers, jobs }: State, job: Job): number {

@@ -385,3 +385,85 @@ test("a wait for many results ends with the first job, and leaves no listener", 
   ]);
   expect(listeners).toBe(0);
 });
+
+const reuse = (callKey: string) => ({ reuseId: true, callKey });
+const places = [
+  ["state", () => {}],
+  ["archive", retire],
+] as const;
+
+test.each(places)("reuseId takes the id from an ended job in the %s, but a resend finds its own", async (_, move) => {
+  const first = await order("7", reuse("a"));
+  expect(await order("7", reuse("b"))).toMatchObject({ jobId: first.jobId, created: false });
+  await fail(first.jobId);
+  move(first.jobId);
+  for (const repeat of [reuse("a"), {}])
+    expect(await order("7", repeat)).toMatchObject({ jobId: first.jobId, state: "failed" });
+  const both = await Promise.all([order("7", reuse("c")), order("7", { reuseId: true })]);
+  expect(both.filter(({ created }) => created)).toHaveLength(1);
+  expect(await view("7")).toMatchObject({ id: both[0].jobId, retryOf: null });
+  const old = await world.get(`/v1/jobs/${first.jobId}`);
+  expect(old.json).toMatchObject({ callerId: "7", idReusedBy: both[1].jobId });
+});
+
+test("a member with reuseId is not answered with the ended job that an earlier member repeats", async () => {
+  const { jobId } = await order("7", reuse("a"));
+  await fail(jobId);
+  const members = [{}, reuse("a"), reuse("b"), reuse("c")];
+  const items = await enqueue(...members.map((more) => ({ task: "order", id: "7", ...more })));
+  expect(items.map((item) => [item.jobId === jobId, item.created])).toEqual([
+    [true, false],
+    [true, false],
+    [false, true],
+    [false, false],
+  ]);
+});
+
+test.each(places)("a job in the %s never gets a reused id back, and neither does its retry", async (_, move) => {
+  const first = await order("7");
+  await fail(first.jobId);
+  move(first.jobId);
+  const second = await order("7", reuse("a"));
+  const retry = (await world.post(`/v1/jobs/${first.jobId}/retry`)).json;
+  expect([retry["retryOf"], retry["callerId"]]).toEqual([first.jobId, undefined]);
+  expect((await view("7"))["id"]).toBe(second.jobId);
+  await world.call("DELETE", `/v1/jobs/${second.jobId}`);
+  expect((await world.get(pathOf("7"))).status).toBe(404);
+});
+
+test("a resent cancel or event spares the job that has reused the id", async () => {
+  const send = async (to: string, key: string) =>
+    (await world.post(pathOf("7") + to, {}, { headers: { "idempotency-key": key } })).json;
+  const first = await order("7", { ...reuse("a"), delay: "1h" });
+  expect(await send("/events/paid", "e1")).toEqual({ outcome: "accepted" });
+  await send("/cancel", "c1");
+  const second = await order("7", { ...reuse("b"), delay: "1h" });
+  expect(await send("/events/paid", "e1")).toEqual({ outcome: "duplicate" });
+  expect((await send("/cancel", "c1"))["id"]).toBe(first.jobId);
+  expect(await view("7")).toMatchObject({ id: second.jobId, phase: "delayed" });
+  expect(await send("/events/paid", "e2")).toEqual({ outcome: "accepted" });
+});
+
+test("reuseId is refused if it is malformed, or if a master cannot read it", async () => {
+  const wrong = [{ reuseId: "7" }, { callKey: "a" }, { reuseId: true, callKey: "a b" }];
+  const items = await enqueue(...wrong.map((more) => ({ task: "order", id: "7", ...more })));
+  expect(items.map(({ problem }) => problem?.code)).toEqual(["invalid", "invalid", "invalid"]);
+  world.master.loop.peek((state) => (state.featureLevel = 7));
+  const [early] = await enqueue({ task: "order", id: "7", reuseId: true });
+  expect([early?.problem?.code, jobCount()]).toEqual(["not_yet", 0]);
+});
+
+test("the phases of a queue are counted without visiting its waiting jobs", async () => {
+  await patch("/v1/queues/mail", { paused: true });
+  const delays = [null, null, "1h"].map((delay) => ({ task: "mail", delay }));
+  await enqueue(...delays, { task: "mail", delay: "1h", tenant: "a" }, { task: "order" });
+  const phasesOf = async (filter: string) =>
+    (await world.get(`/v1/jobs:counts?phases=true&filter=${encodeURIComponent(filter)}`)).json["phases"];
+  const visits = vi.spyOn(world.master.loop.peek(({ jobs }) => jobs), "values");
+  const none = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  expect(await phasesOf("queue:mail child:false")).toEqual({ ...none, ready: 2, delayed: 2 });
+  expect(await phasesOf("!task:mail")).toEqual({ ...none, running: 1 });
+  expect(visits).not.toHaveBeenCalled();
+  expect(await phasesOf("tenant:a")).toEqual({ ...none, delayed: 1 });
+  expect(await phasesOf("!phase:delayed")).toEqual({ ...none, ready: 2, running: 1 });
+});

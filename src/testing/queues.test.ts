@@ -1,0 +1,194 @@
+// A producer's queues, schedules and reused ids, on a real cluster.
+
+import { fileURLToPath } from "node:url";
+import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { createProducer, type NamedQueue, type Producer } from "../producer/index.ts";
+import { startTestCluster, type TestCluster } from "./cluster.ts";
+
+let cluster: TestCluster;
+let jobs: Producer;
+beforeAll(async () => {
+  const app = fileURLToPath(new URL("queues.fixture.ts", import.meta.url));
+  cluster = await startTestCluster({ cpus: 2, app });
+  jobs = createProducer({ url: cluster.url, token: cluster.token, callTimeout: "30s" });
+});
+afterAll(() => cluster[Symbol.asyncDispose]());
+afterEach(() => void vi.unstubAllGlobals());
+
+const zeros = { ready: 0, delayed: 0, running: 0, suspended: 0, succeeded: 0, failed: 0, cancelled: 0 };
+const patience = { timeout: 30_000 };
+const reaches = (queue: NamedQueue, counts: object) =>
+  expect.poll(() => queue.counts(), patience).toEqual({ ...zeros, ...counts });
+
+/** Loses the response to the first request that matches, after `meanwhile` has run. */
+function loseResponse(isIt: (line: string) => boolean, meanwhile: () => Promise<unknown>): void {
+  const real = fetch;
+  vi.stubGlobal("fetch", async (url: string, init: RequestInit & { body: string }) => {
+    const response = await real(url, init);
+    if (!isIt(`${url} ${init.body}`)) return response;
+    vi.unstubAllGlobals();
+    await meanwhile();
+    throw new TypeError("fetch failed");
+  });
+}
+
+test("a queue that has had no job is empty, for every kind of caller", async () => {
+  const { skein } = cluster;
+  for (const caller of [jobs, skein, createProducer({ skein })]) {
+    const queue = caller.queue("new");
+    expect(await queue.counts()).toEqual(zeros);
+    expect(await queue.list()).toEqual({ jobs: [], total: 0, next: undefined });
+    expect(await queue.settings()).toMatchObject({ paused: false });
+    expect(await queue.retry()).toEqual({ done: 0, refused: [] });
+  }
+  const { id } = await jobs.enqueue("count", "new");
+  expect(await jobs.job("count", id).result()).toEqual([zeros, zeros]);
+});
+
+test("each job is counted and listed under its state, with its values", async () => {
+  const [queue, mail] = ["mail", jobs.queue("mail")];
+  await jobs.enqueueMany([
+    { queue, task: "echo", id: "done", input: { to: "ada" } },
+    { queue, task: "refuse", id: "failed", input: "no stock" },
+    { queue, task: "refuse", id: "backoff", input: "later", retry: { attempts: 2, backoff: "1h" } },
+    { queue, task: "approve", id: "suspended" },
+    { queue, task: "echo", id: "cancelled", delay: "1h" },
+    { queue, task: "busy", id: "running" },
+  ]);
+  await jobs.job("echo", "cancelled").cancel();
+  const counts = { delayed: 1, running: 1, suspended: 1, succeeded: 1, failed: 1, cancelled: 1 };
+  await reaches(mail, counts);
+  await mail.set({ paused: true });
+  await jobs.enqueue("echo", [1], { queue, id: "ready" });
+  expect(await mail.counts()).toEqual({ ...counts, ready: 1 });
+  const expected = {
+    ready: { id: "ready", input: [1] },
+    delayed: { id: "backoff", error: { message: "later" } },
+    running: { id: "running", progress: { percent: 40, message: "halfway" } },
+    suspended: { id: "suspended" },
+    succeeded: { id: "done", input: { to: "ada" }, result: { to: "ada" } },
+    failed: { id: "failed", input: "no stock", error: { name: "RangeError", message: "no stock" } },
+    cancelled: { id: "cancelled", input: null },
+  };
+  for (const state of Object.keys(expected) as (keyof typeof expected)[]) {
+    const page = { total: 1, jobs: [{ state, ...expected[state] }] };
+    await expect.poll(() => mail.list({ state }), patience).toMatchObject(page);
+  }
+  expect((await mail.list({ task: "refuse", oldestFirst: true })).jobs).toMatchObject([
+    { id: "failed" },
+    { id: "backoff" },
+  ]);
+  await jobs.job("busy", "running").cancel();
+});
+
+test("a page ends at 100 jobs or 4 MiB, and a result that is too large is marked", async () => {
+  const big = jobs.queue("big");
+  await big.set({ paused: true });
+  const inputs = Array.from({ length: 140 }, (_, i) => (i < 20 ? "x".repeat(250_000) : i));
+  await jobs.enqueueMany(inputs.map((input, i) => ({ task: "echo", queue: "big", id: `b${i}`, input })));
+  const pages = [await big.list({ limit: 500 })];
+  for (let after; (after = pages.at(-1)?.next);) pages.push(await big.list({ after }));
+  expect(pages.map((page) => page.jobs.length)).toEqual([100, 36, 4]);
+  expect(pages.flatMap((page) => page.jobs.map(({ input }) => input))).toEqual(inputs.toReversed());
+  await jobs.enqueue("echo", inputs[0], { queue: "large" });
+  await reaches(jobs.queue("large"), { succeeded: 1 });
+  expect((await jobs.queue("large").list()).jobs[0]?.omitted).toEqual(["result"]);
+});
+
+test("settings change one by one, and null removes one", async () => {
+  const queue = jobs.queue("set");
+  await queue.set({ runningMax: 5, rate: "100/1m", keep: "1d", paused: true });
+  await queue.set({ rate: null, keepFailed: "2d" });
+  const settings = await queue.settings();
+  expect(settings).toMatchObject({ paused: true, runningMax: 5, keepMs: 86_400_000 });
+  expect([settings.rate, settings.keepFailedMs]).toEqual([undefined, 172_800_000]);
+});
+
+test("a deletion takes all its jobs and no later one, even if a response is lost", async () => {
+  const queue = jobs.queue("drain");
+  await queue.set({ paused: true });
+  const job = { task: "echo", queue: "drain" };
+  await jobs.enqueueMany([...Array.from({ length: 410 }, () => job), { ...job, delay: "1h" }]);
+  expect((await queue.delete({ state: "ready", olderThan: "1h" })).done).toBe(0);
+  loseResponse(
+    (line) => line.includes('"upTo"'),
+    () => jobs.enqueue("echo", 1, { queue: "drain", id: "later" }),
+  );
+  expect(await queue.delete({ state: "ready" })).toEqual({ done: 210, refused: [] });
+  await reaches(queue, { ready: 1, delayed: 1 });
+  expect((await queue.list({ state: "ready" })).jobs).toMatchObject([{ id: "later" }]);
+});
+
+test("a deletion names the jobs that others still need", async () => {
+  const { jobId } = await jobs.enqueue("echo", 1, { queue: "needed", delay: "1h" });
+  await jobs.enqueue("echo", 2, { queue: "needing", after: [jobId] });
+  const result = await jobs.queue("needed").delete({ state: "delayed" });
+  expect(result).toMatchObject({ done: 0, refused: [{ jobId, code: "conflict" }] });
+});
+
+test("a failed job is retried once, and deleting the failed ones spares its retry", async () => {
+  const queue = jobs.queue("again");
+  await jobs.enqueueMany(["a", "b"].map((input) => ({ task: "refuse", queue: "again", input })));
+  await reaches(queue, { failed: 2 });
+  await queue.set({ paused: true });
+  expect([(await queue.retry()).done, (await queue.retry()).done]).toEqual([2, 0]);
+  expect((await queue.delete({ state: "failed" })).done).toBe(0);
+  await reaches(queue, { failed: 2, ready: 2 });
+  await queue.set({ paused: false });
+  await reaches(queue, { failed: 4 });
+  expect((await queue.delete({ state: "failed", task: "refuse" })).done).toBe(2);
+  await reaches(queue, {});
+});
+
+test("declaring a schedule again keeps its next run and an operator's pause", async () => {
+  const options = { queue: "digests", retry: { attempts: 3, backoff: "10s" } };
+  const declare = (input: string) => jobs.schedule("digest", { every: "1h" }, "echo", input, options);
+  const all = await Promise.all([declare("v1"), declare("v1"), declare("v1")]);
+  expect(all.filter(({ changed }) => changed)).toMatchObject([{ queue: "digests" }]);
+  const bySdk = await cluster.skein.schedule("digest", { every: "1h" }, "echo", "v1", options);
+  expect(bySdk.changed).toBe(false);
+  expect(await declare("v2")).toMatchObject({ changed: true, next: all[0].next });
+  await cluster.skein.client.pauseSchedule("digest", { paused: true });
+  for (const input of ["v2", "v3"]) expect((await declare(input)).paused).toBe(true);
+  expect(await jobs.schedules()).toMatchObject([{ name: "digest" }]);
+  const removed = [await jobs.unschedule("digest"), await cluster.skein.unschedule("digest")];
+  expect([removed, await cluster.skein.schedules()]).toEqual([[true, false], []]);
+});
+
+test("a job that reuses an id inherits no step and no event", async () => {
+  const job = jobs.job("approve", "7");
+  const results = [];
+  for (const answer of ["yes", "no"]) {
+    const enqueue = () => jobs.enqueue("approve", null, { id: "7", reuseId: true });
+    expect([(await enqueue()).created, (await enqueue()).created]).toEqual([true, false]);
+    expect(await job.send("answer", answer)).toBe("accepted");
+    results.push((await job.result()) as { drawn: string });
+  }
+  expect(results).toMatchObject([{ answer: "yes" }, { answer: "no" }]);
+  expect(results[0]?.drawn).not.toBe(results[1]?.drawn);
+});
+
+test("with reuseId, a lost response creates one job, even if that ends before the resend", async () => {
+  const queue = jobs.queue("once");
+  loseResponse(
+    (line) => line.includes("/v1/enqueue"),
+    () => reaches(queue, { succeeded: 1 }),
+  );
+  const job = await jobs.enqueue("echo", 1, { queue: "once", id: "lost", reuseId: true });
+  expect([job.state, await queue.counts()]).toEqual(["succeeded", { ...zeros, succeeded: 1 }]);
+});
+
+test.each<[string, (queue: NamedQueue) => unknown]>([
+  ["delete needs a state", (queue) => queue.delete({} as never)],
+  ["Unknown option older", (queue) => queue.delete({ state: "failed", older: "1d" } as never)],
+  ["Invalid state waiting", (queue) => queue.list({ state: "waiting" as never })],
+  ["Invalid state succeeded", (queue) => queue.retry({ state: "succeeded" as never })],
+  ["not a valid rate", (queue) => queue.set({ rate: "fast" })],
+  ["pause", (queue) => queue.set({ pause: true } as never)],
+  ["Invalid queue name", () => jobs.queue("{email-queue}")],
+  ["delay", () => jobs.schedule("s", { every: "1h" }, "echo", 1, { delay: "1s" } as never)],
+  ["zone", () => jobs.schedule("s", { every: "1h", zone: "UTC" } as never, "echo")],
+])("bad input is refused: %s", async (words, call) => {
+  const error = { code: "invalid", message: expect.stringContaining(words) };
+  await expect(async () => call(jobs.queue("mail"))).rejects.toMatchObject(error);
+});
