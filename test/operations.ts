@@ -122,6 +122,7 @@ function workerCallsOf(client: Client) {
 
 function namedCallsOf(client: Client) {
   return {
+    removeApp: () => client.removeApp("shop"),
     enqueue: () => client.enqueue({ jobs: [] }),
     namedJob: () => client.namedJob("order", "7"),
     namedResult: () => client.namedResult("order", "7"),

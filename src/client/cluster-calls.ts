@@ -57,6 +57,8 @@ export interface ClusterClient {
   endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
   /** The apps that workers have loaded, with their versions and tasks. */
   apps(options?: CallOptions): Promise<{ readonly items: readonly AppView[] }>;
+  /** Removes an app's versions that have no workers, so that another app can take their task names. */
+  removeApp(app: string, options?: CallOptions): Promise<Answer<"removeApp">>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
   worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
   workerAttempts(
@@ -140,6 +142,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
     beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
     endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
     apps: (options) => ask("apps", {}, options),
+    removeApp: (app, options) => ask("removeApp", { params: { app } }, options),
     workers: (query, options) => ask("workers", { query }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),
     workerAttempts: (worker, query, options) =>

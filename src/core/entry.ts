@@ -429,8 +429,9 @@ export interface Asked {
     | "cordon"
     | "uncordon"
     | "forgetWorker"
+    | "removeApp"
     | "stepDown";
-  /** The public name of the job, task, queue, worker or master. */
+  /** The public name of the job, task, queue, worker, app or master. */
   readonly on: string;
 }
 /** The journal continues in etcd or PostgreSQL. */

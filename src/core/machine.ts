@@ -76,6 +76,7 @@ import { withHookOfSender } from "./hooks/fire.ts";
 import { sendEvent, type SendEventRequest } from "./steps/events.ts";
 import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
+import { removeApp, type RemoveAppRequest } from "./apps/remove.ts";
 
 /** `actor` identifies the sender of a request that came through the API. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -107,6 +108,7 @@ type Command =
   | ReleaseBrakeRequest
   | DrainRequest
   | ForgetWorkerRequest
+  | RemoveAppRequest
   | SettleHeldRequest
   | JoinMasterRequest
   | ForgetMasterRequest
@@ -182,6 +184,7 @@ export interface Answers {
   readonly releaseBrake: Answer;
   readonly drain: Answer;
   readonly forgetWorker: Answer;
+  readonly removeApp: ReturnType<typeof removeApp>;
   readonly freePayloads: ReturnType<typeof freePayloads>;
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
@@ -267,6 +270,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, drain);
     case "forgetWorker":
       return audited(turn, request, forgetWorker);
+    case "removeApp":
+      return removeApp(turn, request);
     case "settleHeld":
       return settleHeld(turn, request);
     case "joinMaster":

@@ -33,6 +33,8 @@ export const filterFields = {
     phase: words(...jobPhases),
     queue: text,
     task: text,
+    /** Only a named job has one. */
+    app: text,
     label: labels,
     by: text,
     created: time,

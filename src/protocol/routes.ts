@@ -85,7 +85,7 @@ export const routes = {
   version: {
     method: "GET",
     path: "/v1/version",
-    may: [...may.view, "worker", "gateway", "producer"],
+    may: [...may.viewOwn, "worker", "gateway", "producer"],
     summary: "Versions",
     answer: versionSchema,
   },
@@ -115,7 +115,7 @@ export const routes = {
   part: {
     method: "PUT",
     path: "/v1/jobs/:job/parts/:part",
-    may: may.submit,
+    may: may.createJobs,
     only: ownJobs,
     status: 200,
     summary:
@@ -133,7 +133,7 @@ export const routes = {
   close: {
     method: "POST",
     path: "/v1/jobs/:job/close",
-    may: may.submit,
+    may: may.createJobs,
     only: ownJobs,
     summary: "Close an open job to further parts",
     params: jobPath,
@@ -143,7 +143,7 @@ export const routes = {
   jobs: {
     method: "GET",
     path: "/v1/jobs",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Jobs, newest first unless sort=created",
     query: listQuery({
       ...pageQuery,
@@ -158,7 +158,7 @@ export const routes = {
   job: {
     method: "GET",
     path: "/v1/jobs/:job",
-    may: may.view,
+    may: may.viewOwn,
     summary: "One job; ?wait=MS waits up to that long for it to finish",
     params: jobPath,
     query: z.object({ wait: waitQuery.optional() }),
@@ -167,7 +167,7 @@ export const routes = {
   cancelJob: {
     method: "POST",
     path: "/v1/jobs/:job/cancel",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Cancel a job's unfinished tasks",
     params: jobPath,
@@ -177,7 +177,7 @@ export const routes = {
   retryJob: {
     method: "POST",
     path: "/v1/jobs/:job/retry",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     status: 201,
     summary:
@@ -198,7 +198,7 @@ export const routes = {
   retryJobs: {
     method: "POST",
     path: "/v1/jobs:retry",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary:
       "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
@@ -217,7 +217,7 @@ export const routes = {
   deleteJobs: {
     method: "POST",
     path: "/v1/jobs:delete",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Delete all jobs that match a filter, with their children and retries",
     body: z.strictObject({
@@ -233,7 +233,7 @@ export const routes = {
   jobAttempts: {
     method: "GET",
     path: "/v1/jobs/:job/attempts",
-    may: may.view,
+    may: may.viewOwn,
     summary: "A job's attempts: active ones, then finished ones, newest first",
     params: jobPath,
     query: listQuery(pageQuery),
@@ -243,7 +243,7 @@ export const routes = {
   outcomes: {
     method: "GET",
     path: "/v1/jobs/:job/outcomes",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Outcomes in the order recorded, starting at a given position",
     params: jobPath,
     query: z.object({ after: z.string().optional(), follow: z.enum(["0", "1"]).default("0") }),
@@ -252,7 +252,7 @@ export const routes = {
   results: {
     method: "GET",
     path: "/v1/jobs/:job/results",
-    may: [...may.view, "worker"],
+    may: [...may.viewOwn, "worker"],
     only: "A worker may read only the results that its tasks take as inputs.",
     params: jobPath,
     summary: "Results in task order, one per line; follow=1 waits for each in turn",
@@ -267,7 +267,7 @@ export const routes = {
   tasks: {
     method: "GET",
     path: "/v1/jobs/:job/tasks",
-    may: may.view,
+    may: may.viewOwn,
     summary: "A job's tasks; from=N starts at task N",
     params: jobPath,
     query: listQuery({
@@ -287,7 +287,7 @@ export const routes = {
   task: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task",
-    may: may.view,
+    may: may.viewOwn,
     summary: "One task with its attempts",
     params: taskPath,
     answer: taskDetailSchema,
@@ -303,7 +303,7 @@ export const routes = {
   cancelTask: {
     method: "POST",
     path: "/v1/jobs/:job/tasks/:task/cancel",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Cancel one task",
     params: taskPath,
@@ -313,7 +313,7 @@ export const routes = {
   why: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/why",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Explain a task's current state; ?waited=true adds what it waited for",
     params: taskPath,
     query: z.object({ waited: flag }),
@@ -322,7 +322,7 @@ export const routes = {
   logs: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/logs",
-    may: may.view,
+    may: may.viewOwn,
     summary: "An attempt's output",
     params: taskPath,
     query: z.object({
@@ -343,7 +343,7 @@ export const routes = {
   jobLogs: {
     method: "GET",
     path: "/v1/jobs/:job/logs",
-    may: may.view,
+    may: may.viewOwn,
     summary: "The output lines of a job's attempts, merged by time",
     params: jobPath,
     query: z.object({
@@ -357,7 +357,7 @@ export const routes = {
   pushLogs: {
     method: "POST",
     path: "/v1/worker-logs",
-    may: may.work,
+    may: [...may.work, "app"],
     only: "A worker may send output only for its own attempts.",
     summary: "Upload attempt output (used by workers; see log-push.ts)",
     takes: ["application/octet-stream"],
@@ -500,7 +500,7 @@ export const routes = {
   queue: {
     method: "GET",
     path: "/v1/queues/:queue",
-    may: may.view,
+    may: may.viewOwn,
     summary: "One queue",
     params: z.object({ queue: name }),
     answer: queueDetailSchema,
@@ -508,7 +508,8 @@ export const routes = {
   setQueue: {
     method: "PATCH",
     path: "/v1/queues/:queue",
-    may: may.operate,
+    may: [...may.operate, "app"],
+    only: "An app may change only the queues that its token lists.",
     summary: "Change a queue: weight, limits, rate, retention, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({

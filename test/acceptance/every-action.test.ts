@@ -24,6 +24,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   findCached: "workers alone send it",
   putSmallPayloads: "the same",
   smallPayloads: "`skein data get` asks for it by itself",
+  removeApp: "`skein app remove` needs a version without workers, which this cluster lacks",
   submitJobs: "a command submits one job",
   namedResult: "`skein enqueue --wait` uses waitJobs, and this only for a large result",
   namedResults: "a command follows one job",

@@ -28,6 +28,8 @@ export async function logInWithToken(pasted: string): Promise<void> {
     throw new Error(`This is an invitation, which only “skein join” can use. ${instead}`);
   if (role === "worker")
     throw new Error(`This token belongs to worker ${name} and cannot read jobs. ${instead}`);
+  if (role === "app")
+    throw new Error(`This token is limited to one app and cannot open the dashboard. ${instead}`);
   const { code } = await ask<{ code: string }>("/v1/login-codes", { method: "POST", headers });
   await logIn(code);
 }

@@ -1,15 +1,20 @@
-// skein app list
+// skein app list|remove
 
 import type { Command } from "commander";
 import type { AppView } from "../../client/index.ts";
-import { ago, count, duration, listed } from "../../protocol/text.ts";
+import { ago, count, duration, listed, plural } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
 import { table } from "../text/render.ts";
 
 export function defineAppCommand(app: Command, cli: Cli): void {
-  described(app, "Show the apps that workers have loaded with --app.", ["skein app list"]);
+  described(app, "List and remove the apps that workers have loaded.", ["skein app list"]);
+  defineList(app, cli);
+  defineRemove(app.command("remove"), cli);
+}
+
+function defineList(app: Command, cli: Cli): void {
   const list = described(app.command("list"), "List apps with their versions and tasks.", []);
   clusterOptions(jsonOption(list)).action(async (options: ClusterOptions) => {
     const { items } = await (await cli.client(options)).apps({ signal: cli.io.signal });
@@ -18,6 +23,18 @@ export function defineAppCommand(app: Command, cli: Cli): void {
       return cli.sayNext("No apps yet.", ["load one", "skein worker --app ./jobs.js"]);
     }
     cli.print(`${versionTable(items, cli)}\n${taskTable(items, cli)}`);
+  });
+}
+
+function defineRemove(remove: Command, cli: Cli): void {
+  const summary = "Remove an app's versions that have no workers, and release their task names.";
+  described(remove, summary, ["skein app remove shop"]);
+  jsonOption(remove).argument("<app>", "a name from `skein app list`");
+  clusterOptions(remove).action(async (name: string, options: ClusterOptions) => {
+    const answer = await (await cli.client(options)).removeApp(name, { signal: cli.io.signal });
+    if (options.json) return cli.json(answer);
+    const versions = plural(answer.removed.length, "version");
+    cli.say(`${cli.err.symbols.ok} Removed ${versions} of app ${name}. Its jobs are kept.`);
   });
 }
 

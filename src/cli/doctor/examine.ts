@@ -219,7 +219,7 @@ async function* examineFleet(visit: Visit): AsyncGenerator<Finding> {
   const packets = network.checkPackets(carried.filter((one) => one !== undefined));
   yield packets;
   const readsNothing =
-    who.invitation || who.shared || who.role === "gateway" || who.role === "producer";
+    who.invitation || who.shared || ["gateway", "producer", "app"].includes(who.role);
   if (readsNothing || packets.level === "bad") yield cluster.checkOwnClock(reached);
   else if (who.role === "worker") {
     yield cluster.checkOwnClock(reached);

@@ -80,6 +80,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   app: [line("app")],
   "app list": [line("app list"), line("app list", { real: true })],
+  "app remove": [line("app remove shop"), line("app remove bank", { real: true })],
   schedule: [line("schedule")],
   "schedule set": [
     line("schedule set nightly --cron '30 2 * * *' --timezone Europe/Berlin -- /srv/nightly.sh"),
@@ -362,6 +363,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   "token create": [
     line("token create ci"),
     line("token create web --role producer --via https://skein.example.com"),
+    line("token create shop --role app --queues 'mail,search-*'"),
+    line("token create ci --queues mail", { real: true }),
     line("token create board --role viewer --via https://skein.example.com"),
     line("token create ci --via http://skein.example.com"),
   ],

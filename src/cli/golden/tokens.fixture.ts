@@ -31,9 +31,10 @@ export const tokenRoutes: FakeRoutes = {
   }),
   "GET /v1/tokens": () => ({ items: [ana, ci, ben] }),
   "POST /v1/tokens": ({ body }): TokenView => {
-    const { name = "invitation-3fa9", role, invitation = false } = JSON.parse(body);
+    const { name = "invitation-3fa9", role, invitation = false, queues } = JSON.parse(body);
     const terms = invitation && { expires: inAnHour, usesLeft: role === "worker" ? null : 1 };
-    return { ...ana, name, role, invitation, on: null, created: noon, ...terms };
+    const scope = role === "app" && { app: name, queues };
+    return { ...ana, name, role, invitation, on: null, created: noon, ...terms, ...scope };
   },
   "POST /v1/leave": () => ({ name: "ana", done: true }),
   "DELETE /v1/tokens/ana": (): EndedTokensView => ({

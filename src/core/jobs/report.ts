@@ -68,6 +68,7 @@ import { earnsRaise, outgrow } from "../memory/raise.ts";
 import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
 import { giveBack, releaseTasks, type Returned } from "./give-back.ts";
 import { isUnstartedEnd, noteUnstarted } from "../undos/due.ts";
+import { mayReportOn } from "../apps/scope.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -101,7 +102,7 @@ export function report(turn: Turn, request: ReportRequest): Answer {
   }
   reportBlocks(turn, worker, request.blocks, request);
   for (const range of request.returned) giveBack(turn, worker, range);
-  if (request.followUps) heedFollowUps(turn, request.followUps);
+  if (request.followUps) heedFollowUps(turn, worker, request.followUps);
   emit(turn, { kind: "reported", v: 1, worker: worker.number, n: request.n });
   return { ok: true };
 }
@@ -293,7 +294,7 @@ function judge(
   // A parent that lost its pass could not read its children's results, and may have caught that error.
   const isFenced =
     job.spec.fenced || job.flow?.families.has(task) === true || stepsOf(job, task) !== undefined;
-  const wins = reason.state === "succeeded" && older && !isFenced;
+  const wins = reason.state === "succeeded" && older && !isFenced && mayReportOn(worker.info, job.spec);
   return wins && !isEnded(job.tasks, task) ? "final" : "nothing";
 }
 

@@ -4,10 +4,10 @@
 
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import { ownTokenName } from "../../protocol/model/cluster.ts";
+import { appOfOwner, ownTokenName } from "../../protocol/model/cluster.ts";
 import { shortId } from "../../protocol/text.ts";
 import { findKey } from "../jobs/keys.ts";
-import { vouchesFor } from "../tokens/token-table.ts";
+import { vouchesFor, vouchingCommand } from "../tokens/token-table.ts";
 import type { RequestKey } from "../entry.ts";
 import { submit, type Submitted } from "../jobs/submit.ts";
 import { present } from "../invariants.ts";
@@ -19,6 +19,7 @@ import { endWallOf, hasEnded, plannedAfter } from "./bounds.ts";
 import { latestTime, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
 import { namedSpec } from "../apps/named-spec.ts";
+import { appOfJob } from "../apps/scope.ts";
 
 interface NewRun {
   /** A fresh id for the job. */
@@ -141,7 +142,14 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   };
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
   const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;
-  return checkSubmitter(turn, spec.by) ?? submit(turn, request);
+  return checkSubmitter(turn, spec.by) ?? checkApp(spec) ?? submit(turn, request);
+}
+
+/** Each run reads its task's current definition, and the name may have moved to another app (D18). */
+function checkApp(spec: JobSpec): Refusal | undefined {
+  const owner = appOfOwner(spec.by);
+  if (owner === undefined || owner === appOfJob(spec)) return undefined;
+  return refuse("forbidden", `Task "${spec.task}" no longer belongs to app ${owner}.`);
 }
 
 /** A schedule is never worth more than its owner. Otherwise ending somebody's tokens would not lock them out. */
@@ -152,7 +160,7 @@ export function checkSubmitter(
   if (by === ownTokenName) return undefined;
   for (const token of state.tokens.values()) if (vouchesFor(token, by, wall)) return undefined;
   return refuse("conflict", ownerGone(by), {
-    hint: `Run \`skein token create ${by}\`, or redefine the schedule with another token.`,
+    hint: `Run \`${vouchingCommand(by)}\`, or redefine the schedule with another token.`,
   });
 }
 

@@ -8,12 +8,13 @@ import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import { attemptOf, isEnded } from "../columns.ts";
 import { jobNumbered } from "../invariants.ts";
 import { mayWrite } from "../masters/level-table.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
 import { addTimer, type StepTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import { changeSteps } from "./hold.ts";
 import { addRecords } from "./record.ts";
 import { isSuspended, stepsOf, type SuspensionsSet } from "./steps.ts";
+import { mayReportOn } from "../apps/scope.ts";
 
 /**
  * How long a task that suspends stays in backoff at most. It is 0 if a wait has ended that the attempt has not
@@ -34,13 +35,13 @@ export function awaitConfirmation(turn: Turn, job: Job, { task, suspension }: Ou
   emit(turn, { kind: "suspensionsSet", v: 1, tasks: [[job.number, task]], confirmBy });
 }
 
-export function heedFollowUps(turn: Turn, followUps: readonly FollowUp[]): void {
+export function heedFollowUps(turn: Turn, { info }: Worker, followUps: readonly FollowUp[]): void {
   if (!mayWrite(turn.state, "suspensionsSet")) return;
   const confirmed: [job: number, task: number][] = [];
   for (const { job: number, task, attempt, kind, name } of followUps) {
     const job = turn.state.jobs.get(number);
     const steps = job?.stopping === null ? stepsOf(job, task) : undefined;
-    if (!job || !steps || isEnded(job.tasks, task)) continue;
+    if (!job || !steps || isEnded(job.tasks, task) || !mayReportOn(info, job.spec)) continue;
     // A late call counts from any attempt. Otherwise a loop of short waits could keep a slow read from ever ending.
     if (kind === "late") wakeFor(turn, { job: number, task }, kind, name);
     else if (steps.confirmBy === 0 || attemptOf(job.tasks, task) !== attempt) continue;

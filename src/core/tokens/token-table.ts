@@ -10,6 +10,8 @@ import type { TokenEnded, TokenMade } from "../entry.ts";
 import { present } from "../invariants.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State, Token, TokenEnd } from "../state.ts";
+import { appOfOwner, appOwnerName } from "../../protocol/model/cluster.ts";
+import { isIdOfApp } from "../apps/scope.ts";
 
 export type TokenStatus = "valid" | "ended" | "expired" | "usedUp";
 
@@ -23,10 +25,21 @@ export function tokenStatus(token: Token, wall: number): TokenStatus {
 
 /** Whether this token lets passes and schedules act in the name of `by`. */
 export function vouchesFor(token: Token | undefined, by: string, wall: number): boolean {
-  if (token?.name !== by || token.invitation !== null) return false;
-  const maySubmit =
-    token.role === "submitter" || token.role === "operator" || token.role === "admin";
-  return maySubmit && tokenStatus(token, wall) === "valid";
+  if (!token || actingName(token) !== by || token.invitation !== null) return false;
+  return submitting.has(token.role) && tokenStatus(token, wall) === "valid";
+}
+
+const submitting: ReadonlySet<Token["role"]> = new Set(["submitter", "operator", "admin", "app"]);
+
+/** The owner of what a token creates. All tokens of an app act as that app, and never as a person of their name. */
+export function actingName({ name, scope }: Token): string {
+  return scope ? appOwnerName(scope.app) : name;
+}
+
+/** The command that creates a token which vouches for `by`. */
+export function vouchingCommand(by: string): string {
+  const app = appOfOwner(by);
+  return `skein token create ${app === undefined ? by : `NAME --role app --app ${app}`}`;
 }
 
 export function tokensNamed(state: State, name: string): Token[] {
@@ -46,6 +59,8 @@ export function idsWithToken({ tokens }: State, role: Token["role"]): Set<string
 /** Tells the ids under which a worker or a gateway may use this token. */
 export function idsFor(state: State, hash: string | undefined): (id: string) => boolean {
   const token = state.tokens.get(hash ?? "");
+  const scope = token?.scope;
+  if (scope) return (id) => isIdOfApp(state, scope, id);
   if (!token?.shared) return (id) => id === token?.name;
   const taken = idsWithToken(state, token.role);
   return (id) => !taken.has(id);

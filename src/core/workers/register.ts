@@ -16,6 +16,7 @@ import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
 import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
 import type { StartedAttempt } from "./worker.ts";
 import { announce, checkManifest, freeIfUnoffered, settleApp } from "../apps/versions.ts";
+import { checkScope } from "../apps/scope.ts";
 
 export interface RegisterRequest {
   readonly kind: "register";
@@ -41,6 +42,8 @@ export interface RegisterRequest {
 export function register(turn: Turn, request: RegisterRequest): Answer<{ worker: number }> {
   const { state } = turn;
   const { info, manifest } = request;
+  const forbidden = checkScope(state, info, manifest);
+  if (forbidden) return forbidden;
   if (isDrillWorker(info.id) && !isDrillOpen(state, drillOf(info.id))) {
     return refuse("conflict", `Worker ${info.id} does not belong to a running drill.`);
   }

@@ -7,6 +7,7 @@ import type { PassAttempt } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { ownTokenName } from "../../protocol/model/cluster.ts";
 import type { May, Party } from "../../protocol/route.ts";
+import type { AppScope } from "../../protocol/access/app-scope.ts";
 
 export interface Bearer {
   /** The token's hash. The cluster's own token has none, and neither has a pass. */
@@ -21,6 +22,8 @@ export interface Bearer {
   readonly isAborted?: true;
   /** Only the pass of an app has this, which is the number of its worker. */
   readonly appWorker?: number;
+  /** Only an app's token and a scoped pass have this. Their `name` is then the app's `appOwnerName`. */
+  readonly scope?: AppScope;
 }
 
 export const ownBearer: Bearer = { hash: undefined, name: ownTokenName, party: "master" };
@@ -56,6 +59,13 @@ export function checkAccess(bearer: Bearer, access: Access): SkeinError | undefi
   if (bearer.appWorker !== undefined) {
     return new SkeinError("forbidden", `Outside a task's \`run\`, an app cannot ${act}.`, {
       hint: "It can enqueue and manage named jobs. For anything else, use ctx.skein or pass a token to connect().",
+    });
+  }
+  if (bearer.scope) {
+    const what = party === "app" ? "token" : "pass";
+    const message = `This ${what} is limited to app ${bearer.scope.app}, and cannot ${act}.`;
+    return new SkeinError("forbidden", message, {
+      hint: "It can enqueue and manage that app's jobs. For anything else, use a token with another role.",
     });
   }
   if (party === "pass") {
@@ -94,6 +104,7 @@ export const partyWords: Readonly<Record<Party, string>> = {
   producer: "a producer",
   app: "an app",
   pass: "a task or replica pass",
+  scopedPass: "a pass of an app's worker",
   invitation: "an invitation",
   master: "the cluster's own token",
 };

@@ -4,7 +4,7 @@
 //   nothing, so a named token costs one hash and two lookups.
 // - A token is unknown only after this master has read the journal to its end.
 
-import { tokenStatus } from "../../core/tokens/token-table.ts";
+import { actingName, tokenStatus } from "../../core/tokens/token-table.ts";
 import type { Token } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { readState } from "../deciding/loop/propose.ts";
@@ -55,9 +55,10 @@ export class TokenAuthenticator {
     if (refusal) throw refusal;
     const bearer = {
       hash,
-      name: token.name,
+      name: actingName(token),
       party,
       ...(token.shared && { shared: true }),
+      ...(token.scope && { scope: token.scope }),
     } as const;
     this.#durable.set(token, bearer);
     return bearer;

@@ -4,12 +4,13 @@
 // - A pass is never worth more than the person in whose name it acts. Otherwise somebody whose tokens were
 //   ended could continue with the pass of a service or a job that they started earlier.
 // - The pass of an app belongs to no attempt. It makes the app a producer for as long as its worker is registered.
+// - A worker that registered with an app's token signs only scoped passes, which end with that token (D19).
 // - As with tokens, a pass is refused only after this master has read the journal to its end.
 
 import { timingSafeEqual } from "node:crypto";
 import { workerOf } from "../../core/columns.ts";
 import { workLevel } from "../../core/masters/feature-level.ts";
-import { vouchesFor } from "../../core/tokens/token-table.ts";
+import { actingName, checkToken, vouchesFor } from "../../core/tokens/token-table.ts";
 import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent, isHolding } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
@@ -62,7 +63,10 @@ export class Passes {
   /** Says whether a pass that was admitted is still good. */
   isValid(state: State, pass: PassAttempt, isAborted = false): boolean {
     const running = runningAttempt(state, pass);
-    return running?.isAborted === isAborted && this.#isVouchedFor(state, running.job);
+    if (running?.isAborted !== isAborted) return false;
+    const { appToken } = running.worker.info;
+    if (appToken === undefined) return this.#isVouchedFor(state, running.job);
+    return this.#scopedBy(state, appToken) !== undefined;
   }
 
   #check(state: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
@@ -70,25 +74,33 @@ export class Passes {
     const running = runningAttempt(state, pass);
     if (!running) return attemptOver();
     if (!this.#isSignedBy(running.worker, secret, pass)) return attemptOver();
+    const own = { hash: undefined, pass, ...(running.isAborted && { isAborted: true as const }) };
+    const { appToken } = running.worker.info;
+    if (appToken !== undefined) {
+      const scoped = this.#scopedBy(state, appToken);
+      return scoped ? { ...own, ...scoped, party: "scopedPass" } : attemptOver();
+    }
     const name = running.job.spec.by;
     if (!this.#isVouchedFor(state, running.job))
       return running.isAborted
         ? attemptOver()
         : this.#ports.held.hold(state, pass, personGone(name));
-    return {
-      hash: undefined,
-      name,
-      party: "pass",
-      pass,
-      ...(running.isAborted && { isAborted: true }),
-    };
+    return { ...own, name, party: "pass" };
+  }
+
+  /** The pass acts as the app. In the name of the job's sender, it could replace that sender's unique jobs. */
+  #scopedBy({ tokens }: State, hash: string): Pick<Bearer, "name" | "scope"> | undefined {
+    const token = tokens.get(hash);
+    if (!token?.scope || checkToken(token, this.#ports.clock.wall())) return undefined;
+    return { name: actingName(token), scope: token.scope };
   }
 
   #checkApp({ workers }: State, secret: Uint8Array, pass: PassAttempt): Bearer | SkeinError {
     for (const worker of workers.values()) {
       const { info, number, state } = worker;
       if (!info.app || state === "gone" || this.#appPassOf(info).task !== pass.task) continue;
-      if (!this.#isSignedBy(worker, secret, pass)) continue;
+      // This pass would reach the tasks of every app. An app with a token uses that instead.
+      if (info.appToken !== undefined || !this.#isSignedBy(worker, secret, pass)) continue;
       if (isAway(worker)) return workerLost(info.id);
       const name = appOwnerName(info.app.name);
       return { hash: undefined, name, party: "producer", appWorker: number };
@@ -103,7 +115,7 @@ export class Passes {
   }
 
   #isSignedBy({ info }: Worker, secret: Uint8Array, pass: PassAttempt): boolean {
-    const key = workerKey(this.#clusterToken, info.id, info.incarnation);
+    const key = workerKey(this.#clusterToken, info.id, info.incarnation, info.appToken);
     return timingSafeEqual(secret, passSecret(key, pass));
   }
 

@@ -43,8 +43,12 @@ function endWords({ by, why, wall }: TokenEnd, what: string, now: number): strin
 }
 
 /** The command that makes a token like this one. */
-function renewal({ name, role, invitation, from, shared }: Token): string {
+function renewal({ name, role, invitation, from, shared, scope }: Token): string {
   const option = role === "submitter" ? "" : ` --role ${role}`;
+  if (scope) {
+    const queues = scope.queues.length > 0 ? ` --queues '${scope.queues.join()}'` : "";
+    return `skein token create ${name}${option} --app ${scope.app}${queues}`;
+  }
   if (shared) return `skein token create NAME${option} --shared`;
   if (!invitation && from === null) return `skein token create ${name}${option}`;
   if (role === "worker") return "skein invite";

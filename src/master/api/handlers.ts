@@ -93,6 +93,8 @@ import { handleSteps } from "./steps/list.ts";
 import { handleApps } from "./apps/list.ts";
 import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
+import { handleRemoveApp } from "./apps/remove.ts";
+import { guardScope } from "./apps/scope-guard.ts";
 
 const handlers = {
   submit: handleSubmit,
@@ -198,6 +200,7 @@ const handlers = {
   beginDrill: handleBeginDrill,
   endDrill: handleEndDrill,
   apps: handleApps,
+  removeApp: handleRemoveApp,
   schedules: handleSchedules,
   schedule: handleSchedule,
   setSchedule: handleSetSchedule,
@@ -219,6 +222,7 @@ const handlers = {
   endTokens: handleEndTokens,
 
   atMoment: handleMoment,
+  guardScope,
 
   loginCode: handleLoginCode,
 };

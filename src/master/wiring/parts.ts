@@ -47,6 +47,7 @@ import type { LogRelay } from "../workers/log-relay.ts";
 import type { WorkerSessions } from "../workers/sessions.ts";
 import type { ObjectStores } from "../../lib/objects/object-store.ts";
 import type { Graces, Store } from "../storage/store/store.ts";
+import type { AppPayloads } from "../access/app-payloads.ts";
 
 export interface Master {
   /** `addresses` is empty until the API is listening. */
@@ -75,6 +76,7 @@ export interface Master {
   archiveBytesMax: number;
   readonly history: History;
   readonly payloads: PayloadStore;
+  readonly appPayloads: AppPayloads;
   /** The underlying object stores. Once the state is loaded, access them through `store`. */
   readonly objects: ObjectStores;
   readonly trashMs?: Graces | undefined;

@@ -77,6 +77,7 @@ import { wireDatabase } from "./database-wiring.ts";
 import type { Master, Stores } from "./parts.ts";
 import { wireRepair } from "./repair-wiring.ts";
 import { storedPayloads, wireStore } from "./store-wiring.ts";
+import { AppPayloads } from "../access/app-payloads.ts";
 
 export interface WiringOptions extends Pick<
   Master,
@@ -139,6 +140,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Storage
     ...stores,
     ...wireRepair(wiring),
+    appPayloads: new AppPayloads(),
     store: wireStore(wiring),
     usage: () => options.usage.usage,
     keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
@@ -276,7 +278,10 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     },
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
-    admit: (request, turn) => admit(request, turn, isStored, isOnWorkers, needsStore),
+    admit(request, turn) {
+      const admitted = admit(request, turn, isStored, isOnWorkers, needsStore);
+      return "ok" in admitted ? admitted : parts().appPayloads.screen(turn.state, admitted);
+    },
     get blobs() {
       return parts().blobs.facts;
     },
@@ -463,9 +468,9 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     disposable: stores.journal.engine === "postgres",
     headTerm: (done) => headTerm(stores.journal, done),
     blobs,
-    forPort: ({ id, incarnation }) => {
+    forPort: ({ id, incarnation }, appToken) => {
       const { tls } = parts();
-      const key = workerKey(token, id, incarnation);
+      const key = workerKey(token, id, incarnation, appToken);
       return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
     },
     unseal: (name, sealed) => unseal(token, name, sealed),

@@ -40,7 +40,7 @@ export interface SessionsPorts extends OrderSecrets {
   /** Without it, no worker keeps blobs. */
   readonly blobs?: Blobs;
   /** What a worker needs to serve blobs on its port. */
-  forPort?(hello: WorkerHello): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
+  forPort?(hello: WorkerHello, appToken?: string): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
   /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
   readonly probe?: BlobPorts["probe"];
   /** Takes a `replicaId`. Without it, every replica whose checks get no answer is sick. */
@@ -64,6 +64,8 @@ export interface WorkerSession {
   readonly connection: WorkerConnection;
   /** The hash of the token that opened it. The cluster's own token has none. */
   readonly token: string | undefined;
+  /** The same hash if the token has the role `app`. It is set at the hello. */
+  appToken?: string;
   hello: WorkerHello | null;
   worker: number;
   incarnation: string;

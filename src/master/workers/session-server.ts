@@ -39,7 +39,7 @@ const quietMax = limits.lostAfterMs / pingMs;
 
 export function serveSessions(options: SessionServerOptions): ServeSocket {
   return {
-    may: may.work,
+    may: [...may.work, "app"],
     act: "run tasks",
     serve: (socket, request) => serve(socket, request, options),
   };

@@ -9,7 +9,7 @@
 // - At most one session is bound to a worker. A newer registration replaces the older one.
 // - A worker's token holds sessions only under its own name, and only until it ends (D9).
 
-import { checkToken, idsFor } from "../../core/tokens/token-table.ts";
+import { checkToken } from "../../core/tokens/token-table.ts";
 import type { StartedAttempt } from "../../core/workers/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Recall } from "../../core/placement/recall.ts";
@@ -39,6 +39,7 @@ import { WorkersAhead } from "./workers-ahead.ts";
 import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
 import { verdictMessages, withData } from "./verdict.ts";
 import { journalBytes, reportRequest } from "./report-request.ts";
+import { claimId, withinRights } from "./session-rights.ts";
 
 export class WorkerSessions {
   readonly #ports: SessionsPorts;
@@ -274,9 +275,10 @@ export class WorkerSessions {
     }
   }
 
-  received(connection: WorkerConnection, message: WorkerMessage): void {
+  received(connection: WorkerConnection, sent: WorkerMessage): void {
     const session = this.#sessions.get(connection);
-    if (!session || session.phase === "closed") return;
+    const message = session && withinRights(session, sent);
+    if (!message || session.phase === "closed") return;
     if (message.kind === "hello") return this.#greet(session, message);
     if (session.hello === null)
       return this.#refuse(session, "bad_request", "The first message must be hello.");
@@ -314,15 +316,8 @@ export class WorkerSessions {
 
   #greet(session: WorkerSession, hello: WorkerHello): void {
     const { journalId, loop } = this.#ports;
-    const { token, connection } = session;
-    if (token !== undefined && !loop.peek((state) => idsFor(state, token)(hello.id))) {
-      const { name: by = "", shared } = loop.peek(({ tokens }) => tokens.get(token)) ?? {};
-      const [why, id] = shared
-        ? [`Worker ${hello.id} has its own token.`, "another --id"]
-        : [`This token is for worker ${by}, not for ${hello.id}.`, `--id ${by}`];
-      this.#ports.onForbidden?.(why, { remote: connection.remote, by });
-      return this.#refuse(session, "forbidden", `${why} Start it with ${id}, or join again.`);
-    }
+    const forbidden = claimId(this.#ports, session, hello.id);
+    if (forbidden !== undefined) return this.#refuse(session, "forbidden", forbidden);
     const refusal = checkHello(hello, journalId);
     if (refusal) return this.#refuse(session, refusal.code, refusal.message);
     session.hello = hello;
@@ -330,7 +325,7 @@ export class WorkerSessions {
     session.phase = "greeted";
     const masters = loop.peek(addressesOf);
     const greeting = welcome(hello, { ...this.#ports, masters });
-    session.connection.send([{ ...greeting, ...this.#ports.forPort?.(hello) }]);
+    session.connection.send([{ ...greeting, ...this.#ports.forPort?.(hello, session.appToken) }]);
     if (!loop.leads) return;
     const term = this.#term;
     const holder = this.#bound.get(loop.peek((state) => state.workerNumbers.get(hello.id) ?? 0));
@@ -378,7 +373,7 @@ export class WorkerSessions {
       if (!answer.ok) {
         if (answer.code === "not_leading") return;
         if (answer.code === "worker_id_in_use" && other) this.#clones.refuse(session, other);
-        else if (answer.code === "conflict" && message.manifest)
+        else if (answer.code === "forbidden" || (answer.code === "conflict" && message.manifest))
           this.#refuse(session, answer.code, `${answer.message} ${answer.hint}`);
         else session.connection.close(answer.message);
         return;

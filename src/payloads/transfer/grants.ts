@@ -16,9 +16,18 @@ export interface Grant {
   readonly until?: number;
 }
 
-/** Returns the key of one worker process, in hex. Every master computes the same one. */
-export function workerKey(clusterToken: string, id: string, incarnation: string | number): string {
-  const subject = `skein worker key\n${JSON.stringify([id, String(incarnation)])}`;
+/**
+ * Returns the key of one worker process, in hex. Every master computes the same one. A worker gets its key for the
+ * id and incarnation that it claims, so the key of an app's token must differ from that of every other token.
+ */
+export function workerKey(
+  clusterToken: string,
+  id: string,
+  incarnation: string | number,
+  appToken?: string,
+): string {
+  const parts = [id, String(incarnation), ...(appToken === undefined ? [] : [appToken])];
+  const subject = `skein worker key\n${JSON.stringify(parts)}`;
   return createHmac("sha256", clusterToken).update(subject).digest("hex");
 }
 

@@ -6,6 +6,17 @@ export interface AppScope {
   readonly queues: readonly string[];
 }
 
+/** A token's role with its scope, such as "app shop, queues mail,search-*". */
+export function roleText(token: {
+  readonly role: string;
+  readonly app?: string | undefined;
+  readonly queues?: readonly string[] | undefined;
+}): string {
+  const { role, app, queues = [] } = token;
+  if (app === undefined) return role;
+  return queues.length === 0 ? `${role} ${app}` : `${role} ${app}, queues ${queues.join()}`;
+}
+
 export function maySetQueue({ queues }: AppScope, queue: string): boolean {
   return queues.some((pattern) => matches(pattern, queue));
 }

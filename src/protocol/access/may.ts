@@ -2,11 +2,21 @@
 
 import type { May } from "../route.ts";
 
+const submit = ["submitter", "operator", "admin", "pass"] as const;
+const view = ["viewer", ...submit] as const;
+/** A route that admits these must keep them to their app (src/master/api/apps/scope-guard.ts). */
+const scoped = ["app", "scopedPass"] as const;
+
 export const may = {
-  view: ["viewer", "submitter", "operator", "admin", "pass"],
-  submit: ["submitter", "operator", "admin", "pass"],
+  view,
+  viewOwn: [...view, ...scoped],
+  submit,
+  changeOwn: [...submit, ...scoped],
+  /** An app's token enqueues, and only its passes create children. */
+  createJobs: [...submit, "scopedPass"],
+  attempt: ["pass", "scopedPass"],
   /** A producer has only these calls, and only on named jobs. */
-  produce: ["producer", "submitter", "operator", "admin", "pass"],
+  produce: ["producer", ...submit, ...scoped],
   /** Without passes: a replica that is broken into must not make itself last, or lock its person out. */
   signIn: ["viewer", "submitter", "operator", "admin"],
   deploy: ["submitter", "operator", "admin"],

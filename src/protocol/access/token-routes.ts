@@ -16,7 +16,7 @@ export const tokenRoutes = {
   whoami: {
     method: "GET",
     path: "/v1/whoami",
-    may: [...may.view, "worker", "gateway", "producer", "invitation"],
+    may: [...may.viewOwn, "worker", "gateway", "producer", "invitation"],
     summary: "The name and role of the request's token",
     answer: whoamiSchema,
   },

@@ -1,8 +1,9 @@
-// The route that lists apps, and its views.
+// The routes that list and remove apps, and their views.
 
 import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobUseSchema, slotUseSchema } from "../compute/use-view.ts";
+import { appLabel } from "../fields.ts";
 import type { Route } from "../route.ts";
 
 const labels = z.record(z.string(), z.string());
@@ -76,5 +77,13 @@ export const appRoutes = {
     may: may.view,
     summary: "The apps that workers have loaded, with their versions and tasks, sorted by name",
     answer: z.object({ items: z.array(appSchema) }),
+  },
+  removeApp: {
+    method: "DELETE",
+    path: "/v1/apps/:app",
+    may: may.operate,
+    summary: "Remove an app's versions that have no workers, which releases their task names",
+    params: z.object({ app: appLabel }),
+    answer: z.object({ name: z.string(), removed: z.array(z.string()) }),
   },
 } as const satisfies Record<string, Route>;

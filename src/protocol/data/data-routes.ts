@@ -21,7 +21,7 @@ export const dataRoutes = {
   putPayload: {
     method: "PUT",
     path: "/v1/payloads/:hash",
-    may: [...may.submit, "worker"],
+    may: [...may.changeOwn, "worker"],
     summary: "Store bytes by their SHA-256; bundle=1 marks code, which stays with the masters",
     status: 201,
     params: hashPath,
@@ -32,7 +32,7 @@ export const dataRoutes = {
   postPayload: {
     method: "POST",
     path: "/v1/payloads",
-    may: [...may.submit, "worker"],
+    may: [...may.changeOwn, "worker"],
     summary: "Store bytes without knowing their hash in advance",
     status: 201,
     takes: ["*/*"],
@@ -41,7 +41,7 @@ export const dataRoutes = {
   checkUpload: {
     method: "POST",
     path: "/v1/payloads:check",
-    may: [...may.submit, "worker"],
+    may: [...may.changeOwn, "worker"],
     summary:
       "Check whether an upload is needed and fits; bytes already stored are retained for another hour",
     body: z.strictObject({ hash: hash.optional(), size: z.int().min(0).optional() }).default({}),
@@ -50,7 +50,7 @@ export const dataRoutes = {
   payload: {
     method: "GET",
     path: "/v1/payloads/:hash",
-    may: [...may.view, "worker"],
+    may: [...may.viewOwn, "worker"],
     summary: "Download stored bytes; supports Range",
     params: hashPath,
     gives: ["application/octet-stream"],
@@ -58,7 +58,7 @@ export const dataRoutes = {
   putSmallPayloads: {
     method: "POST",
     path: "/v1/payloads:small",
-    may: [...may.submit, "worker"],
+    may: [...may.changeOwn, "worker"],
     summary: "Store several payloads of up to 64 KiB each, base64-encoded",
     body: z.strictObject({ payloads: z.array(smallPayload).max(limits.smallPayloadsMax) }),
     answer: z.object({ hashes: z.array(hash) }),
@@ -66,7 +66,7 @@ export const dataRoutes = {
   smallPayloads: {
     method: "GET",
     path: "/v1/payloads:small",
-    may: [...may.view, "worker"],
+    may: [...may.viewOwn, "worker"],
     summary: "Download several payloads of up to 64 KiB each in base64; others are omitted",
     query: z.strictObject({
       hashes: z
@@ -145,7 +145,7 @@ export const dataRoutes = {
   saved: {
     method: "GET",
     path: "/v1/attempt/saves",
-    may: ["pass"],
+    may: may.attempt,
     summary:
       "Download the task's last checkpoint, with its number in Skein-Step; 204 if there is none",
     query: z.object({ as }),
@@ -154,7 +154,7 @@ export const dataRoutes = {
   save: {
     method: "PUT",
     path: "/v1/attempt/saves/:step",
-    may: ["pass"],
+    may: may.attempt,
     summary:
       "Save a checkpoint for the task's next attempt: a JSON body as a value, any other body as a file",
     params: z.object({ step: z.coerce.number().int().min(0) }),

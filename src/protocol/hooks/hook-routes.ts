@@ -112,7 +112,7 @@ export const hookRoutes = {
   hookWork: {
     method: "GET",
     path: "/v1/attempt/hook",
-    may: ["pass"],
+    may: may.attempt,
     summary: "The occurrence that triggered the attempt's hook job",
     answer: workSchema,
   },

@@ -57,6 +57,8 @@ export interface WorkerInfo {
   readonly app?: { readonly name: string; readonly version: string };
   /** Set if it runs inside the process of its app. It then has no amounts, devices or `slotsMax`. */
   readonly hosted?: Hosted;
+  /** The hash of its token, if that has the role `app`. The leader sets it, whatever the worker has sent (D19). */
+  readonly appToken?: string;
   readonly labels: Labels;
   readonly pool: string;
   readonly namespace: string;

@@ -112,7 +112,7 @@ const resultSchema = z.object({
 });
 
 const path = "/v1/tasks/:task/jobs/:id";
-const mayRead = [...may.view, "producer"] as const;
+const mayRead = [...may.viewOwn, "producer"] as const;
 
 export const enqueueRoutes = {
   enqueue: {

@@ -10,7 +10,7 @@ export const flowRoutes = {
   waits: {
     method: "PUT",
     path: "/v1/attempt/waits/:job",
-    may: ["pass"],
+    may: may.attempt,
     summary: "Report that the attempt is waiting for a child, which releases its cpu and memory",
     params: z.object({ job: jobRef }),
     /** `asleep` is false if nothing is lent, as when the job has ended. */
@@ -19,7 +19,7 @@ export const flowRoutes = {
   retryTask: {
     method: "POST",
     path: "/v1/jobs/:job/tasks/:task/retry",
-    may: may.submit,
+    may: may.changeOwn,
     only: "A submitter may change only its own jobs.",
     summary: "Retry a held task within its job",
     params: z.object({ job: jobRef, task: z.coerce.number().int().min(0) }),

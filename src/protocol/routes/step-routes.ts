@@ -62,7 +62,7 @@ export const stepRoutes = {
   steps: {
     method: "GET",
     path: "/v1/jobs/:job/steps",
-    may: may.view,
+    may: may.viewOwn,
     summary: "The steps, waits and events of a job's task",
     params: z.object({ job: jobRef }),
     query: z.strictObject({ task: task.default(0) }),
@@ -71,7 +71,7 @@ export const stepRoutes = {
   sendEvent: {
     method: "POST",
     path: "/v1/jobs/:job/events/:name",
-    may: may.submit,
+    may: may.changeOwn,
     only: "A submitter may change only its own jobs.",
     summary: "Send an event to a job, which reads it with ctx.waitFor",
     params: z.object({ job: jobRef, name }),
@@ -91,7 +91,7 @@ export const stepRoutes = {
   attemptSteps: {
     method: "POST",
     path: "/v1/attempt/steps",
-    may: ["pass"],
+    may: may.attempt,
     summary: "Record steps and waits of the attempt's task, and read its records",
     /** Without `add`, `wait` holds the request until there is a new record. */
     query: z.strictObject({ wait: waitQuery.optional() }),
@@ -116,7 +116,7 @@ export const stepRoutes = {
   undoWork: {
     method: "GET",
     path: "/v1/attempt/undo",
-    may: ["pass"],
+    may: may.attempt,
     summary: "The outcome and records of the task that this attempt is undoing",
     answer: z.object({
       /** What its `ctx.stepKey` was derived from. */

@@ -63,7 +63,7 @@ export const submitRoutes = {
   submit: {
     method: "POST",
     path: "/v1/jobs",
-    may: may.submit,
+    may: may.createJobs,
     status: 201,
     summary: "Submit a complete job, or open one for parts. ?wait=MS waits for the job to finish.",
     query: z.object({ wait: waitQuery.optional() }),
@@ -74,7 +74,7 @@ export const submitRoutes = {
   submitJobs: {
     method: "POST",
     path: "/v1/jobs:submit",
-    may: may.submit,
+    may: may.createJobs,
     summary:
       "Submit several small jobs in one request; each succeeds or fails independently. With ?wait=MS the response has one line per submit, and another when its job finishes.",
     query: z.object({ wait: waitQuery.optional() }),
@@ -95,7 +95,7 @@ export const submitRoutes = {
   waitJobs: {
     method: "POST",
     path: "/v1/jobs:wait",
-    may: [...may.view, "producer"],
+    may: [...may.viewOwn, "producer"],
     summary: "Stream one line per job as each finishes, for up to ?wait=MS",
     query: z.object({ wait: waitQuery.optional() }),
     body: z.strictObject({

@@ -11,7 +11,7 @@ export const summaryRoutes = {
   jobCounts: {
     method: "GET",
     path: "/v1/jobs:counts",
-    may: may.view,
+    may: may.viewOwn,
     summary: "The number of jobs that match a filter, by state; phases=true also counts them by phase",
     query: listQuery({ filter: pageQuery.filter, phases: flag }),
     answer: jobCountsSchema,
@@ -27,7 +27,7 @@ export const summaryRoutes = {
   jobUse: {
     method: "GET",
     path: "/v1/jobs/:job/use",
-    may: may.view,
+    may: may.viewOwn,
     summary: "The CPU and memory that a job's attempts have used, with advice on its needs",
     params: z.object({ job: jobRef }),
     answer: jobUseSchema,

@@ -132,11 +132,13 @@ const byOwner = {
   params,
 } as const;
 
+const byOwnerOrApp = { ...byOwner, may: [...may.deploy, "app"] } as const;
+
 export const scheduleRoutes = {
   schedules: {
     method: "GET",
     path: "/v1/schedules",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Schedules, sorted by name",
     query: z.strictObject({
       limit: pageQuery.limit,
@@ -156,7 +158,7 @@ export const scheduleRoutes = {
   setSchedule: {
     method: "PUT",
     path,
-    ...byOwner,
+    ...byOwnerOrApp,
     summary:
       "Create or replace a schedule; the caller becomes its owner, and a paused schedule stays paused",
     body: scheduleSettingsSchema,
@@ -173,7 +175,7 @@ export const scheduleRoutes = {
   removeSchedule: {
     method: "DELETE",
     path,
-    ...byOwner,
+    ...byOwnerOrApp,
     summary: "Remove a schedule; its jobs keep running",
     answer: z.object({ name: z.string(), done: z.boolean() }),
   },

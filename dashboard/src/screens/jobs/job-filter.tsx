@@ -85,6 +85,7 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
   error: [["error:3fa9c2d17b04", "failed with this kind of error; click an error to add it"]],
   queue: [["queue:mail", "in this queue"]],
   task: [["task:email", "of this task"]],
+  app: [["app:shop", "the named jobs of this app"]],
   by: [["by:ana", "submitted with this token"]],
   created: [["created>2h", "submitted within the last two hours"]],
   ended: [["ended<2026-11-21", "finished before this day, in UTC"]],

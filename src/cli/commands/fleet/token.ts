@@ -21,6 +21,7 @@ import { lifetime, tokenName, tokenRoles, warnOfExposedSecrets } from "../../joi
 import { usageError } from "../../text/errors.ts";
 import { ago, between, duration, plural, shortId } from "../../../protocol/text.ts";
 import { table } from "../../text/render.ts";
+import { roleText } from "../../../protocol/access/app-scope.ts";
 
 export function defineToken(token: Command, cli: Cli): void {
   described(showOptions(token), "Create, list and revoke tokens.", [
@@ -33,13 +34,15 @@ export function defineToken(token: Command, cli: Cli): void {
   defineRevoke(token.command("revoke").alias("end"), cli);
 }
 
-const roles = [...tokenRoles, "gateway", "producer"];
+const roles = [...tokenRoles, "gateway", "producer", "app"];
 
 interface CreateOptions extends ClusterOptions {
   readonly role: TokenView["role"];
   readonly for?: number;
   readonly via?: string;
   readonly shared?: boolean;
+  readonly app?: string;
+  readonly queues?: string[];
 }
 
 function defineCreate(create: Command, cli: Cli): void {
@@ -50,6 +53,7 @@ function defineCreate(create: Command, cli: Cli): void {
       "skein token create ci --for 90d",
       "skein token create prometheus --role viewer --json | jq -r .token",
       "skein token create web --role producer",
+      "skein token create shop --role app --queues 'mail,search-*'",
       "skein token create gw --role gateway",
       "skein token create workers-2 --role worker --shared",
       "skein token create ci --via https://skein.example.com",
@@ -58,6 +62,10 @@ function defineCreate(create: Command, cli: Cli): void {
   jsonOption(create)
     .argument("<name>", "shown on its jobs and in events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
+    .option("--app <app>", "with --role app: the app that it is limited to (default: the name)")
+    .option("--queues <names>", "with --role app: the queues that it may pause and change", (text) =>
+      text.split(",").map((pattern) => pattern.trim()),
+    )
     .option("--for <time>", "how long the token is valid (default: until it is revoked)", lifetime)
     .option("--shared", "allow use by any number of workers or gateways, such as containers")
     .option("--via <url>", "for use through a proxy that terminates TLS at this URL", (text) =>
@@ -79,7 +87,7 @@ function proxyUrl(text: string, { io }: Cli): string {
 }
 
 async function createToken(name: string, options: CreateOptions, cli: Cli): Promise<void> {
-  const { role, via, shared } = options;
+  const { role, via, shared, app, queues } = options;
   if (via !== undefined && role === "worker") {
     throw usageError(
       "A worker cannot use --via, because it needs a session with every master.",
@@ -94,7 +102,7 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
   const isPinned = listening.length > 0;
   const urls = via !== undefined ? [via] : isPinned ? listening : (place?.urls ?? cluster.masters);
   const token = newToken((isPinned && cluster.pin) || undefined);
-  const terms = { name, role, shared, forMs: options.for };
+  const terms = { name, role, shared, app, queues, forMs: options.for };
   const made = await client.makeToken({ ...terms, hash: hashOfToken(token) });
   const curl = curlParts(urls[0] ?? "", isPinned ? cluster.fingerprint : null);
   if (options.json) cli.json({ ...made, url: urls.join(), token, curl: curl.join(" ") });
@@ -103,15 +111,18 @@ async function createToken(name: string, options: CreateOptions, cli: Cli): Prom
       ? `for ${between(made.created, made.expires, cli.io.now())}`
       : "until it is revoked";
     cli.say(
-      `${cli.err.symbols.ok} The token for ${name} (${role}) is valid ${lasts}. It will not be shown again.`,
+      `${cli.err.symbols.ok} The token for ${name} (${roleText(made)}) is valid ${lasts}. It will not be shown again.`,
     );
     const variable = shared ? `SKEIN_${role.toUpperCase()}_TOKEN` : "SKEIN_TOKEN";
     const variables = [`SKEIN_URL=${shellWord(urls.join())}`, `${variable}=${token}`];
     if (via?.startsWith("http:")) variables.push("SKEIN_ALLOW_PLAIN_HTTP=1");
-    // A producer's variables go into a .env file, which needs a line for each.
-    cli.print(`${fitted(variables, role === "producer" || shared ? 0 : cli.out.width, "\n")}\n`);
+    // These variables go into a .env file, which needs a line for each.
+    const isForFile = role === "producer" || role === "app" || shared;
+    cli.print(`${fitted(variables, isForFile ? 0 : cli.out.width, "\n")}\n`);
     if (!shared) cli.raw(`With curl:\n  ${fitted(curl, cli.err.width - 2, " \\\n    ")}\n`);
   }
+  if (role === "app" && via !== undefined)
+    cli.say("Through a proxy it works only for a producer. A worker needs a token without --via.");
   if (place?.note) cli.say(place.note);
   if (!isPinned && !place && via === undefined) {
     cli.say("It works only on this machine, because the cluster was started without --listen.");
@@ -152,7 +163,7 @@ function tokenTable(tokens: readonly TokenView[], cli: Cli): string {
   return table<TokenView>(
     [
       { title: "NAME", cell: ({ name }) => name },
-      { title: "ROLE", cell: ({ role }) => role },
+      { title: "ROLE", cell: roleText },
       { title: "KIND", cell: kindOf },
       { title: "HOST", cell: ({ on }) => on ?? "", shrinks: true },
       { title: "CREATOR", cell: ({ by }) => by, shrinks: true },

@@ -12,6 +12,7 @@ import { answered, type ApiContext, type Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { sendProblem } from "../http/problems.ts";
 import { streamResponse } from "../http/stream-response.ts";
+import type { Bearer } from "../../access/bearer.ts";
 
 type Exchange = Pick<Call<"payload">, "request" | "reply">;
 
@@ -27,11 +28,19 @@ const byHash = {
   "content-disposition": "attachment",
 };
 
-export function handlePayload(
+export async function handlePayload(
   context: ApiContext,
   call: Call<"payload">,
 ): Promise<typeof answered> {
-  return sendPayload(context, call, { hash: call.params.hash, headers: byHash });
+  const { master } = context;
+  const { hash } = call.params;
+  if (!isKnownTo(master, call.bearer, hash)) throw missing(master, `Payload ${hash} is not stored.`);
+  return sendPayload(context, call, { hash, headers: byHash });
+}
+
+/** False only for an app, to which the payloads of other jobs are missing (D20). */
+export function isKnownTo({ loop, appPayloads }: Master, { scope }: Bearer, hash: string): boolean {
+  return loop.peek((state) => appPayloads.knows(state, scope, hash));
 }
 
 export async function sendPayload(

@@ -17,7 +17,7 @@ import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { UploadBody } from "../http/upload-body.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
-import { securePayloads } from "../jobs/named-payloads.ts";
+import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity } from "../jobs/submit.ts";
 import { jsonLine, nameView, payloadsOf, readLine } from "./kept-line.ts";
 
@@ -84,18 +84,19 @@ function timeOf(text: string | undefined): number {
   });
 }
 
-type ValueCall = Pick<Call<"save">, "query" | "request">;
+type ValueCall = Pick<Call<"save">, "bearer" | "query" | "request">;
 
 /** Reads and stores a request's value. A body that is not JSON becomes a file called `name`. */
 export async function takeValue(master: Master, call: ValueCall, body: UploadBody, name: string) {
   const value = await lineOf(master, call, body, name);
   const payloads = payloadsOf(readLine(value));
+  requireKnown(master, call.bearer, payloads);
   await securePayloads(master, payloads, { lines: Buffer.from(value) });
   return { value, payloads, bytes: value.length + payloads.length * 140 + 1_024 };
 }
 
 async function lineOf(
-  { relay }: Master,
+  { relay, appPayloads }: Master,
   call: ValueCall,
   body: UploadBody,
   name: string,
@@ -104,6 +105,7 @@ async function lineOf(
   const isLine = call.query.as === "line";
   if (!isLine && !/^application\/json\s*(;|$)/i.test(type)) {
     const stored = await relay.uploads.store(body, { size: body.size });
+    appPayloads.note(call.bearer.scope, [stored.hash]);
     return JSON.stringify(fileTag({ ...stored, encoding: "bytes", name }));
   }
   const bytes = await whole(body);
@@ -111,6 +113,7 @@ async function lineOf(
   const json = Buffer.from(jsonLine(bytes));
   if (json.length <= limits.inlineBytesMax) return json.toString();
   const stored = await relay.uploads.store(Readable.from([json]), { size: json.length });
+  appPayloads.note(call.bearer.scope, [stored.hash]);
   const files = filesIn(json).map(({ hash, size }) => ({ $skein: "File", hash, size }));
   return `@${JSON.stringify({ stored, ...(files.length > 0 && { files }) })}`;
 }

@@ -5,10 +5,11 @@ import { createHash } from "node:crypto";
 import { limits } from "../../../protocol/limits.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
+import { isKnownTo } from "./downloads.ts";
 
 export async function handlePutSmallPayloads(
   { master }: ApiContext,
-  { body }: Call<"putSmallPayloads">,
+  { bearer, body }: Call<"putSmallPayloads">,
 ): Promise<RouteResponse<"putSmallPayloads">> {
   if (!master.loop.leads) throw notLeading(master);
   const all = body.payloads.map((text) => Buffer.from(text, "base64"));
@@ -24,16 +25,18 @@ export async function handlePutSmallPayloads(
     }),
   );
   await master.copies.secure(hashes);
+  master.appPayloads.note(bearer.scope, hashes);
   return { hashes };
 }
 
 /** The client asks for each missing payload alone, and then learns where it is or why it is gone. */
 export async function handleSmallPayloads(
-  { master: { payloads, relay } }: ApiContext,
-  { query }: Call<"smallPayloads">,
+  { master }: ApiContext,
+  { bearer, query }: Call<"smallPayloads">,
 ): Promise<RouteResponse<"smallPayloads">> {
+  const { payloads, relay } = master;
   const isSmall = (hash: string) => (payloads.size(hash) ?? Infinity) <= limits.blobBytesAbove;
-  const hashes = [...new Set(query.hashes.split(","))].filter(isSmall);
+  const hashes = [...new Set(query.hashes.split(","))].filter((hash) => isSmall(hash) && isKnownTo(master, bearer, hash));
   const read = await Promise.all(hashes.map((hash) => payloads.bytes(hash)));
   const found = read.filter((bytes) => bytes !== undefined);
   relay.traffic.sentBytes += found.reduce((sum, { length }) => sum + length, 0);

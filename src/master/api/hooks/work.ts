@@ -75,7 +75,11 @@ export async function handleHookWork(
     return { line: inputLine(job, pass.task), isWebhook, secrets };
   });
   const { skeinHook: hook, occurrences, id, counts } = parseBody(inputSchema, parseJson(line));
-  if (!isWebhook) return workOfTask(archive, hook, occurrences[0]);
+  if (!isWebhook) {
+    const work = await workOfTask(archive, hook, occurrences[0]);
+    if (work.storedInput) context.master.appPayloads.note(call.bearer.scope, [work.storedInput]);
+    return work;
+  }
   if (secrets === undefined) {
     throw new SkeinError("conflict", `Hook ${hook} cannot call its webhook. ${lostWebhook}`, {
       hint: "Set the hook again. The next attempt will use the new settings.",

@@ -194,10 +194,13 @@ async function handle(
     reply,
   };
   // The casts are safe: `call` was validated by the same table entry that types the handler.
-  const run = () =>
+  const typed = call as Call<RouteName>;
+  const serve = () =>
     moment
-      ? handlers.atMoment(context, moment, call as Call<RouteName>)
-      : (handlers[name] as Handler<RouteName>)(context, call as Call<RouteName>);
+      ? handlers.atMoment(context, moment, typed)
+      : (handlers[name] as Handler<RouteName>)(context, typed);
+  const { scope } = call.bearer;
+  const run = scope ? () => handlers.guardScope(context, scope, name, typed).then(serve) : serve;
   const isChange = route.method !== "GET" && !unconfirmed.has(name);
   if (isChange || submits.has(name)) checkNotRefused(context.master);
   const answer = await (isChange ? asLeader<unknown>(context, run, bytes.length) : run());

@@ -15,6 +15,7 @@ import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
 import type { AskedMoment, Reads } from "./reads.ts";
 import type { TokenRequests } from "./token-requests.ts";
+import type { AppScope } from "../../../protocol/access/app-scope.ts";
 
 export interface ApiContext {
   readonly master: Master;
@@ -94,4 +95,11 @@ export type MomentHandler = (
 
 export type Handlers = { readonly [Name in RouteName]: Handler<Name> } & {
   readonly atMoment: MomentHandler;
+  /** Runs before the handler of every request whose bearer has a scope. */
+  readonly guardScope: (
+    context: ApiContext,
+    scope: AppScope,
+    name: RouteName,
+    call: Call<RouteName>,
+  ) => Promise<void>;
 };

@@ -76,7 +76,9 @@ function operation(name: RouteName, route: Route): Json {
 
 function whoMay({ may, only }: Route): string {
   const who = `Allowed for: ${may.map((party) => partyWords[party]).join(", ")}.`;
-  return only === undefined ? who : `${who} ${only}`;
+  const isScoped = may.includes("app") || may.includes("scopedPass");
+  const scope = isScoped && "An app and its passes can access only what belongs to that app.";
+  return [who, only, scope].filter(Boolean).join(" ");
 }
 
 const listTexts: Readonly<Record<string, string>> = {

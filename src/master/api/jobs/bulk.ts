@@ -118,12 +118,14 @@ export async function fittingJobs(
   }
   const asked = parseFilter("jobs", filter, context.clock.wall());
   // "No job matches" would mislead a submitter who asks for the jobs of another name.
-  for (const term of asked) {
+  const { scope } = bearer;
+  for (const term of scope ? [] : asked) {
     if (term.kind !== "is" || term.field !== "by" || term.not) continue;
     for (const owner of term.values) requireOwner(bearer, owner);
   }
   const byName = { kind: "is", field: "by", not: false, values: [bearer.name] } as const;
-  const own = isAmong(bearer, may.operate) ? [] : [byName];
+  const ofApp = scope && ({ kind: "is", field: "app", not: false, values: [scope.app] } as const);
+  const own = isAmong(bearer, may.operate) ? [] : [ofApp ?? byName];
   const inServices = { kind: "is", field: "queue", not: false, values: [servicesQueue] } as const;
   const ordinary = [...own, { ...inServices, not: true }];
   // A job that ends between two lists is in both.
@@ -140,7 +142,7 @@ export async function fittingJobs(
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
   const ofOthers = [byName, inServices].map((term) => ({ ...term, not: true }));
   const others =
-    own.length === 0 ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
+    own.length === 0 || scope ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
   return { fitting, note: joined(leftAlone(versions), leftToOwners(others)) };
 }
 

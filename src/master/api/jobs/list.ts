@@ -26,6 +26,7 @@ import { readListing, type Listing, type ListPage, type ListQuery } from "../htt
 import { findJob, seeJob } from "./lookup.ts";
 import { withPreviews } from "./previews.ts";
 import { jobView, viewOfRow } from "./view.ts";
+import { appOfJob } from "../../../core/apps/scope.ts";
 
 export const liveStates = jobStates.filter((state) => !isEndState(state));
 
@@ -248,6 +249,7 @@ function lacksLabel({ labels }: Job, term: Term): boolean {
 function valueOf(job: Job, field: string): FieldValue {
   const { spec, createdWall } = job;
   if (field === "child") return String(spec.childOf !== undefined);
+  if (field === "app") return appOfJob(spec);
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "asks") return String(asksOf(job) !== undefined);

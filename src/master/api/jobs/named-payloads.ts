@@ -11,6 +11,7 @@ import { notListedYet } from "../../data/relay/payload-locator.ts";
 import { listsKnown } from "../../data/relay/relay-parts.ts";
 import { whereText } from "../../data/relay/words.ts";
 import { notLeading } from "../http/not-leading.ts";
+import type { Bearer } from "../../access/bearer.ts";
 
 export interface PayloadReferences {
   /** The input lines, which have the names of their files. */
@@ -56,6 +57,13 @@ export async function securePayloads(
     master,
     hashes.filter((hash) => hash !== bundle),
   );
+}
+
+/** To an app, the payloads of other jobs are missing until it uploads them (D20). @throws SkeinError `payload_missing` */
+export function requireKnown(master: Master, { scope }: Bearer, hashes: readonly string[]): void {
+  if (!scope) return;
+  const foreign = master.loop.peek((state) => master.appPayloads.foreign(state, scope, hashes));
+  if (foreign.length > 0) throw missingError(master, foreign, {});
 }
 
 /** Scratch data becomes lasting with the request, so the store must have it first (O15). */

@@ -8,7 +8,7 @@
 import type { FastifyRequest } from "fastify";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
-import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
+import { decodeOutcomes, outcomeItem, storedHashes } from "../../../protocol/outcome-block.ts";
 import { encodeRecord, parsePosition } from "../../../protocol/outcome-stream.ts";
 import { outcomeStreamType } from "../../../protocol/routes.ts";
 import { ByteWriter } from "../../../protocol/varint.ts";
@@ -40,7 +40,7 @@ export async function handleOutcomes(
   const { params, query, request, reply } = call;
   const after = query.after === undefined ? start : parsePosition(query.after);
   if (!after) throw new SkeinError("bad_request", "after: a position must have the form index.n");
-  const format = wantsLines(request) ? lineFormat : blockFormat;
+  const format = noting(context, call, wantsLines(request) ? lineFormat : blockFormat);
   await context.reads.checkReached(after.index);
   const job = await findJob(context, params.job);
   await checkArchived(context, job);
@@ -61,6 +61,16 @@ export async function handleOutcomes(
       release();
     }
   });
+}
+
+/** An app may fetch the stored results that it is told about, even after their job has left the state (D20). */
+function noting({ master }: ApiContext, { bearer }: Call<"outcomes">, format: Format): Format {
+  if (!bearer.scope) return format;
+  const blocks: Format["blocks"] = (all) => {
+    for (const { block } of all) master.appPayloads.note(bearer.scope, storedHashes(block));
+    return format.blocks(all);
+  };
+  return { ...format, blocks };
 }
 
 function wantsLines({ headers }: FastifyRequest): boolean {

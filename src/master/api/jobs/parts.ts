@@ -8,10 +8,11 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { toPart } from "./input-lines.ts";
 import { checkArchived, retiredView, seeJob } from "./lookup.ts";
-import { securePart } from "./named-payloads.ts";
+import { requireKnown, securePart } from "./named-payloads.ts";
 import { findOwnJob } from "./owner.ts";
 import { checkCapacity } from "./submit.ts";
 import { jobView, viewOfRow } from "./view.ts";
+import { referredJobs, requireUpstreamInScope } from "./app-scope.ts";
 
 export async function handlePart(
   context: ApiContext,
@@ -30,6 +31,9 @@ export async function handlePart(
   }
   const input = toPart(bytes, payloads);
   const job = await findOwnJob(context, call);
+  const { scope } = call.bearer;
+  if (scope) await requireUpstreamInScope(context, scope, referredJobs(input.bytes));
+  requireKnown(master, call.bearer, input.payloads);
   await securePart(master, job, input);
   try {
     const request = { kind: "part", job, part: params.part, input, ...sender(call) } as const;

@@ -20,6 +20,7 @@ import { checkArchived, findJob, seeJob } from "./lookup.ts";
 import { outcomeError, outcomeReason, storedOf } from "./outcome-json.ts";
 import { viewOfRow } from "./view.ts";
 import { requireNeeded } from "./worker-reads.ts";
+import type { AppScope } from "../../../protocol/access/app-scope.ts";
 
 const pageBytes = 512 * 1024;
 /** The first page is short, because a client may want only one result. */
@@ -42,7 +43,7 @@ export async function handleResults(
     const notifier = new Notifier(context, job, query.follow === "1");
     body.onStop(() => notifier.stop());
     try {
-      await new ResultLines(context, job, notifier, body).run(query);
+      await new ResultLines(context, job, notifier, body).run(call);
     } finally {
       notifier.stop();
       release();
@@ -98,6 +99,7 @@ class ResultLines {
   readonly #body: BodyStream;
   #lines: Uint8Array[] = [];
   #wantsRefs = false;
+  #scope: AppScope | undefined;
 
   constructor(context: ApiContext, job: number, notifier: Notifier, body: BodyStream) {
     this.#context = context;
@@ -106,7 +108,8 @@ class ResultLines {
     this.#body = body;
   }
 
-  async run({ from, blobs }: Call<"results">["query"]): Promise<void> {
+  async run({ bearer, query: { from, blobs } }: Call<"results">): Promise<void> {
+    this.#scope = bearer.scope;
     this.#wantsRefs = blobs === "refs";
     let next = from;
     let count = firstPage;
@@ -155,6 +158,7 @@ class ResultLines {
   async #add(item: OutcomeItem): Promise<void> {
     const { state, name } = outcomeReason(item.code);
     const stored = storedOf(item);
+    if (stored) this.#context.master.appPayloads.note(this.#scope, [stored.hash]);
     if (state !== "succeeded") {
       this.#note({ task: item.task, state, reason: name, error: outcomeError(item) });
     } else if (stored?.encoding === "bytes") this.#note({ stored });

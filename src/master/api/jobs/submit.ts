@@ -28,13 +28,14 @@ import { keyOf } from "./idempotency-key.ts";
 import { toParts, withFiles } from "./input-lines.ts";
 import { awaitEnd, type JobWait } from "./long-poll.ts";
 import { seeJob } from "./lookup.ts";
-import { securePayloads } from "./named-payloads.ts";
+import { requireKnown, securePayloads } from "./named-payloads.ts";
 import { smallOutcomes } from "./small-outcomes.ts";
 import { readSubmit, type SubmitBody, type SubmitHead } from "./submit-body.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { invokeOf, retryInvoked } from "./retrying/invoked.ts";
 import { resolveHead } from "./named-head.ts";
+import { checkTaskScope, referredJobs, requireUpstreamInScope } from "./app-scope.ts";
 
 /** A submit that came alone or in a group. */
 export interface Submission extends SubmitBody {
@@ -99,8 +100,14 @@ async function decide<Answer>(
   const head = resolveHead(master, submission.head);
   const { spec } = head;
   const { code } = spec;
+  const { scope } = bearer;
+  const outside = checkTaskScope(scope, spec);
+  if (outside) throw outside;
+  const refs = scope ? [...spec.after.map(({ job }) => job), ...referredJobs(lines)] : undefined;
+  if (scope && refs?.length) await requireUpstreamInScope(context, scope, refs);
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
   const named = withFiles(listed, lines);
+  requireKnown(master, bearer, named);
   // The usual submit awaits nothing, so the members of a group are decided in their order.
   if (!master.copies.areSecure(named))
     await securePayloads(master, named, {

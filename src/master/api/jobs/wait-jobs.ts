@@ -6,17 +6,19 @@ import { randomUUID } from "node:crypto";
 import { may } from "../../../protocol/access/may.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { DroppedLine, NamedWait } from "../../../protocol/job-lines.ts";
-import { requireAccess } from "../../access/bearer.ts";
+import { requireAccess, type Bearer } from "../../access/bearer.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { answered, ApiContext, Call, Handler } from "../http/handler.ts";
 import { EndStream } from "./end-stream.ts";
 import { memberBearers } from "./member-passes.ts";
 import { isOfCluster } from "./submit-group.ts";
+import { requireInScope } from "./app-scope.ts";
 
 type Entry = Call<"waitJobs">["body"]["jobs"][number];
 type NamedEntry = Extract<Entry, { task: string }>;
 type FindNamed = (
   context: ApiContext,
+  bearer: Bearer,
   waits: readonly NamedWait[],
 ) => Promise<(stream: EndStream) => void>;
 
@@ -27,7 +29,7 @@ export function handleWaitJobs(findNamed: FindNamed): Handler<"waitJobs"> {
     const { body, query, reply } = call;
     const jobs = await admitted(context, call);
     const named = body.jobs.filter((job) => isNamed(job));
-    const followNamed = named.length > 0 ? await findNamed(context, named) : undefined;
+    const followNamed = named.length > 0 ? await findNamed(context, call.bearer, named) : undefined;
     const name = randomUUID();
     const open = () => {
       const earlier = streams.get(body.takeOver ?? "");
@@ -63,14 +65,15 @@ async function admitted(
 ): Promise<readonly (string | DroppedLine)[]> {
   const jobs = body.jobs.filter((job): job is Exclude<Entry, NamedEntry> => !isNamed(job));
   if (jobs.length > 0)
-    requireAccess(bearer, { may: may.view, act: "wait for a job by its job id" });
-  if (!bearer.pass && jobs.every((job) => typeof job === "string")) return jobs;
+    requireAccess(bearer, { may: may.viewOwn, act: "wait for a job by its job id" });
+  if (!bearer.pass && !bearer.scope && jobs.every((job) => typeof job === "string")) return jobs;
   const { master } = context;
   const bearerFor = memberBearers(context, bearer);
   const all = jobs.map(async (one): Promise<string | DroppedLine> => {
     const { job: id, pass: given } = typeof one === "string" ? { job: one, pass: undefined } : one;
     try {
-      const { pass } = bearerFor(given);
+      const { pass, scope } = bearerFor(given);
+      if (scope) await requireInScope(context, scope, id);
       const child = master.loop.peek(({ jobNumbers }) => jobNumbers.get(id) ?? 0);
       if (pass) await propose(master, { kind: "wait", ...pass, child });
       return id;

@@ -28,7 +28,7 @@ export async function handlePushLogs(
     });
   }
   const sent = await bodyOf(call.request.raw);
-  const body = call.bearer.party === "worker" ? await ownPieces(context, call, sent) : sent;
+  const body = call.bearer.party === "master" ? sent : await ownPieces(context, call, sent);
   const { pieces } = await store.add(body);
   master.database?.logs.add(body);
   return { pieces, afterMs: pushPauseMs(master) };

@@ -26,11 +26,14 @@ import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { findAll, findArchived, type FoundJob } from "./find.ts";
 import { readMembers, type Member } from "./members.ts";
+import type { AppScope } from "../../../protocol/access/app-scope.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { checkNameScope, checkTaskScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 
 type Answer = EnqueuedView | SkeinError;
 
 interface Sender {
-  readonly actor: Actor;
+  readonly actor: Actor & Pick<Bearer, "scope">;
   /** The body and the header of a request. */
   readonly bytes?: Uint8Array;
   readonly traceparent?: string | string[] | undefined;
@@ -53,7 +56,9 @@ export async function handleEnqueue(
   const { master, clock } = context;
   checkCapacity(master, call.bearer);
   context.poisoned.check(call.bytes);
-  const members = readMembers(call.bytes, Math.floor(clock.wall()));
+  const all = readMembers(call.bytes, Math.floor(clock.wall()));
+  const { scope } = call.bearer;
+  const members = scope ? await Promise.all(all.map((one) => inScope(context, scope, one))) : all;
   const { bearer: actor, bytes, request } = call;
   const sender = { actor, bytes, traceparent: request.headers["traceparent"] };
   const answers = await enqueueMembers(context, sender, members, await requireLead(context));
@@ -64,6 +69,15 @@ export async function handleEnqueue(
   return {
     items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
   };
+}
+
+/** This precedes the lookup of the caller's id, whose answer would reveal another app's job. */
+async function inScope(context: ApiContext, scope: AppScope, member: Member | SkeinError) {
+  if (member instanceof SkeinError) return member;
+  const outside = checkNameScope(context, scope, member.task);
+  if (outside) return outside;
+  const refs = member.own?.after?.map(({ job }) => job) ?? [];
+  return requireUpstreamInScope(context, scope, refs).then(() => member, asAnswer);
 }
 
 /** Answers each member once its job is durable. It makes jobs only in `term`. */
@@ -210,7 +224,7 @@ const noneArchived: ReadonlyMap<string, string> = new Map();
 function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
   const { member, jobId, upstream } = wanted;
-  const common = specOf(context, member, sender.actor.name, sending.specs);
+  const common = specOf(context, member, sender.actor, sending.specs);
   if (common instanceof SkeinError) {
     wanted.answer = common;
     return sending.done();
@@ -241,12 +255,12 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   });
 }
 
-function specOf({ master }: ApiContext, { task, policy }: Member, by: string, specs: Specs) {
+function specOf({ master }: ApiContext, { task, policy }: Member, { name: by, scope }: Sender["actor"], specs: Specs) {
   const ofPolicy = specs.get(policy) ?? new Map<string, JobSpec | SkeinError>();
   const known = ofPolicy.get(task);
   if (known) return known;
   const named = master.loop.peek((state) => namedSpec(state, task, policy, by));
-  const spec = named.ok ? named.spec : toError(named);
+  const spec = named.ok ? (checkTaskScope(scope, named.spec) ?? named.spec) : toError(named);
   specs.set(policy, ofPolicy.set(task, spec));
   return spec;
 }

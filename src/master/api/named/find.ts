@@ -9,8 +9,10 @@ import type { JobState } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { lackingPart } from "../jobs/lookup.ts";
+import { isNotFound, lackingPart } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { checkNameScope, isInScope } from "../jobs/app-scope.ts";
 
 export interface FoundJob {
   readonly number: number;
@@ -30,24 +32,45 @@ export async function findNamedJob(
 ): Promise<number> {
   const { bearer, params } = call;
   if ("job" in params) return findOwnJob(context, { bearer, params }, use);
-  const { number } = await findByCaller(context, { params });
+  const { number } = await findByCaller(context, { bearer, params });
   await requireNamedOwner(context, bearer, number, use);
   return number;
 }
 
-/** @throws SkeinError `not_found` */
+/** @throws SkeinError `not_found`, `forbidden` */
 export async function findByCaller(
   context: ApiContext,
-  { params }: { readonly params: CallerRef },
+  { bearer, params }: { readonly bearer: Bearer; readonly params: CallerRef },
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
-  const [found] = await findAll(context.master, [caller]);
+  const [found] = await findVisible(context, bearer, [caller]);
   if (found) return found;
+  const outside = checkNameScope(context, bearer.scope, caller.task);
+  if (outside) throw outside;
   const message = `Task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   const hint = "It was never enqueued, was deleted, or has passed its retention period.";
   const partial = lackingPart(context.master.archive);
   if (partial === undefined) throw new SkeinError("not_found", message, { hint });
   throw new SkeinError("not_found", message, { hint: `${hint} Or: ${partial}`, partial });
+}
+
+/** Like `findAll`, but to an app the jobs of other apps are missing. */
+export async function findVisible(
+  context: ApiContext,
+  { scope }: Bearer,
+  callers: readonly CallerRef[],
+): Promise<(FoundJob | undefined)[]> {
+  const all = await findAll(context.master, callers);
+  if (!scope) return all;
+  const visible = all.map(async (job) => {
+    try {
+      return job && (await isInScope(context, scope, job.number)) ? job : undefined;
+    } catch (error) {
+      if (isNotFound(error)) return undefined;
+      throw error;
+    }
+  });
+  return Promise.all(visible);
 }
 
 /** Returns only what is durable. @throws SkeinError `stalled` if the archive cannot answer */

@@ -17,7 +17,9 @@ import type { EndStream } from "../jobs/end-stream.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { outcomeError, storedOf } from "../jobs/outcome-json.ts";
 import { handleNamedJob } from "./by-id.ts";
-import { findAll, type FoundJob } from "./find.ts";
+import { findVisible, type FoundJob } from "./find.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { checkTaskScope } from "../jobs/app-scope.ts";
 
 /** The master holds the whole answer in memory. */
 const storedBytesMax = 16 * 1024 * 1024;
@@ -34,18 +36,18 @@ export async function handleNamedResult(
 
 export async function handleNamedResults(
   context: ApiContext,
-  { body, query, reply }: Call<"namedResults">,
+  { bearer, body, query, reply }: Call<"namedResults">,
 ): Promise<JsonText> {
   const { master } = context;
   // A standby that lags could still have the job that a retry has replaced.
   await context.reads.ready({ strong: true });
   const { wait: ms = 0 } = query;
-  const job = ms > 0 ? ifNoneHasEnded(master, body.jobs) : [];
+  const job = ms > 0 ? ifNoneHasEnded(master, bearer, body.jobs) : [];
   if (job.length > 0) {
     await new Promise((resolve) => awaitEnd(context, { job, ms, response: reply.raw }, resolve));
   }
   // If a retry has taken an id over meanwhile, this finds the retry. So would the next request of the caller.
-  const items = (await findAll(master, body.jobs)).map(async (found) =>
+  const items = (await findVisible(context, bearer, body.jobs)).map(async (found) =>
     // The route for one job says what is wrong with it.
     found ? resultJson(master, found, query).catch(() => "null") : "null",
   );
@@ -54,12 +56,14 @@ export async function handleNamedResults(
 
 /** Looks the jobs up on the leader. Returns a function that adds them to the stream of POST /v1/jobs:wait. */
 export async function findNamedWaits(
-  { master, reads }: ApiContext,
+  context: ApiContext,
+  bearer: Bearer,
   waits: readonly NamedWait[],
 ): Promise<(stream: EndStream) => void> {
+  const { master, reads } = context;
   // A standby that lags could still have the job that a retry has replaced.
   await reads.ready({ strong: true });
-  const all = await findAll(master, waits);
+  const all = await findVisible(context, bearer, waits);
   return (stream) => {
     for (const [i, job] of waits.entries()) {
       const found = all[i];
@@ -87,10 +91,10 @@ async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | unde
 }
 
 /** Returns the numbers of all jobs, or of none if one has ended or is not in the state. */
-function ifNoneHasEnded({ loop }: Master, callers: readonly CallerRef[]): number[] {
+function ifNoneHasEnded({ loop }: Master, { scope }: Bearer, callers: readonly CallerRef[]): number[] {
   if (loop.rebuilding) return [];
   const jobs = loop.peek((state) => callers.map(({ task, id }) => jobOfCaller(state, task, id)));
-  const live = jobs.flatMap((job) => (job?.ended === "" ? [job.number] : []));
+  const live = jobs.flatMap((job) => (job?.ended === "" && !checkTaskScope(scope, job.spec) ? [job.number] : []));
   return live.length === jobs.length ? live : [];
 }
 

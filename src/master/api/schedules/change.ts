@@ -11,12 +11,13 @@ import { calendar } from "../../controllers/schedules/calendar.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { requestKey } from "../jobs/idempotency-key.ts";
 import { seeJob } from "../jobs/lookup.ts";
-import { securePayloads } from "../jobs/named-payloads.ts";
+import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { jobView, viewOfRow } from "../jobs/view.ts";
 import { handleSchedule } from "./get.ts";
 import { toSettings } from "./settings.ts";
 import { resolveHead } from "../jobs/named-head.ts";
+import { checkTaskScope, referredJobs, requireUpstreamInScope } from "../jobs/app-scope.ts";
 
 export async function handleSetSchedule(
   context: ApiContext,
@@ -33,6 +34,11 @@ export async function handleSetSchedule(
   );
   const { code, queue } = settings.spec;
   const { payloads, bytes: lines } = settings.input;
+  const { scope } = call.bearer;
+  const outside = checkTaskScope(scope, settings.spec);
+  if (outside) throw outside;
+  if (scope) await requireUpstreamInScope(context, scope, referredJobs(lines));
+  requireKnown(master, call.bearer, payloads);
   checkCapacity(master);
   if (
     master.settings.strictQueues &&

@@ -19,9 +19,10 @@ const viewsAtOnce = 50;
 
 export async function handleSchedules(
   { master, clock }: ApiContext,
-  { query }: Call<"schedules">,
+  { bearer, query }: Call<"schedules">,
 ): Promise<RouteResponse<"schedules">> {
-  const schedules = await readState(master, (state) => [...state.schedules.values()]);
+  const all = await readState(master, (state) => [...state.schedules.values()]);
+  const schedules = all.filter(({ settings }) => !bearer.scope || settings.spec.by === bearer.name);
   return schedulesPage(schedules, query, clock.wall());
 }
 

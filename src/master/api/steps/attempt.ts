@@ -10,11 +10,12 @@ import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
-import { securePayloads } from "../jobs/named-payloads.ts";
+import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
 import { checkInbox } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { payloadsOf, readLine } from "../data/kept-line.ts";
 import { firstStepTypes, type StepRecord } from "../../../protocol/model/steps.ts";
+import type { Bearer } from "../../access/bearer.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
@@ -26,7 +27,7 @@ export async function handleAttemptSteps(
   if (!context.master.loop.leads) throw notLeading(context.master);
   const { count, records, holdsUp } =
     body.add.length > 0
-      ? await record(context, name, body)
+      ? await record(context, bearer, name, body)
       : {
           count: await countLater(context, name, { after, ms: query.wait ?? 0 }, reply.raw),
           records: [],
@@ -53,6 +54,7 @@ function forOldWorker({ type, name, value }: StepRecord): StepRecord {
 
 async function record(
   { master }: ApiContext,
+  bearer: Bearer,
   attempt: AttemptName,
   { request, add: asks }: Call<"attemptSteps">["body"],
 ): Promise<StepsRecorded> {
@@ -60,6 +62,7 @@ async function record(
   checkInbox(master);
   const lines = asks.flatMap((ask) => (ask.type === "value" ? [ask.value] : []));
   const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
+  requireKnown(master, bearer, payloads);
   if (payloads.length > 0)
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
   const bytes = JSON.stringify(asks).length + payloads.length * 140 + 256;

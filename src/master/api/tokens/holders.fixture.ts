@@ -141,9 +141,15 @@ export function upgrade({ port }: ApiWorld, path: string, { headers }: Holder): 
 }
 
 /** Opens a worker's session, and waits until it is refused, registered, or welcomed by a standby. */
-export async function sessionOf(world: ApiWorld, who: Holder, id: string, registersAs = id) {
+export async function sessionOf(
+  world: ApiWorld,
+  who: Holder,
+  id: string,
+  registersAs = id,
+  more: { readonly info?: object; readonly [field: string]: unknown } = {},
+) {
   const { socket } = await upgrade(world, "/v1/session", who);
-  const info = workerInfo(registersAs, { cpu: 4_000 });
+  const info = { ...workerInfo(registersAs, { cpu: 4_000 }), ...more.info };
   const told: MasterMessage[] = [];
   let sent = 0;
   const say = (...messages: object[]) => socket.send(encode([++sent, 0, messages]));
@@ -161,7 +167,7 @@ export async function sessionOf(world: ApiWorld, who: Holder, id: string, regist
   const { loop } = world.master;
   const term = loop.peek((state) => state.term);
   say({ kind: "hello", protocol, version, id, incarnation, journalId: null });
-  say({ kind: "register", term, info, held: [], started: [], recorded: 0, reports: [] });
+  say({ kind: "register", term, held: [], started: [], recorded: 0, reports: [], ...more, info });
   const last = ["refuse", loop.leads ? "verdict" : "welcome"];
   await expect.poll(() => told.some(({ kind }) => last.includes(kind))).toBe(true);
   return { socket, told, say, closed, fallSilent: () => clearInterval(pings) };

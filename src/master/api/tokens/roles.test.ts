@@ -108,6 +108,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/what-if": "SsOAC",
   "GET /v1/demand": people,
   "GET /v1/apps": people,
+  "DELETE /v1/apps/:app": "OAC",
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,
   "PUT /v1/schedules/:schedule": "SOAC",
@@ -228,6 +229,8 @@ test.each(Object.entries(table))(
     const conflicts = /step-down|task\/(retry|mark)|DELETE \/v1\/workers|leave/.test(route)
       ? [409]
       : [];
+    // There is no such app.
+    if (route === "DELETE /v1/apps/:app") conflicts.push(404);
     // The job in the path is not a named one.
     if (route === "PATCH /v1/jobs/:job") conflicts.push(409);
     // It is a command, which gets no events.
@@ -247,12 +250,12 @@ test.each(Object.entries(table))(
 );
 
 test("the OpenAPI document and the reference page say who may use a route", async () => {
-  const security = [{ token: ["operator"] }, { token: ["admin"] }];
+  const security = [{ token: ["operator"] }, { token: ["admin"] }, { token: ["app"] }];
   expect((await world.get("/v1/openapi.json")).json).toMatchObject({
     paths: { "/v1/queues/{queue}": { patch: { security } } },
   });
   expect((await world.get("/v1/reference")).text).toContain(
-    "Allowed for: a submitter, an operator, an admin, a task or replica pass. A submitter may change only its own jobs.",
+    "Allowed for: a submitter, an operator, an admin, a task or replica pass, an app, a pass of an app&#39;s worker. A submitter may change only its own jobs.",
   );
 });
 

@@ -1,6 +1,6 @@
 // The routes that list, make and end tokens and invitations.
 
-import { tokensNamed, tokenStatus } from "../../../core/tokens/token-table.ts";
+import { actingName, tokensNamed, tokenStatus, vouchesFor } from "../../../core/tokens/token-table.ts";
 import type { State, Token } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";
@@ -37,7 +37,7 @@ export async function handleMakeToken(
     const hint = "Run `skein invite` or `skein token create`.";
     throw new SkeinError("forbidden", "A browser session cannot create tokens.", { hint });
   }
-  checkNoSecret(master, name);
+  for (const text of [name, body.app ?? "", ...(body.queues ?? [])]) checkNoSecret(master, text);
   // The admin should learn now that no master can join, and not on the other machine.
   if (invitation && role === "master") secretsOf(master);
   const connected = isConnected(master, role, name);
@@ -97,14 +97,19 @@ export async function handleEndTokens(
       jobs: jobs.slice(-jobsShownMax).map(({ id, spec }) => ({ id, name: spec.task })),
       jobsTotal: jobs.length,
       services: servicesActingAs(state, name),
-      ...schedulesOf(state, name),
+      ...schedulesOf(state, name, clock.wall()),
       made: views.filter((view) => view.by === name && isActive(view)),
     };
   });
 }
 
-function schedulesOf({ schedules }: State, name: string): { schedules?: string[] } {
-  const own = [...schedules.values()].filter(({ settings }) => settings.spec.by === name);
+/** The schedules that have stopped. Those of an app continue while it has a token under another name. */
+function schedulesOf(state: State, name: string, wall: number): { schedules?: string[] } {
+  const tokens = [...state.tokens.values()];
+  const owners = [...new Set(tokensNamed(state, name).map(actingName))].filter(
+    (by) => !tokens.some((token) => vouchesFor(token, by, wall)),
+  );
+  const own = [...state.schedules.values()].filter((one) => owners.includes(one.settings.spec.by));
   return own.length === 0 ? {} : { schedules: own.map((one) => one.name).sort() };
 }
 
@@ -135,6 +140,7 @@ function tokenView(token: Token, wall: number): TokenView {
     role,
     invitation: invitation !== null,
     ...(token.shared && { shared: true }),
+    ...(token.scope && { app: token.scope.app, queues: [...token.scope.queues] }),
     usesLeft: invitation && invitation.uses !== 0 ? invitation.uses - invitation.used : null,
     on: token.on || null,
     by,

@@ -16,10 +16,11 @@ export function handleWhoami(
   const { tls } = master;
   return readState(master, (state) => {
     const token = state.tokens.get(bearer.hash ?? "");
-    const { pass } = bearer;
+    const { pass, scope } = bearer;
     return {
-      name: bearer.name,
-      role: token?.role ?? (pass ? "submitter" : "admin"),
+      name: token?.name ?? bearer.name,
+      role: token?.role ?? (scope ? "app" : pass ? "submitter" : "admin"),
+      ...(scope && { app: scope.app, queues: pass ? [] : [...scope.queues] }),
       invitation: bearer.party === "invitation",
       ...(token?.shared && { shared: true }),
       on: token?.on || null,

@@ -1,7 +1,7 @@
 // Finds schedules that have stopped, and owners whose last token is about to end. A run that fails is a job like
 // any other. A run that is refused leaves no job that anybody would notice.
 
-import { vouchesFor } from "../../../core/tokens/token-table.ts";
+import { actingName, vouchesFor, vouchingCommand } from "../../../core/tokens/token-table.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
@@ -21,9 +21,10 @@ interface Cover {
 function coversOf({ tokens }: State, wall: number): Map<string, Cover> {
   const covers = new Map([[ownTokenName, { madeWall: 0, untilWall: Infinity }]]);
   for (const token of tokens.values()) {
-    if (!vouchesFor(token, token.name, wall)) continue;
-    const other = covers.get(token.name);
-    covers.set(token.name, {
+    const name = actingName(token);
+    if (!vouchesFor(token, name, wall)) continue;
+    const other = covers.get(name);
+    covers.set(name, {
       madeWall: Math.max(other?.madeWall ?? 0, token.madeWall),
       untilWall: Math.max(other?.untilWall ?? 0, token.untilWall || Infinity),
     });
@@ -52,7 +53,7 @@ function whyStopped(schedule: Schedule, cover: Cover | undefined): Problem | und
   if (!cover) {
     const { by } = settings.spec;
     const what = refused ? "could not start its last run" : "cannot start its next run";
-    return stop(`${what}. ${ownerGone(by)}`, `skein token create ${by}`);
+    return stop(`${what}. ${ownerGone(by)}`, vouchingCommand(by));
   }
   // New settings or a new token may be the cure. The alarm must not ring until a monthly run has proved that.
   if (!refused || Math.max(setWall, cover.madeWall) > refused.wall) return undefined;
@@ -111,7 +112,7 @@ export function ofTokens(state: State, wall: number): Problem[] {
         untilWall === 0
           ? `${name} has no token that can submit jobs, so ${listed(users)} cannot call the cluster.`
           : `${name}'s last token expires at ${sentenceTime(untilWall)}. It is needed by ${listed(users)}.`;
-      const problem = warn(text, `skein token create ${name}`);
+      const problem = warn(text, vouchingCommand(name));
       return asTrouble(problem, { name: "TokenEnding", about: name });
     });
 }

@@ -9,6 +9,7 @@ export interface TestJob {
   readonly queue?: string;
   readonly task?: string;
   readonly by?: string;
+  readonly app?: string;
   readonly priority?: number;
   readonly labels?: Labels;
   readonly own?: Partial<
@@ -36,7 +37,7 @@ export function endEvent(job: number, state: EndState, more: TestJob = {}): JobE
 
 function factsOf(number: number, state: string, job: TestJob): JobFacts {
   const { queue = "film", task = "cut", by = "token", priority = 0, tasks = 1, failed = 0 } = job;
-  const code = { kind: "command", argv: ["ä"] };
+  const code = job.app ? { kind: "app", app: job.app } : { kind: "command", argv: ["ä"] };
   return {
     id: job.id ?? number.toString(16).padStart(16, "0"),
     spec: JSON.stringify({ task, code, queue, priority, by, after: [] }),

@@ -6,6 +6,7 @@ import { decodeOutcomes, outcomeItem, type OutcomeItem } from "../../../protocol
 import type { ArchiveEvent, JobRow, RecordedBlock } from "./archive.ts";
 import { decodeJob, type JobFacts } from "./job-json.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
+import { appOfJob } from "../../../core/apps/scope.ts";
 
 export interface Job {
   row: JobRow;
@@ -28,6 +29,7 @@ export function itemsOf(block: Uint8Array): OutcomeItem[] {
 export function valueOf(row: JobRow, field: string): FieldValue {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
   if (field === "callerId") return decodeJob(row.json).callerId;
+  if (field === "app") return appOfJob(decodeJob(row.json).spec);
   if (field === "retryOf") return decodeJob(row.json).retryOf;
   if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
   const { queue, task, by, created, ended } = row;

@@ -7,7 +7,7 @@ import { hashOfCallerId, hashOfValue, inHashes, numberOfKey, spanJobs } from "./
 import { storedStates } from "./job-row.ts";
 
 /** The places of fields in the text of a group. */
-const groupFields = ["queue", "task", "by", "child"];
+const groupFields = ["queue", "task", "by", "child", "app"];
 
 /** The paths of traits in a job's own fields. */
 const traitPaths: Readonly<Record<string, string>> = {
@@ -69,6 +69,7 @@ export class JobFilter {
       return `${column} ${term.kind === "after" ? ">" : "<"} ${this.#bind(term.at)}`;
     }
     const among = () => `IN (${term.values.map((value) => this.#bind(value)).join(", ")})`;
+    if (field === "app") return ofApp(among());
     if (groupFields.includes(field)) return `text ->> ${groupFields.indexOf(field)} ${among()}`;
     if (field in traitPaths) return `own ->> '${traitPaths[field]}' ${among()}`;
     if (field === "error") return `error ${among()}`;
@@ -85,4 +86,13 @@ export class JobFilter {
     this.parameters[name] = value;
     return name;
   }
+}
+
+/** A group that 0.7.0 stored lacks the app. It matches if all kinds with its queue, task and submitter do. */
+function ofApp(among: string): string {
+  const kinds =
+    "SELECT text ->> '$.queue', text ->> '$.task', text ->> '$.by' FROM kinds " +
+    `GROUP BY 1, 2, 3 HAVING min(ifnull(text ->> '$.code.app' ${among}, 0))`;
+  const old = `(text ->> 0, text ->> 1, text ->> 2) IN (${kinds})`;
+  return `CASE json_array_length(text) WHEN 4 THEN ${old} ELSE text ->> 4 ${among} END`;
 }

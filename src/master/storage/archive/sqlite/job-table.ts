@@ -20,6 +20,7 @@ import { newRow, storedStates, valuesOf, type Row } from "./job-row.ts";
 import { OldJobs, type OldRow } from "./old-jobs.ts";
 import { InternedTexts } from "./interned-texts.ts";
 import { endStateAt } from "./wire.ts";
+import { appOfJob } from "../../../../core/apps/scope.ts";
 
 export interface JobTablePorts {
   /** The group of a job's first failure. */
@@ -29,7 +30,7 @@ export interface JobTablePorts {
 }
 
 /** The text of a group is the JSON of this. */
-type Group = readonly [queue: string, task: string, by: string, child: "true" | null];
+type Group = readonly [queue: string, task: string, by: string, child: "true" | null, app?: string | null];
 
 /** The texts of the groups that the jobs of a kind are in. */
 type GroupsOfKind = Readonly<Record<"child" | "other", string>>;
@@ -443,8 +444,8 @@ export class JobTable implements JobsKnown {
 
 function groupsOfKind(spec: string): GroupsOfKind {
   // The feed wrote this JSON.
-  const { queue, task, by } = JSON.parse(spec) as JobSpec;
-  const textOf = (child: Group[3]) => JSON.stringify([queue, task, by, child] satisfies Group);
+  const { queue, task, by, code } = JSON.parse(spec) as JobSpec;
+  const textOf = (child: Group[3]) => JSON.stringify([queue, task, by, child, appOfJob({ code }) ?? null] satisfies Group);
   return { child: textOf("true"), other: textOf(null) };
 }
 

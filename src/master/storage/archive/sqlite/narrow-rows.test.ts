@@ -242,3 +242,14 @@ test("a spec travels to the thread once, and again after many others", () => {
 function sliceOf(count: number) {
   return { after: [0, 0], count, isNeeded: () => false } as const;
 }
+
+test("jobs are found by their app, also in the groups that 0.7.0 stored without it", async () => {
+  const jobs = [{ app: "shop" }, { app: "bank", task: "pay" }, { by: "ana" }, { app: "shop", by: "bo" }];
+  add(...[...jobs, { by: "bo" }].flatMap((job, at) => wholeLife(at + 1, job)));
+  expect(await listed("app:shop")).toEqual([1, 4]);
+  expect(await listed("!app:shop label.order=A-2,A-3,A-4")).toEqual([2, 3]);
+  connection.db.exec("UPDATE job_groups SET text = json_remove(text, '$[4]')");
+  // An old group could hold both jobs of bo, so it must not reveal the command.
+  expect(await listed("app:shop")).toEqual([1]);
+  expect(await listed("app:bank label.order=A-2")).toEqual([2]);
+});

@@ -5,6 +5,7 @@ import type { DataNote } from "../../../../core/note.ts";
 import type { Token } from "../../../../core/state.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
 import { ownTokenName } from "../../../../protocol/model/cluster.ts";
+import { roleText } from "../../../../protocol/access/app-scope.ts";
 
 /** For each action, its words and the field of the row that names its object. */
 const actions = {
@@ -22,13 +23,14 @@ const actions = {
   cordon: ["cordoned worker", "worker"],
   uncordon: ["uncordoned worker", "worker"],
   forgetWorker: ["removed worker", "worker"],
+  removeApp: ["removed old versions of app", undefined],
   stepDown: ["requested the step-down of master", "master"],
-} as const satisfies Record<Asked["what"], readonly [string, string]>;
+} as const satisfies Record<Asked["what"], readonly [string, string | undefined]>;
 
 export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) {
   const [did, field] = actions[what];
   // A task's row belongs to its job.
-  return { text: `${subject(by)} ${did} ${on}`, by, [field]: on.replace(/\/\d+$/, "") };
+  return { text: `${subject(by)} ${did} ${on}`, by, ...(field && { [field]: on.replace(/\/\d+$/, "") }) };
 }
 
 export function dataWords(note: DataNote) {
@@ -64,7 +66,7 @@ function madeText(token: Token): string {
     return `${name} joined as ${role}${placeOf(token)}, invited by ${whom(by)}`;
   }
   const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
-  if (!invitation) return `${subject(by)} created a token for ${name}: ${role}${until}`;
+  if (!invitation) return `${subject(by)} created a token for ${name}: ${roleText({ role, ...token.scope })}${until}`;
   const uses = invitation.uses === 1 ? "1 use" : `${invitation.uses || "any number of"} uses`;
   return `${subject(by)} ${invitation.named ? "invited" : "created"} ${name}: ${role}, ${uses}${until}`;
 }

@@ -1,0 +1,67 @@
+// Keeps the workers of an app's token to that app (D18): what they may register, and which jobs are theirs.
+
+import { workerIdPrefix, type AppScope } from "../../protocol/access/app-scope.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import type { Manifest } from "../../protocol/model/apps.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { State } from "../state.ts";
+
+/** The app of a named job. Any other job has none, even if its task has the same name. */
+export function appOfJob({ code }: Pick<JobSpec, "code">): string | undefined {
+  return code.kind === "app" ? code.app : undefined;
+}
+
+/** Whether a worker's word counts for an attempt that it is not known to have run. */
+export function mayReportOn({ appToken, app }: WorkerInfo, spec: Pick<JobSpec, "code">): boolean {
+  return appToken === undefined || appOfJob(spec) === app?.name;
+}
+
+/** A worker that registered with another kind of token keeps its id, even one with the app's prefix. */
+export function isIdOfApp({ workers, workerNumbers }: State, { app }: AppScope, id: string) {
+  const known = workers.get(workerNumbers.get(id) ?? 0)?.info;
+  const isFree = !known || (known.appToken !== undefined && known.app?.name === app);
+  return isFree && id.startsWith(workerIdPrefix(app));
+}
+
+/** Refuses a registration that exceeds the scope of its token, or intrudes on that of another. */
+export function checkScope(
+  state: State,
+  info: WorkerInfo,
+  manifest: Manifest | undefined,
+): Refusal | undefined {
+  if (info.appToken === undefined) return manifest && checkNames(state, manifest, false);
+  const scope = state.tokens.get(info.appToken)?.scope;
+  if (!scope || !isIdOfApp(state, scope, info.id)) {
+    const hint = "Restart the worker.";
+    return refuse("forbidden", `This token is not valid for worker ${info.id}.`, { hint });
+  }
+  if (!info.hosted || !manifest) {
+    const message = `The token of app ${scope.app} can register only a worker inside that app's own process.`;
+    return refuse("forbidden", message, { hint: "To add any other worker, run `skein invite`." });
+  }
+  if (manifest.app === scope.app) return checkNames(state, manifest, true);
+  return refuse("forbidden", `This token is for app ${scope.app}, not for ${manifest.app}.`, {
+    hint: `Create another with \`skein token create NAME --role app --app ${manifest.app}\`.`,
+  });
+}
+
+/**
+ * Named jobs follow their task's name (U5). So a name must not move to an app with a token, which would receive the
+ * other's inputs, nor away from one, whose waiting jobs would then run the other's code.
+ */
+function checkNames(state: State, manifest: Manifest, isScoped: boolean): Refusal | undefined {
+  for (const { name } of manifest.tasks) {
+    const owner = state.definitions.get(name)?.app.name;
+    if (owner === undefined || owner === manifest.app) continue;
+    if (!isScoped && !hasToken(state, owner)) continue;
+    return refuse("forbidden", `Task "${name}" belongs to app ${owner}.`, {
+      hint: `Rename the task. If ${owner} no longer has it, release the name with \`skein app remove ${owner}\`.`,
+    });
+  }
+  return undefined;
+}
+
+function hasToken({ tokens }: State, app: string): boolean {
+  return [...tokens.values()].some(({ scope }) => scope?.app === app);
+}

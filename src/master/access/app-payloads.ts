@@ -1,0 +1,63 @@
+// Decides which stored payloads an app's token and passes may use (D20). Payloads are shared by hash and have no
+// owner. So an app knows one if one of its jobs uses it, or if this master has seen it upload it or has told it the
+// hash. To an app, any other payload is missing. Naming the hash in a job of its own must not change that.
+
+import { appOfJob } from "../../core/apps/scope.ts";
+import type { Request } from "../../core/machine.ts";
+import type { State } from "../../core/state.ts";
+import type { AppScope } from "../../protocol/access/app-scope.ts";
+import { namedByBlock } from "../deciding/loop/admission.ts";
+
+/** A note matters only until a job uses its payload. Afterwards it saves a search. */
+const notesMax = 50_000;
+
+/** Without a scope, every payload is known. */
+export class AppPayloads {
+  /** Oldest first. */
+  readonly #notes = new Set<string>();
+
+  note(scope: AppScope | undefined, hashes: readonly string[]): void {
+    if (!scope) return;
+    for (const hash of hashes) {
+      this.#notes.delete(keyOf(scope, hash));
+      this.#notes.add(keyOf(scope, hash));
+    }
+    for (const oldest of this.#notes) {
+      if (this.#notes.size <= notesMax) break;
+      this.#notes.delete(oldest);
+    }
+  }
+
+  knows({ jobs, payloads }: State, scope: AppScope | undefined, hash: string): boolean {
+    if (!scope || this.#notes.has(keyOf(scope, hash))) return true;
+    if (!payloads.has(hash)) return false;
+    for (const job of jobs.values()) {
+      if (!job.payloads.has(hash) || appOfJob(job.spec) !== scope.app) continue;
+      this.note(scope, [hash]);
+      return true;
+    }
+    return false;
+  }
+
+  /** A payload that nothing has used yet is not foreign, because a previous leader may have seen its upload. */
+  foreign(state: State, scope: AppScope | undefined, hashes: readonly string[]): string[] {
+    if (!scope) return [];
+    return hashes.filter((hash) => state.payloads.has(hash) && !this.knows(state, scope, hash));
+  }
+
+  /** Marks the foreign payloads in a worker's results as gone, so that those results are not recorded. */
+  screen(state: State, request: Request): Request {
+    if (request.kind !== "report" && request.kind !== "register") return request;
+    const info = request.kind === "report" ? state.workers.get(request.worker)?.info : request.info;
+    if (info?.appToken === undefined) return request;
+    const blocks = request.kind === "report" ? request.blocks : (request.ends ?? []);
+    const scope = state.tokens.get(info.appToken)?.scope;
+    const foreign = this.foreign(state, scope, blocks.flatMap(namedByBlock));
+    if (foreign.length === 0) return request;
+    return { ...request, gone: [...(request.gone ?? []), ...foreign] };
+  }
+}
+
+function keyOf({ app }: AppScope, hash: string): string {
+  return `${hash} ${app}`;
+}

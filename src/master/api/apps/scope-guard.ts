@@ -1,0 +1,52 @@
+// Limits a request with an app's token or a scoped pass before its handler runs (D18). It covers what the address
+// and the query name. Jobs, tasks and payloads that a body names are checked where the body is read, with
+// ../jobs/app-scope.ts and `AppPayloads`. ../tokens/app-routes.test.ts lists every route that admits an app.
+
+import { maySetQueue, type AppScope } from "../../../protocol/access/app-scope.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { isTerm } from "../../../protocol/filter-fields.ts";
+import type { RouteName } from "../../../protocol/routes.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+import { looksBack } from "../http/reads.ts";
+import { isObject } from "../http/validation.ts";
+import { requireInScope } from "../jobs/app-scope.ts";
+import { wholeId } from "../jobs/list.ts";
+import { isNotFound, seeJob } from "../jobs/lookup.ts";
+
+/** It may rewrite the call's parameters and query. @throws SkeinError `forbidden`, `not_found` */
+export async function guardScope(
+  context: ApiContext,
+  scope: AppScope,
+  name: RouteName,
+  { params, query, request }: Call<RouteName>,
+): Promise<void> {
+  if (looksBack(request)) {
+    throw new SkeinError("forbidden", "An app's token and passes cannot read past states.");
+  }
+  if ((name === "jobs" || name === "jobCounts") && isObject(query)) {
+    const { filter = "" } = query as Call<"jobs">["query"]; // both routes have this field
+    // The term comes first, where an open quote in the filter cannot swallow it.
+    Object.assign(query, { filter: `${isTerm("app", scope.app)} ${filter}` });
+  }
+  if (!params) return;
+  if ("job" in params) Object.assign(params, { job: await ownId(context, scope, params.job) });
+  if (name === "setQueue" && "queue" in params && !maySetQueue(scope, params.queue)) {
+    const message = `This token of app ${scope.app} cannot change queue ${params.queue}.`;
+    throw new SkeinError("forbidden", message, {
+      hint: `Create one that lists the queue: \`skein token create NAME --role app --app ${scope.app} --queues ${params.queue}\`.`,
+    });
+  }
+}
+
+/** Returns the complete id, because a prefix could name another job by the time that the handler resolves it. */
+async function ownId(context: ApiContext, scope: AppScope, ref: string): Promise<string> {
+  try {
+    const job = await requireInScope(context, scope, ref);
+    const idOf = ({ id }: { readonly id: string }) => id;
+    return wholeId.test(ref) ? ref : await seeJob(context, job, idOf, idOf);
+  } catch (error) {
+    // Only the leader is sure that the job does not exist. Its handler decides what that means, as for a deletion.
+    if (isNotFound(error) && wholeId.test(ref) && context.master.loop.leads) return ref;
+    throw error;
+  }
+}

@@ -1,0 +1,79 @@
+// Keeps an app's token and its passes to the jobs and tasks of that app (D18).
+
+import { appOfJob } from "../../../core/apps/scope.ts";
+import type { AppScope } from "../../../protocol/access/app-scope.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { jobIdPattern } from "../../../protocol/ids.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { isObject, parseJson } from "../http/validation.ts";
+import { findJob, isNotFound, seeJob } from "./lookup.ts";
+import { specOfRow } from "./view.ts";
+
+export async function isInScope(context: ApiContext, scope: AppScope, job: number) {
+  // A job's app never changes, so this need not wait for a batch.
+  const live = context.master.loop.peek(({ jobs }) => jobs.get(job)?.spec);
+  const spec = live ?? (await seeJob(context, job, (found) => found.spec, specOfRow));
+  return appOfJob(spec) === scope.app;
+}
+
+/** @throws SkeinError `forbidden`, `not_found` */
+export async function requireInScope(context: ApiContext, scope: AppScope, ref: string) {
+  const known = context.master.loop.peek(({ jobNumbers }) => jobNumbers.get(ref));
+  const job = known ?? (await findJob(context, ref));
+  if (!(await isInScope(context, scope, job))) throw outOfScope(scope, `Job ${ref}`);
+  return job;
+}
+
+/** Refuses a new job unless it runs one of the app's own tasks. */
+export function checkTaskScope(
+  scope: AppScope | undefined,
+  spec: Pick<JobSpec, "task" | "code">,
+): SkeinError | undefined {
+  if (!scope || appOfJob(spec) === scope.app) return undefined;
+  return outOfScope(scope, spec.code.kind === "app" ? `Task "${spec.task}"` : "This job's code");
+}
+
+/** Refuses a task's name that another app has. The caller reports an unknown name. */
+export function checkNameScope(
+  { master }: ApiContext,
+  scope: AppScope | undefined,
+  task: string,
+): SkeinError | undefined {
+  const code = scope && master.loop.peek(({ definitions }) => definitions.get(task)?.code);
+  return code && checkTaskScope(scope, { task, code });
+}
+
+/** Any worker that runs a job would read the results of the jobs that it refers to. @throws SkeinError `forbidden` */
+export async function requireUpstreamInScope(
+  context: ApiContext,
+  scope: AppScope,
+  refs: readonly string[],
+): Promise<void> {
+  for (const ref of new Set(refs)) {
+    await requireInScope(context, scope, ref).catch((error: unknown) => {
+      // An unknown prefix could match another app's job later.
+      if (!isNotFound(error)) throw error;
+      if (!jobIdPattern.test(ref)) throw outOfScope(scope, `Job ${ref}`);
+    });
+  }
+}
+
+/** The jobs whose results these input lines refer to. */
+export function referredJobs(lines: Uint8Array): string[] {
+  const all = Buffer.from(lines).toString().split("\n");
+  return all.flatMap((line) => {
+    const reference = line.startsWith("@") ? parseJson(Buffer.from(line.slice(1))) : undefined;
+    const refs = isObject(reference) ? (reference["refs"] ?? []) : [];
+    return [refs].flat().map((ref) => {
+      if (isObject(ref) && typeof ref["job"] === "string") return ref["job"];
+      throw new SkeinError("bad_line", "A reference in the inputs does not name a job.");
+    });
+  });
+}
+
+export function outOfScope({ app }: AppScope, what: string): SkeinError {
+  return new SkeinError("forbidden", `${what} does not belong to app ${app}.`, {
+    hint: "An app's token and passes can access only that app's tasks and jobs. For anything else, use a token with another role.",
+  });
+}
