@@ -9,7 +9,7 @@ import { clusterOptions, described, jsonOption } from "../invocation/options.ts"
 import { table } from "../text/render.ts";
 
 export function defineAppCommand(app: Command, cli: Cli): void {
-  described(app, "List and remove the apps that workers have loaded.", ["skein app list"]);
+  described(app, "List and remove the apps that workers run.", ["skein app list"]);
   defineList(app, cli);
   defineRemove(app.command("remove"), cli);
 }
