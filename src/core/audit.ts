@@ -14,6 +14,7 @@ import type { CloseRequest } from "./jobs/create.ts";
 import { isDraining, type DrainRequest } from "./workers/worker.ts";
 import type { ChangeJobRequest } from "./ids/change.ts";
 import type { MarkTaskRequest } from "./jobs/mark.ts";
+import type { AppScope } from "../protocol/access/app-scope.ts";
 
 /** The holder of the token that a request came with. */
 export interface Actor {
@@ -22,6 +23,8 @@ export interface Actor {
   readonly hash?: string | undefined;
   /** The attempt whose pass it is. */
   readonly pass?: { readonly job: number } | undefined;
+  /** Only an app's token and its passes have this. */
+  readonly scope?: AppScope | undefined;
 }
 
 type Audited =

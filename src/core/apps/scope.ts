@@ -1,4 +1,4 @@
-// Keeps the workers of an app's token to that app (D18): what they may register, and which jobs are theirs.
+// Keeps the workers of an app's token to that app (D18): what they may register, and which jobs and tasks are theirs.
 
 import { workerIdPrefix, type AppScope } from "../../protocol/access/app-scope.ts";
 import type { JobSpec } from "../../protocol/model.ts";
@@ -51,17 +51,37 @@ export function checkScope(
  * other's inputs, nor away from one, whose waiting jobs would then run the other's code.
  */
 function checkNames(state: State, manifest: Manifest, isScoped: boolean): Refusal | undefined {
+  const withToken = new Set([...state.tokens.values()].flatMap(({ scope }) => scope?.app ?? []));
+  const isGuarded = (owner: string | undefined) =>
+    owner !== undefined && owner !== manifest.app && (isScoped || withToken.has(owner));
+  const undefinedNames = new Set<string>();
   for (const { name } of manifest.tasks) {
     const owner = state.definitions.get(name)?.app.name;
-    if (owner === undefined || owner === manifest.app) continue;
-    if (!isScoped && !hasToken(state, owner)) continue;
+    if (owner === undefined) undefinedNames.add(name);
+    if (!isGuarded(owner)) continue;
     return refuse("forbidden", `Task "${name}" belongs to app ${owner}.`, {
       hint: `Rename the task. If ${owner} no longer has it, release the name with \`skein app remove ${owner}\`.`,
+    });
+  }
+  if (undefinedNames.size === 0 || withToken.size === 0) return undefined;
+  // A job can outlast the last version that has its task.
+  for (const { spec, ended } of state.jobs.values()) {
+    const owner = appOfJob(spec);
+    if (ended !== "" || !undefinedNames.has(spec.task) || !isGuarded(owner)) continue;
+    return refuse("forbidden", `Task "${spec.task}" still has unfinished jobs of app ${owner}.`, {
+      hint: `Rename the task, or run \`skein job cancel --filter 'app:${owner} task:${spec.task}'\`.`,
     });
   }
   return undefined;
 }
 
-function hasToken({ tokens }: State, app: string): boolean {
-  return [...tokens.values()].some(({ scope }) => scope?.app === app);
+/** Refuses a new job of an app, such as a run of its schedule or a retry, unless its task is still that app's. */
+export function checkOwnTask(
+  { definitions }: State,
+  app: string | undefined,
+  spec: Pick<JobSpec, "task" | "code">,
+): Refusal | undefined {
+  if (app === undefined) return undefined;
+  if (appOfJob(spec) === app && definitions.get(spec.task)?.app.name === app) return undefined;
+  return refuse("forbidden", `Task "${spec.task}" no longer belongs to app ${app}.`);
 }

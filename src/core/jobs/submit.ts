@@ -28,12 +28,18 @@ import { checkWait, lendFor, strangerWait } from "../flows/wait.ts";
 import { addRecords } from "../steps/record.ts";
 import { enqueue } from "../ids/enqueue.ts";
 import { isAwaited } from "../undos/status.ts";
+import { checkOwnTask } from "../apps/scope.ts";
 
 export type Submitted = Answer<{ job: number; isNew: boolean; skipped?: true }>;
 
-export function submit(turn: Turn, request: SubmitRequest): Submitted {
+export function submit(
+  turn: Turn,
+  request: SubmitRequest & { readonly actor?: Actor | undefined },
+): Submitted {
   const { parent, key } = request;
   const { state } = turn;
+  const foreign = checkOwnTask(state, request.actor?.scope?.app, request.spec);
+  if (foreign) return foreign;
   const job = parent && runningJob(state, parent);
   if (parent && !job) return attemptOver(parent);
   const known = key === null ? null : findKey(state, key);

@@ -19,7 +19,7 @@ import { endWallOf, hasEnded, plannedAfter } from "./bounds.ts";
 import { latestTime, type Calendar } from "./calendar.ts";
 import { change, findOwn, hasSteppedBack, wholeSecond, type ScheduleRequest } from "./change.ts";
 import { namedSpec } from "../apps/named-spec.ts";
-import { appOfJob } from "../apps/scope.ts";
+import { checkOwnTask } from "../apps/scope.ts";
 
 interface NewRun {
   /** A fresh id for the job. */
@@ -142,14 +142,8 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   };
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
   const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;
-  return checkSubmitter(turn, spec.by) ?? checkApp(spec) ?? submit(turn, request);
-}
-
-/** Each run reads its task's current definition, and the name may have moved to another app (D18). */
-function checkApp(spec: JobSpec): Refusal | undefined {
-  const owner = appOfOwner(spec.by);
-  if (owner === undefined || owner === appOfJob(spec)) return undefined;
-  return refuse("forbidden", `Task "${spec.task}" no longer belongs to app ${owner}.`);
+  const refusal = checkSubmitter(turn, spec.by) ?? checkOwnTask(turn.state, appOfOwner(spec.by), spec);
+  return refusal ?? submit(turn, request);
 }
 
 /** A schedule is never worth more than its owner. Otherwise ending somebody's tokens would not lock them out. */

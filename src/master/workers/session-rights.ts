@@ -51,6 +51,7 @@ export function withinRights(
   }
   const { appToken: _claimed, ...info } = message.info;
   if (appToken === undefined) return { ...message, info };
+  // The leader dials an offered port before the core has refused the registration.
   const { data: _offer, ...rest } = message;
   return { ...rest, info: { ...info, appToken } };
 }

@@ -61,9 +61,8 @@ export function registration({ info, manifest, reports, recorded, leaving }: Wor
 /** Whether the worker must be told of this refusal. After any other, it dials again. */
 export function isFinalRefusal({ code }: Refusal, { info, manifest }: WorkerRegister): boolean {
   // An application must not wait silently at its start until somebody upgrades the masters.
-  if (code === "forbidden") return true;
   if (code === "not_yet") return info.hosted !== undefined;
-  return code === "conflict" && manifest !== undefined;
+  return code === "forbidden" || (code === "conflict" && manifest !== undefined);
 }
 
 /** The first blocks of the reports, up to a size that fits in a batch beside other decisions. */

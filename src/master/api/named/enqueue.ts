@@ -27,13 +27,12 @@ import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { readMembers, type Member } from "./members.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
-import type { Bearer } from "../../access/bearer.ts";
-import { checkNameScope, checkTaskScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
+import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 
 type Answer = EnqueuedView | SkeinError;
 
 interface Sender {
-  readonly actor: Actor & Pick<Bearer, "scope">;
+  readonly actor: Actor;
   /** The body and the header of a request. */
   readonly bytes?: Uint8Array;
   readonly traceparent?: string | string[] | undefined;
@@ -262,7 +261,7 @@ const noneArchived: ReadonlyMap<string, string> = new Map();
 function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sending: Sending): void {
   const { master } = context;
   const { member, jobId, upstream } = wanted;
-  const common = specOf(context, member, sender.actor, sending.specs);
+  const common = specOf(context, member, sender.actor.name, sending.specs);
   if (common instanceof SkeinError) {
     wanted.answer = common;
     return sending.done();
@@ -295,12 +294,12 @@ function send(context: ApiContext, sender: Sender, wanted: PendingEnqueue, sendi
   });
 }
 
-function specOf({ master }: ApiContext, { task, policy }: Member, { name: by, scope }: Sender["actor"], specs: Specs) {
+function specOf({ master }: ApiContext, { task, policy }: Member, by: string, specs: Specs) {
   const ofPolicy = specs.get(policy) ?? new Map<string, JobSpec | SkeinError>();
   const known = ofPolicy.get(task);
   if (known) return known;
   const named = master.loop.peek((state) => namedSpec(state, task, policy, by));
-  const spec = named.ok ? (checkTaskScope(scope, named.spec) ?? named.spec) : toError(named);
+  const spec = named.ok ? named.spec : toError(named);
   specs.set(policy, ofPolicy.set(task, spec));
   return spec;
 }

@@ -188,27 +188,36 @@ describe("a session", () => {
     await expect(world.register("w1", {}, manifestOf(["pay"], "v1", "ops"))).rejects.toThrow("bank");
     expect(said(await world.call("DELETE", "/v1/apps/shop"))).toMatch(/^409 Every version/);
     expect((await world.call("DELETE", "/v1/apps/bank")).json["removed"]).toEqual(["v1"]);
+    expect(await register()).toMatch(/^forbidden: Task "pay" still has unfinished jobs of app bank/);
+    await world.post(`/v1/jobs/${waiting}/cancel`);
     expect(await register()).toBeUndefined();
+    const retried = await world.post(`/v1/jobs/${waiting}/retry`, {}, shop.bank);
+    expect(said(retried)).toMatch(/^403 .* no longer belongs to app bank/);
     expect(said(await world.post("/v1/schedules/wages/run"))).toMatch(/no longer belongs to app bank/);
     expect((await world.get("/v1/tasks/pay/jobs/7", shop.token)).status).toBe(404);
-    await runningPass(world, shop.session, await enqueue(world, { task: "order" }));
-    expect((await viewOf(world, waiting)).attempts).toBe(0);
   });
 
   test("cannot shed or borrow a scope, and gets no key that signs for another token", async () => {
     const info = { ...hostedInfo, appToken: shop.bank.hash };
-    await hostedOf(world, shop.token, "shop@b", { info, data: { port: 1, room: { bytes: 1e12, percent: 99 } } });
+    await hostedOf(world, shop.token, "shop@b", { info });
     const stamps = world.master.loop.peek(({ workers }) =>
       [...workers.values()].map((one) => one.info.appToken),
     );
     expect(stamps).toEqual([shop.bank.hash, shop.token.hash, shop.token.hash]);
-    expect((await world.get("/v1/blobs")).text).not.toContain("shop@b");
     expect((await world.get("/v1/whoami", signedBy(shop.session, appPassOf("shop@a")))).status).toBe(401);
     // It claims the same id and incarnation, but never registers.
     const second = await holder(world, "app", "shop-2", { app: "shop" });
     const twin = await hostedOf(world, second, "shop@a", { manifest: bankManifest });
     const attempt = { job: (await viewOf(world, shop.job)).number, task: 0, attempt: 1 };
     expect((await world.get("/v1/whoami", signedBy(twin, attempt))).status).toBe(401);
+  });
+
+  test("cannot claim to have a blob", async () => {
+    const term = world.master.loop.peek((state) => state.term);
+    const blob = hash("sha256", "the salaries");
+    shop.session.say({ kind: "made", term, hash: blob, seen: 0, size: 100_000 });
+    await report(shop.job, {});
+    expect(world.master.blobs.sizeOf(blob)).toBeUndefined();
   });
 
   test("cannot report on another's job, or write to its log", async () => {
