@@ -14,6 +14,7 @@ import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
 import { systemClock } from "../lib/clock.ts";
 import { featureLevels } from "../core/masters/feature-level.ts";
+import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
 import { Closer } from "../lib/closer.ts";
 import { isPostgresUrl, readJournalUrl } from "../lib/journal-file.ts";
@@ -44,7 +45,7 @@ import type { DataDir } from "./storage/disk/data-dir.ts";
 import { journalUrlOf } from "./storage/disk/journal-url.ts";
 import { readKeyFiles } from "./storage/disk/key-files.ts";
 import { keepKnownMasters, knownMasters } from "./storage/disk/known-masters.ts";
-import { isReadOnly, OwnFolder } from "./storage/disk/own-folder.ts";
+import { isReadOnly, OwnFolder, type OwnFolderOptions } from "./storage/disk/own-folder.ts";
 import { EarlyTrims } from "./storage/disk/early-trims.ts";
 import { EngineWarnings, UsageWatch, type LoadedParts } from "./storage/disk/usage-watch.ts";
 import { tryBucket } from "./wiring/blob-store.ts";
@@ -70,6 +71,8 @@ export interface MasterOptions extends ListenOptions, StoreOptions, GivenSecrets
   /** The memory that this master may use. The default is the limit of its container, or the memory of its machine. */
   readonly memoryBytes?: number | undefined;
   readonly scalingTimes?: ScalingTimes | undefined;
+  /** Called before the master recreates its deleted folder. */
+  readonly onFolderDeleted?: (() => void) | undefined;
 }
 
 export interface RunningMaster extends AsyncDisposable {
@@ -84,6 +87,9 @@ export interface RunningMaster extends AsyncDisposable {
   readonly closed: Promise<string>;
   /** Counts the work that is still to be done, as far as this master has read the journal. */
   unfinished(): Unfinished;
+  /** How long no client or worker has been connected. */
+  unusedMs(): number;
+  hasHostedWorkers(): boolean;
   stop(): Promise<void>;
 }
 
@@ -117,10 +123,10 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   }
 
   // Steps 4 and 5: serve, and campaign.
-  const { url } = await serve(master, plan, extra, opening);
+  const { url, unusedMs } = await serve(master, plan, extra, opening);
   const address = hasTls ? master.identity.addresses[0] : undefined;
   startParts(master);
-  publish(loaded, { url, hasTls }, opening);
+  publish(loaded, { url, hasTls, onDeleted: options.onFolderDeleted }, opening);
   watchFormer(options, loaded, opening);
   if (isNew) await untilKeyIsNoted(master, options.signal);
   log.info("master ready", { url, ...(address && { address }), journal: journal.journalId });
@@ -139,7 +145,8 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const shutOut = hasTls ? [] : master.loop.peek(workersNeedingTls);
   const closed = stopped.reason;
   const unfinished = () => master.loop.peek(unfinishedIn);
-  return { url, address, shutOut, token, closed, unfinished, stop, [Symbol.asyncDispose]: stop };
+  const use = { unfinished, unusedMs, hasHostedWorkers: () => hasHostedWorkers(master) };
+  return { url, address, shutOut, token, closed, ...use, stop, [Symbol.asyncDispose]: stop };
 }
 
 /** A master that has loaded its state, but is not serving or campaigning yet. */
@@ -265,7 +272,7 @@ function addressesOfOthers({ loop, identity }: Master): readonly string[] {
 /** Writes this master's addresses into its folder, and writes them again if somebody deletes the folder. */
 function publish(
   { master, dir, halt }: Loaded,
-  { url, hasTls }: { readonly url: string; readonly hasTls: boolean },
+  { url, hasTls, onDeleted }: Pick<OwnFolderOptions, "onDeleted"> & { readonly url: string; readonly hasTls: boolean },
   opening: Closer,
 ): void {
   const { archive, snapshots, log } = master;
@@ -274,7 +281,7 @@ function publish(
     if (hasTls) dir.neighbors.publish(master.identity);
   };
   write();
-  const folder = new OwnFolder({ dir: dir.own, archive, snapshots, log, halt, publish: write });
+  const folder = new OwnFolder({ dir: dir.own, archive, snapshots, log, halt, onDeleted, publish: write });
   master.folder = folder;
   opening.defer(() => folder.stop());
 }
@@ -312,6 +319,12 @@ async function renewSecrets(options: MasterOptions): Promise<void> {
 
 function unfinishedIn(state: State): Unfinished {
   return { index: state.index, jobs: jobCounts(state).unfinished, schedules: state.schedules.size };
+}
+
+function hasHostedWorkers({ loop, sessions }: Master): boolean {
+  return loop.peek((state) =>
+    regularWorkers(state).some(({ info, number }) => info.hosted && sessions.isConnected(state, number)),
+  );
 }
 
 function oneReason(): { readonly reason: Promise<string>; readonly say: (reason: string) => void } {

@@ -1,15 +1,17 @@
-// skein master: runs a master in this process. The subcommands are in masters.ts.
+// skein master: runs a master in this process. The subcommands are in masters.ts and master-local.ts.
 
 import { Option, type Command } from "commander";
 import { processMemory } from "../../lib/capacity.ts";
 import { scalingTimes } from "../../autoscaler/times.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { startExport } from "../../lib/tracing.ts";
-import type { RunningMaster } from "../../master/master.ts";
+import type { Log } from "../../lib/log.ts";
+import type { MasterOptions as StartOptions, RunningMaster } from "../../master/master.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import {
+  drained,
   logsAsText,
   logOptions,
   makeLog,
@@ -36,6 +38,9 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { homePath } from "../text/render.ts";
+import { mastersInProject } from "../connection/project.ts";
+import { usageError } from "../text/errors.ts";
+import { defineMasterStop, runEnsure, takeOver } from "./master-local.ts";
 import { defineMasterList, defineStepDown } from "./masters.ts";
 import { defaultDataDir, parseMasters, secretVariable } from "../../sdk/locate.ts";
 import { givenKey } from "../connection/given-key.ts";
@@ -54,6 +59,10 @@ export interface MasterOptions extends LogFlags, ListenFlags, ProxyFlag, SpaceFl
   readonly strictQueues?: boolean;
   readonly json?: boolean;
   readonly exitWithStdin?: boolean;
+  readonly ensure?: boolean;
+  readonly app?: string;
+  readonly launched?: boolean;
+  readonly owner?: number;
 }
 
 export function defineMaster(master: Command, cli: Cli): void {
@@ -62,6 +71,7 @@ export function defineMaster(master: Command, cli: Cli): void {
     "skein master --data /var/lib/skein --log-format json",
     "skein master --id m2 --port 7422        a second master on this machine",
     "skein master --listen                   let other machines join",
+    "skein master --ensure --data .skein     find or start one in the background",
     "skein master list",
     "skein master step-down --wait",
   ]);
@@ -102,13 +112,26 @@ export function defineMaster(master: Command, cli: Cli): void {
           "--new-key",
           "after a leak: replace the cluster's key and token, and revoke all tokens",
         )
-        .option("--strict-queues", "reject jobs for queues that do not exist"),
+        .option("--strict-queues", "reject jobs for queues that do not exist")
+        .option("--ensure", "find the directory's master or start it in the background, and exit")
+        .option("--app <name>", "with --ensure: also print a token for this app")
+        // For the launcher.
+        .addOption(new Option("--launched", "exit when unused").hideHelp())
+        .addOption(
+          new Option("--owner <pid>", "exit with this test").argParser(wholeNumber(1)).hideHelp(),
+        ),
     ),
   );
   storeOptions(master);
   defineMasterList(master.command("list"), cli);
   defineStepDown(master.command("step-down"), cli);
-  showOptions(master).action((options: MasterOptions) => runMaster(options, cli));
+  defineMasterStop(master.command("stop"), cli);
+  showOptions(master).action((options: MasterOptions) => {
+    if (options.ensure) return runEnsure(master, cli);
+    if (options.app !== undefined)
+      throw usageError("--app needs --ensure.", "To load an app, run `skein up --app FILE`.");
+    return runMaster(mastersInProject(options, cli.io.env), cli);
+  });
 }
 
 /** Runs a master until it is told to stop. `onReady` replaces the line that says that it is ready. */
@@ -122,12 +145,10 @@ export async function runMaster(
   const dataDir = given.data ?? defaultDataDir(cli.io.env);
   const options = completed(given, dataDir, cli.io.env);
   const log = makeLog(options, cli);
-  const isText = logsAsText(options, cli);
   // Imported lazily to keep --help fast.
   const { startStoreThreads } = await import("../../master/early-threads.ts");
   await using spareThreads = startStoreThreads();
   const { collectNear, collectWhenIdle } = await import("../../lib/garbage.ts");
-  const { startMaster } = await import("../../master/master.ts");
   const settings = {
     ...settingsOf(options),
     journalUrlFile: givenJournalFile(given.journal, cli.io.env),
@@ -142,20 +163,11 @@ export async function runMaster(
   using shutdown = listenForShutdown(cli, options.exitWithStdin ?? false);
   // A second signal exits without cleanup. The journal is safe at any moment.
   void shutdown.insisted.then(() => process.exit(exitCodes.interrupted));
-  const secrets = secretsIn(cli.io.env);
-  // Startup waits indefinitely for the journal's engine, so a signal must be able to abort it.
-  const patience = new AbortController();
-  let isStarting = true;
-  void shutdown.asked.then(() => {
-    if (isStarting) patience.abort();
-  });
-  const { signal } = patience;
-  const starting = startMaster({ dataDir, ...secrets, log, signal, ...settings });
-  await using master = await starting.catch((error: unknown) => {
-    if (error === signal.reason) return undefined;
-    throw haltError(error, isOnPostgres(dataDir, options.journal));
-  });
-  isStarting = false;
+  const { asked } = shutdown;
+  using lifetime = options.launched ? await lifetimeOf({ ...options, dataDir }, cli, log, asked) : undefined;
+  const onFolderDeleted = lifetime && (() => lifetime.abandonFolder());
+  const all = { dataDir, ...secretsIn(cli.io.env), log, onFolderDeleted, ...settings };
+  await using master = await start(all, options.launched ?? false, asked);
   if (!master) return;
   await spareThreads[Symbol.asyncDispose]();
   using _collection = collectWhenIdle();
@@ -166,14 +178,52 @@ export async function runMaster(
     log.warn(shutOutText(master.shutOut, "master"));
   if (options.newKey)
     log.warn("the cluster has a new key, and all earlier tokens are revoked", afterNewKey);
-  const reason = await Promise.race([master.closed, shutdown.asked.then(() => undefined)]);
+  const over = lifetime?.over(master) ?? asked;
+  const reason = await Promise.race([master.closed, over.then(() => undefined)]);
   if (options.tellUnfinished) cli.jsonLine({ unfinished: master.unfinished() });
   if (reason !== undefined) {
-    if (isText) cli.say(`${cli.err.red("error:")} the master stopped: ${reason}`);
+    if (logsAsText(options, cli)) cli.say(`${cli.err.red("error:")} the master stopped: ${reason}`);
     cli.exitCode = exitCodes.internal;
     return;
   }
   await master.stop();
+}
+
+async function lifetimeOf(
+  { dataDir, owner }: MasterOptions & { readonly dataDir: string },
+  { io }: Cli,
+  log: Log,
+  asked: Promise<unknown>,
+) {
+  const { Lifetime } = await import("../launcher/lifetime.ts");
+  // The launcher closes stdin when it has recorded this process.
+  await drained(io.stdin);
+  return new Lifetime({ dataDir, owner, log, asked, onInterrupt: (on) => io.onInterrupt(on) });
+}
+
+/** Returns undefined if the master is told to stop before it is ready. */
+async function start(
+  options: StartOptions & { readonly id: string },
+  isLaunched: boolean,
+  asked: Promise<unknown>,
+): Promise<RunningMaster | undefined> {
+  const { dataDir, id, log, journalUrl } = options;
+  const { startMaster } = await import("../../master/master.ts");
+  const onStop = () => log.warn("replacing the master that the application has started");
+  using _launcher = isLaunched ? undefined : await takeOver(dataDir, id, onStop);
+  // Startup waits indefinitely for the journal's engine, so a signal must be able to abort it.
+  const patience = new AbortController();
+  let isStarting = true;
+  void asked.then(() => {
+    if (isStarting) patience.abort();
+  });
+  const { signal } = patience;
+  const master = await startMaster({ ...options, signal }).catch((error: unknown) => {
+    if (error === signal.reason) return undefined;
+    throw haltError(error, isOnPostgres(dataDir, journalUrl));
+  });
+  isStarting = false;
+  return master;
 }
 
 function reportReady(

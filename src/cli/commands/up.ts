@@ -10,6 +10,7 @@ import { parseToken } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir, secretVariable, type Environment } from "../../sdk/locate.ts";
+import { mastersInProject } from "../connection/project.ts";
 import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
 import { appOutput } from "../daemon/app-output.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
@@ -137,7 +138,7 @@ export function defineUp(up: Command, cli: Cli): void {
   prepareOptions(limitOptions(sandboxOptions(spaceOptions(listenOptions(appOptions(up))))));
   storeOptions(deviceOption(up));
   showOptions(ownedOption(levelOption(up, "warn"))).action((options: UpOptions) =>
-    runUp(options, cli),
+    runUp(mastersInProject(options, cli.io.env), cli),
   );
 }
 

@@ -35,6 +35,7 @@ import {
   someOf,
   wholeNumber,
 } from "../invocation/options.ts";
+import { inProject } from "../connection/project.ts";
 import { state, table } from "../text/render.ts";
 import { defineCordon, defineRemove, defineUncordon } from "./worker-changes.ts";
 import { defineGet } from "./worker-get.ts";
@@ -67,9 +68,10 @@ export function defineWorker(worker: Command, cli: Cli): void {
       .option("--advertise <address>", "address that others connect to, for example behind NAT")
       .addOption(new Option("--relay-output", "send the app's output to `skein up`").hideHelp()),
   );
-  showOptions(placeOptions(worker)).action(async (options: WorkerOptions) => {
-    const url = options.master?.join(",") ?? options.url;
-    const cluster = await findCluster({ ...options, url }, withSharedToken("worker", cli.io.env));
+  showOptions(placeOptions(worker)).action(async (given: WorkerOptions) => {
+    const env = withSharedToken("worker", cli.io.env);
+    const options = inProject({ ...given, url: given.master?.join(",") ?? given.url }, env);
+    const cluster = await findCluster(options, env);
     const tokenFile = tokenFileOf("worker", options.tokenFile, cli.io.env);
     await runWorker(withListenVariables(options, cli.io.env), cli, { ...cluster, tokenFile });
   });

@@ -1,5 +1,5 @@
-// Finds the cluster and its token. It tries flags, then the environment, then the data directory, where
-// running masters leave their addresses and token, and then the clusters that this machine has joined.
+// Finds the cluster and its token. It tries flags, then the environment, then the data directory (the project's, if
+// there is one), where running masters leave their addresses and token, and then the clusters that this machine has joined.
 
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
@@ -27,6 +27,7 @@ import type { Io } from "../process/io.ts";
 import { duration } from "../../protocol/text.ts";
 import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
+import { inProject, launcherDir } from "./project.ts";
 
 export interface ClusterOptions {
   readonly url?: string | undefined;
@@ -125,7 +126,7 @@ function isElsewhere({ masters }: Pick<Cluster, "masters">): boolean {
 }
 
 export async function findCluster(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
-  return { ...(await locate(options, env)), isForPeople: !options.json };
+  return { ...(await locate(inProject(options, env), env)), isForPeople: !options.json };
 }
 
 async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
@@ -187,6 +188,10 @@ async function explainLocally(dir: string, message: string, cause?: unknown): Pr
     return new SkeinError("unreachable", message, { cause, hint: startOne });
   const { goneHint, runningMaster } = await import("./local-masters.ts");
   const running = runningMaster(dir);
+  if (!running && existsSync(launcherDir(dir))) {
+    const hint = `Start the application, or only its master: \`skein master --ensure --data ${dir}\`.`;
+    return new SkeinError("unreachable", `No master is running in ${dir}.`, { cause, hint });
+  }
   const hint = running?.hint ?? (leftAddresses(dir).length > 0 ? goneHint(dir) : startOne);
   return new SkeinError("unreachable", running?.message ?? message, { cause, hint });
 }

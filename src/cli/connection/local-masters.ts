@@ -56,7 +56,8 @@ function startAgain(dataDir: string): string {
   return `Restart with \`skein ${readJoinedMaster(dataDir) ? "join" : "up"}\`.`;
 }
 
-function holdersIn(dataDir: string) {
+/** The masters whose locks are held. */
+export function holdersIn(dataDir: string) {
   try {
     return readdirSync(mastersDir(dataDir)).flatMap((id) => {
       const file = join(mastersDir(dataDir), id, "lock");

@@ -91,7 +91,7 @@ async function tellOthers(): Promise<void> {
 }
 
 /** Resolves when the stream ends or fails. */
-async function drained(
+export async function drained(
   stream: AsyncIterable<unknown>,
   onData: () => unknown = () => {},
 ): Promise<void> {

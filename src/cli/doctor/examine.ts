@@ -22,6 +22,7 @@ import {
   type Cluster,
   type ClusterOptions,
 } from "../connection/connection.ts";
+import { inProject } from "../connection/project.ts";
 import { take } from "../invocation/lists.ts";
 import type { Io } from "../process/io.ts";
 import { newestBackup } from "./backups.ts";
@@ -88,7 +89,7 @@ async function examineHere(
   masters: readonly string[],
   { env, machine = ownMachine }: DoctorIo,
 ): Promise<Finding[]> {
-  const dir = options.data ?? defaultDataDir(env);
+  const dir = inProject(options, env).data ?? defaultDataDir(env);
   const [place, token, files, names, loopback, owner] = await Promise.all([
     machine.placeOf(dir),
     machine.tokenFile(dir, env),

@@ -327,6 +327,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("journal move sqlite:other.db"),
     line("journal move etcd://a/skein --data own"),
   ],
+  "master stop": [line("master stop --data own"), line("master stop")],
   "master list": [line("master list")],
   "master step-down": [line("master step-down --to m2"), line("master step-down --dry-run")],
   worker: [

@@ -66,7 +66,8 @@ export async function openShared(
 
 async function openPlain({ http, plan }: ListenersOptions): Promise<Listeners> {
   const { host = "127.0.0.1" } = plan;
-  const { port } = await listenOn(http, host, plan.port);
+  const listen = (_host: string | undefined, at: number) => listenOn(http, host, at);
+  const { port } = await listenOnFree({ listen }, plan);
   const url = `http://${inUrl(host)}:${port}`;
   // The caller closes its own server.
   return { url, address: plan.advertise?.(port) ?? url, close: async () => {} };

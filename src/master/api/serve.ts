@@ -1,5 +1,6 @@
 // Serves a master's API and WebSockets on its port, and keeps its address in the journal up to date.
 
+import type { Server } from "node:http";
 import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { peerPath, sessionPath } from "../../protocol/routes.ts";
@@ -20,7 +21,7 @@ export async function serve(
   plan: ListenPlan,
   extra: ExtraPorts,
   opening: Closer,
-): Promise<Listeners> {
+): Promise<Listeners & { readonly unusedMs: () => number }> {
   const api = createApi(master, { hasOwnCertificate: plan.certificate !== undefined });
   let closePort = async () => {};
   // Close these concurrently. A listener waits for its open streams, which end only when the API closes.
@@ -29,6 +30,7 @@ export async function serve(
   );
   const { server, checkAuth } = api;
   const { log, tls } = master;
+  const unusedMs = watchUse(server);
   opening.defer(serveUpgrades({ server, checkAuth, paths: socketsOf(master) }));
   const onMoved = (address: string) => moved(master, address);
   const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
@@ -37,7 +39,22 @@ export async function serve(
   closePort = () => listeners.close();
   master.identity.addresses.push(listeners.address);
   await extra.serve((request, response) => server.emit("request", request, response));
-  return listeners;
+  return { ...listeners, unusedMs };
+}
+
+/** Returns a function that tells for how long the server has had no connection. */
+function watchUse(server: Server): () => number {
+  let open = 0;
+  let closedAt = systemClock.now();
+  const onClose = () => {
+    open--;
+    closedAt = systemClock.now();
+  };
+  server.on("connection", (socket) => {
+    open++;
+    socket.once("close", onClose);
+  });
+  return () => (open > 0 ? 0 : systemClock.now() - closedAt);
 }
 
 export function socketsOf(master: Master): Record<string, ServeSocket> {

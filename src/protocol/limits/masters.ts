@@ -177,4 +177,38 @@ export const masterLimits = {
    * @reached Further troubles are recorded when there is space. `skein status` still shows them.
    */
   troublesMax: 32,
+
+  // The master that an application starts
+
+  /**
+   * How long `skein master --ensure` waits for another launcher, and then for the master to be ready.
+   * @reached `unreachable`. An application tries again.
+   */
+  launchMs: 60_000,
+  /**
+   * How long a master that an application has started keeps running without a client.
+   * @reached It exits. The application's next start launches it again.
+   * @user
+   */
+  launchedIdleMs: 600_000,
+  /**
+   * How long a master that a test has started keeps running without a client, while the test's process lives.
+   * @reached It exits. The next test launches it again.
+   */
+  launchedTestIdleMs: 10_000,
+  /**
+   * How long a master that an application has started waits after SIGTERM for hosted workers to leave.
+   * @reached It exits.
+   */
+  launchedLeaveMs: 60_000,
+  /**
+   * How long such a master may take to exit when it is stopped or replaced.
+   * @reached It is killed.
+   */
+  launchedStopMs: 15_000,
+  /**
+   * Maximum size of the log of such a master.
+   * @reached The content of `master.log` replaces that of `master.log.1`.
+   */
+  launchedLogBytesMax: 4 * mib,
 } as const;

@@ -8,6 +8,7 @@ import type { MoveBackStep } from "../../../master/storage/moving/move-back.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { defaultDataDir, secretVariable } from "../../../sdk/locate.ts";
 import { shellWord } from "../../connection/invitation.ts";
+import { inProject } from "../../connection/project.ts";
 import { makeLog } from "../../daemon/daemon.ts";
 import { explained, keepFolder, moveOutOfSqlite } from "../../daemon/moving.ts";
 import type { Cli } from "../../invocation/cli.ts";
@@ -59,7 +60,9 @@ export function defineJournal(journal: Command, cli: Cli): void {
   );
   jsonOption(move).option("--data <dir>", "data directory (SKEIN_DATA)");
   move.option("--force", "with sqlite: move even if stored values are missing on this machine");
-  showOptions(move).action((given: string | undefined, flags: MoveFlags) => {
+  showOptions(move).action((given: string | undefined, typed: MoveFlags) => {
+    // The variables of the new cluster may be set already, and they do not select a directory.
+    const flags = inProject(typed, { SKEIN_DATA: cli.io.env["SKEIN_DATA"] });
     const url =
       given ?? cli.io.env["SKEIN_MOVE_TO"] ?? secretVariable(cli.io.env, "SKEIN_JOURNAL") ?? "";
     return /^sqlite:?$/i.test(url) ? runMoveBack(flags, cli) : runMove(url, flags, cli);
@@ -116,6 +119,12 @@ async function runMove(url: string, { data, json }: MoveFlags, cli: Cli): Promis
     );
   }
   const dataDir = resolve(data ?? defaultDataDir(cli.io.env));
+  const { runningLaunched } = await import("../../launcher/launched.ts");
+  if (runningLaunched(dataDir)) {
+    throw new SkeinError("conflict", `The application's master is running in ${dataDir}.`, {
+      hint: "Stop the application, run `skein master stop`, and then rerun this command.",
+    });
+  }
   const moved = await moveOutOfSqlite(dataDir, url, cli);
   if (json) return cli.json({ data: dataDir, url: shownUrl(url), ...moved });
   if (moved.wasDone)

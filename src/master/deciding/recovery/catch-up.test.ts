@@ -203,6 +203,6 @@ test("a new master copies kept snapshots, which the list of segments does not na
 test("files of the history are given by their names only", async () => {
   const get = (path: string) => fetch(`${source.url}${path}`, { headers: authorization() });
   expect((await get("/v1/peer/history/..%2Farchive.db")).status).toBe(404);
-  expect((await get("/v1/peer/history/history.json")).status).toBe(404);
+  expect((await get("/v1/peer/history/owner")).status).toBe(404);
   expect((await fetch(`${source.url}/v1/peer/snapshot`)).status).toBe(401);
 });

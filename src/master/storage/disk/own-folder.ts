@@ -23,6 +23,7 @@ export interface OwnFolderOptions {
   /** Publishes this master's address again. */
   readonly publish: () => void;
   readonly halt: (why: Error) => void;
+  readonly onDeleted?: (() => void) | undefined;
 }
 
 const lookMs = 1_000;
@@ -46,6 +47,7 @@ export class OwnFolder {
     if (archive.trouble && isReadOnly(dir)) return halt(archive.trouble);
     // The lock file always exists. Inode numbers are no help, because some file systems change them.
     if (this.#repairing || existsSync(join(dir, "lock.db"))) return;
+    this.#options.onDeleted?.();
     this.trouble =
       `The directory ${dir} was deleted while this master was running: payloads and logs stored only there are lost. ` +
       "Restart this master soon: until then it writes to deleted files.";

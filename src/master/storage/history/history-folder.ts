@@ -1,5 +1,6 @@
 // Opens a history folder: checks its owner, lists its segments, and cleans up after a crash.
 
+import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, rm, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import type { Log } from "../../../lib/log.ts";
@@ -7,7 +8,9 @@ import { writeWhole } from "../../../lib/files/whole-file.ts";
 import { StoreError } from "../store-error.ts";
 import { isPlainName, scanRecords, sealedFromName, spanOf, type Segment } from "./segment.ts";
 
-const marker = "history.json";
+const marker = "owner";
+/** Its name up to 0.7.0. Inside a project, a new file with this extension makes nodemon restart the application. */
+const olderMarker = "history.json";
 const version = 1;
 
 /** Returns the segments in order. Truncates each plain segment to its last complete record. */
@@ -54,7 +57,7 @@ export async function namesIn(dir: string): Promise<string[]> {
 }
 
 async function checkOwner(dir: string, journalId: string): Promise<void> {
-  const file = join(dir, marker);
+  const file = join(dir, existsSync(join(dir, olderMarker)) ? olderMarker : marker);
   const text = await readFile(file, "utf8").catch(() => undefined);
   if (text === undefined) {
     return writeWhole(file, `${JSON.stringify({ version, journalId })}\n`);

@@ -92,7 +92,7 @@ test("however a crash cuts the last file, whole batches stay and adding goes on"
     addAll(again, kept + 1, 40);
     expect(await indexes(again, 1)).toEqual(range(1, 40));
     await again[Symbol.asyncDispose]();
-    for (const name of readdirSync(dir)) if (name !== "history.json") rmSync(join(dir, name));
+    for (const name of readdirSync(dir)) if (name !== "owner") rmSync(join(dir, name));
   }
 });
 
@@ -105,7 +105,7 @@ test("noise after the last batch is cut, and a half sealed segment is not lost",
   writeFileSync(join(dir, "0000000000000001-0000000000000010-1-2.gz.unfinished"), "half");
   const again = await open();
   expect(await indexes(again, 1)).toEqual(range(1, 10));
-  expect(readdirSync(dir).sort()).toEqual(["0000000000000001.plain", "history.json"]);
+  expect(readdirSync(dir).sort()).toEqual(["0000000000000001.plain", "owner"]);
 });
 
 test("a plain file whose sealed copy is complete is not counted twice", async () => {
@@ -215,6 +215,11 @@ test("a history of another journal is refused", async () => {
   await (await open())[Symbol.asyncDispose]();
   const other = openHistory({ dir, journalId: "j2", retain: keepAll, snapshots });
   await expect(other).rejects.toMatchObject({ trouble: "foreign" });
+});
+
+test("a history that an older version has marked keeps its owner", async () => {
+  writeFileSync(join(dir, "history.json"), JSON.stringify({ version: 1, journalId: "j2" }));
+  await expect(open()).rejects.toMatchObject({ trouble: "foreign" });
 });
 
 test("a damaged segment is said to be, and the others stay readable", async () => {

@@ -1,0 +1,127 @@
+// skein master --ensure and skein master stop: the master that an application starts with its option `data`.
+
+import { existsSync } from "node:fs";
+import { resolve } from "node:path";
+import type { Command } from "commander";
+import { SkeinError, toProblem } from "../../protocol/errors.ts";
+import { listed } from "../../protocol/text.ts";
+import { inProject, launcherDir, rememberProject } from "../connection/project.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { described, jsonOption, showOptions } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+import { homePath } from "../text/render.ts";
+
+export interface LocalFlags {
+  readonly data?: string | undefined;
+  readonly json?: boolean | undefined;
+  readonly app?: string | undefined;
+  readonly owner?: number | undefined;
+}
+
+const ensureFlags = ["ensure", "data", "json", "app", "owner", "color", "ascii", "debug"];
+const askMs = 2_000;
+
+export async function runEnsure(command: Command, cli: Cli): Promise<void> {
+  const flags = command.opts<LocalFlags>();
+  const { app, owner, json } = flags;
+  const isGiven = (name: string) => command.getOptionValueSource(name) === "cli";
+  const extra = command.options.find(
+    (one) => isGiven(one.attributeName()) && !ensureFlags.includes(one.attributeName()),
+  );
+  if (extra) {
+    const hint = "Run `skein master` without --ensure. An application uses that master too.";
+    throw usageError(`--ensure cannot be combined with ${extra.long}.`, hint);
+  }
+  const dataDir = folderOf(flags, cli);
+  const { ensureRunning } = await import("../launcher/ensure.ts");
+  const { url, token } = await ensureRunning({ dataDir, app, owner, env: cli.io.env }).catch(
+    (error: unknown) => {
+      // The library throws it again in the application.
+      if (json && error instanceof SkeinError) cli.jsonLine({ error: toProblem(error) });
+      throw error;
+    },
+  );
+  if (app !== undefined && owner === undefined) rememberProject(dataDir);
+  if (json) return cli.jsonLine({ url, token, data: dataDir });
+  const place = homePath(dataDir, cli.io.env["HOME"]);
+  const text = `${cli.err.symbols.ok} master ready  ${url}   (data: ${place})`;
+  cli.sayNext(text, ["stop", `skein master stop${flags.data ? ` --data ${place}` : ""}`]);
+  if (token !== undefined) cli.print(`SKEIN_URL=${url}\nSKEIN_TOKEN=${token}\n`);
+}
+
+export function defineMasterStop(stop: Command, cli: Cli): void {
+  described(stop, "Stop the master that an application has started in the background.", [
+    "skein master stop",
+    "skein master stop --data .skein",
+  ]);
+  jsonOption(stop).option("--data <dir>", "data directory (SKEIN_DATA; default: the project's)");
+  showOptions(stop).action(async (flags: LocalFlags) => {
+    const dataDir = folderOf(flags, cli);
+    const apps = await stopIn(dataDir, cli);
+    if (flags.json) return cli.json({ data: dataDir, stopped: apps !== undefined, apps: apps ?? [] });
+    const place = homePath(dataDir, cli.io.env["HOME"]);
+    if (apps === undefined) return cli.say(`No master is running in ${place}.`);
+    const { ok, warn } = cli.err.symbols;
+    cli.say(`${ok} The master in ${place} has stopped. Its jobs are kept.`);
+    if (apps.length === 0) return;
+    cli.say(`${warn} A running application starts it again. Stop ${listed(apps, 3)} first.`);
+  });
+}
+
+/** Returns the apps that were connected, or undefined if no master ran. */
+async function stopIn(dataDir: string, cli: Cli): Promise<readonly string[] | undefined> {
+  const { lockLauncher, runningLaunched, stopLaunched } = await import("../launcher/launched.ts");
+  const { holdersIn } = await import("../connection/local-masters.ts");
+  using _lock = existsSync(launcherDir(dataDir)) ? await lockLauncher(dataDir) : undefined;
+  const launched = runningLaunched(dataDir);
+  if (launched) {
+    const apps = await connectedApps(dataDir, cli).catch(() => []); // A master that hangs is stopped too.
+    await stopLaunched(launched);
+    return apps;
+  }
+  const [other] = holdersIn(dataDir);
+  if (!other) return undefined;
+  const message = `The master in ${dataDir} (${other.by}) was not started by an application here.`;
+  throw new SkeinError("conflict", message, {
+    hint: "Stop it where it runs: with Ctrl-C, through its service manager, or in its container.",
+  });
+}
+
+async function connectedApps(data: string, cli: Cli): Promise<readonly string[]> {
+  const client = await cli.client({ data });
+  const once = { retryMs: 0, signal: AbortSignal.timeout(askMs) };
+  const { items } = await client.workers({ limit: 1_000 }, once);
+  const names = items.flatMap(({ hosted, connected, app }) => (hosted && connected && app ? app.name : []));
+  return [...new Set(names)];
+}
+
+function folderOf(flags: LocalFlags, { io }: Cli): string {
+  const data = inProject(flags, io.env).data ?? io.env["SKEIN_DATA"];
+  if (data) return resolve(data);
+  throw usageError(
+    "No application's data directory was found.",
+    "Specify it with --data, or run this command in the application's project, without SKEIN_URL and SKEIN_TOKEN.",
+  );
+}
+
+/**
+ * Lets a master in the foreground replace the launched one. The application would start another immediately, so the
+ * launcher's lock is held until the result is disposed.
+ */
+export async function takeOver(
+  dataDir: string,
+  id: string,
+  onStop: () => void,
+): Promise<Disposable | undefined> {
+  if (!existsSync(launcherDir(dataDir))) return undefined;
+  const { launchedId, lockLauncher, runningLaunched, stopLaunched } =
+    await import("../launcher/launched.ts");
+  if (id !== launchedId) return undefined;
+  const lock = await lockLauncher(dataDir);
+  const launched = runningLaunched(dataDir);
+  if (launched) {
+    onStop();
+    await stopLaunched(launched);
+  }
+  return lock;
+}

@@ -1,0 +1,68 @@
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { inProject, launcherDir, rememberProject, type Place } from "./project.ts";
+
+let home: string;
+let shop: string;
+
+beforeEach(() => {
+  home = mkdtempSync(join(tmpdir(), "skein-project-"));
+  shop = folder("shop");
+  writeFileSync(join(shop, "package.json"), "{}");
+});
+afterEach(() => rmSync(home, { recursive: true }));
+
+function folder(path: string): string {
+  mkdirSync(join(home, path), { recursive: true });
+  return join(home, path);
+}
+
+function launched(path: string): string {
+  mkdirSync(launcherDir(folder(path)));
+  return join(home, path);
+}
+
+const foundFrom = (path: string) => inProject<Place>({}, {}, folder(path)).data;
+
+test("a command finds the nearest .skein that an application has used", () => {
+  const [outer, inner] = [launched("shop/.skein"), launched("shop/admin/.skein")];
+  expect(foundFrom("shop/src/routes")).toBe(outer);
+  expect(foundFrom("shop/admin/src")).toBe(inner);
+  expect(foundFrom("blog")).toBeUndefined();
+});
+
+test("a .skein that only `skein up --data` has used is not found, as in earlier versions", () => {
+  folder("shop/.skein/masters/m1");
+  expect(foundFrom("shop")).toBeUndefined();
+});
+
+test("the search ends at the root of a repository", () => {
+  launched(".skein");
+  folder("shop/.git");
+  expect(foundFrom("shop/src")).toBeUndefined();
+});
+
+test("a folder with any name is found, and a copy of the project finds its own", () => {
+  const [old, data] = [launched("shop/.skein"), launched("shop/var/jobs")];
+  rememberProject(data, folder("shop/src"));
+  expect(foundFrom("shop/test")).toBe(data);
+  cpSync(shop, join(home, "copy"), { recursive: true });
+  expect(foundFrom("copy")).toBe(join(home, "copy/var/jobs"));
+  rmSync(data, { recursive: true });
+  expect(foundFrom("shop")).toBe(old);
+});
+
+test.each<[Place, Record<string, string>]>([
+  [{ data: "other" }, {}],
+  [{ url: "film" }, {}],
+  [{ tokenFile: "token" }, {}],
+  [{}, { SKEIN_URL: "film" }],
+  [{}, { SKEIN_DATA: "other" }],
+  [{}, { SKEIN_TOKEN: "secret" }],
+  [{}, { SKEIN_TOKEN_FILE: "token" }],
+])("the flags %j and the variables %j override the project", (flags, env) => {
+  launched("shop/.skein");
+  expect(inProject(flags, env, shop)).toEqual(flags);
+});

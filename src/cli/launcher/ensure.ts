@@ -1,0 +1,174 @@
+// The launcher: finds or starts the master of a data directory, and gets a token for an app (M7).
+//
+// - Launchers run one at a time, so a burst of processes starts one master. Safety does not depend on that: only the
+//   master's own lock decides who may use the folder (M1).
+// - A launcher may be killed at any point. The next one finds what it has started, or starts again.
+// - Any master that responds is used, including that of `skein up`.
+
+import { join } from "node:path";
+import { createClient } from "../../client/client.ts";
+import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
+import { readSavedText } from "../../lib/files/saved-text.ts";
+import { writeWholeSync } from "../../lib/files/whole-file.ts";
+import { engineName, readJournalUrl } from "../../lib/journal-file.ts";
+import { leftAddresses } from "../../lib/master-addresses.ts";
+import { version } from "../../lib/version.ts";
+import { plainAppName } from "../../protocol/access/app-scope.ts";
+import { newToken, parseToken } from "../../protocol/access/token.ts";
+import { SkeinError } from "../../protocol/errors.ts";
+import { limits } from "../../protocol/limits.ts";
+import { duration } from "../../protocol/text.ts";
+import { httpTransport } from "../connection/http-transport.ts";
+import { hashOfToken } from "../connection/invitation.ts";
+import { holdersIn } from "../connection/local-masters.ts";
+import { launcherDir } from "../connection/project.ts";
+import { launchedId, lockLauncher, logFile, lookMs, readLauncherFile } from "./launched.ts";
+import { runningLaunched, stopLaunched } from "./launched.ts";
+import { prepareFolder, startDetached, type Detached, type StartOptions } from "./start.ts";
+
+export interface EnsureOptions extends StartOptions {
+  readonly app?: string | undefined;
+}
+
+export interface Ensured {
+  readonly url: string;
+  /** Only with `app`. */
+  readonly token?: string;
+}
+
+/** The first version with the role `app`. */
+const appsSince = "0.8.0";
+/** How long a master that holds the lock may refuse connections. One that has halted needs a moment to exit. */
+const refusedMs = 3_000;
+const askMs = 10_000;
+
+export async function ensureRunning(options: EnsureOptions): Promise<Ensured> {
+  const { dataDir } = options;
+  prepareFolder(dataDir);
+  using _lock = await lockLauncher(dataDir);
+  checkNotMoved(dataDir);
+  const found = runningLaunched(dataDir);
+  if (found && isOlder(found.version, version)) await stopLaunched(found);
+  const end = performance.now() + limits.launchMs;
+  let started: Detached | undefined;
+  let refusedSince: number | undefined;
+  let fault: SkeinError | undefined;
+  for (; performance.now() < end; await delay(lookMs)) {
+    const isLaunched = runningLaunched(dataDir) !== undefined;
+    const other = isLaunched ? undefined : holdersIn(dataDir).find(({ id }) => id === launchedId);
+    if (!isLaunched && !other) {
+      if (started) throw await started.failure();
+      // `skein journal move` may have held the master's lock until now.
+      checkNotMoved(dataDir);
+      started = await startDetached(options);
+      continue;
+    }
+    const url = leftAddresses(dataDir).find(({ id }) => id === launchedId)?.url;
+    if (url === undefined) continue;
+    if (isLaunched) rememberPort(dataDir, url);
+    const result = await admit(url, options).catch((error: unknown) => transient(error, isLaunched));
+    if (!(result instanceof SkeinError)) return result;
+    fault = result;
+    const isRefused = other && !other.isEnding && refusals.includes(fault.code);
+    refusedSince = isRefused ? (refusedSince ?? performance.now()) : undefined;
+    if (other && refusedSince !== undefined && performance.now() - refusedSince > refusedMs) {
+      throw heldElsewhere(dataDir, other.by, fault);
+    }
+  }
+  if (fault?.code === "not_yet") throw fault;
+  const message = `The master in ${dataDir} was not ready within ${duration(limits.launchMs)}.`;
+  throw new SkeinError("unreachable", fault ? `${message} ${fault.message}` : message, {
+    hint: `See ${logFile(dataDir)}.`,
+  });
+}
+
+/** From another container, the master's address leads to nothing, or to the master of another folder. */
+const refusals: readonly string[] = ["unreachable", "unauthorized"];
+
+/** Otherwise a developer's copy of the application would join production, and run its jobs. */
+function checkNotMoved(dataDir: string): void {
+  const url = readJournalUrl(dataDir);
+  if (url === undefined) return;
+  throw new SkeinError("invalid", `The journal of ${dataDir} has moved to ${engineName(url)}.`, {
+    hint: "Use `url` and `token` instead of `data`, or give `data` a new folder.",
+  });
+}
+
+/** A release is newer than its prereleases. */
+export function isOlder(one: string, other: string): boolean {
+  const key = (text: string) => (text.includes("-") ? text : `${text}-z`);
+  return key(one).localeCompare(key(other), "en", { numeric: true }) < 0;
+}
+
+/** `skein worker` and an open dashboard find the next master only if it has the same port. */
+function rememberPort(dataDir: string, url: string): void {
+  const { port } = new URL(url);
+  if (readLauncherFile(dataDir, "port") === port) return;
+  writeWholeSync(join(launcherDir(dataDir), "port"), `${port}\n`);
+}
+
+async function admit(url: string, { dataDir, app }: EnsureOptions): Promise<Ensured> {
+  const token = readSavedText(join(dataDir, "token")).trim();
+  const client = createClient({ masters: [url], token, transport: httpTransport, retryMs: 0 });
+  const { version: theirs } = await client.version({ retryMs: 0, signal: soon() });
+  if (app === undefined) return { url };
+  if (isOlder(theirs, appsSince)) {
+    const message = `The master that is running in ${dataDir} has version ${theirs}, but an application's worker needs ${appsSince}.`;
+    throw new SkeinError("not_yet", message, { hint: "Stop that master, or upgrade it." });
+  }
+  return { url, token: await appToken(client, dataDir, app) };
+}
+
+/** Creating a token is idempotent, so the same request confirms a stored one. One that was revoked is replaced. */
+async function appToken(client: Client, dataDir: string, app: string): Promise<string> {
+  const file = `${plainAppName(app)}.token`;
+  const stored = readLauncherFile(dataDir, file);
+  if (stored && parseToken(stored) && !(await conflictOf(client, app, stored))) return stored;
+  const token = newToken(undefined);
+  writeWholeSync(join(launcherDir(dataDir), file), `${token}\n`);
+  const conflict = await conflictOf(client, app, token);
+  if (conflict) throw conflict;
+  return token;
+}
+
+/** Registers the token, or returns why it cannot. The app's own name may be reserved, or belong to a worker. */
+async function conflictOf(client: Client, app: string, token: string) {
+  const terms = { role: "app" as const, app, queues: ["*"], hash: hashOfToken(token) };
+  let conflict: SkeinError | undefined;
+  for (const name of [plainAppName(app), `app-${plainAppName(app)}`]) {
+    try {
+      await client.makeToken({ ...terms, name }, { retryMs: 0, signal: soon() });
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof SkeinError) || error.code !== "conflict") throw error;
+      conflict ??= error;
+    }
+  }
+  return conflict;
+}
+
+function soon(): AbortSignal {
+  return AbortSignal.timeout(askMs);
+}
+
+/** Returns an error that may pass, and throws any other. */
+function transient(error: unknown, isLaunched: boolean): SkeinError {
+  if (error instanceof Error && error.name === "TimeoutError") {
+    return new SkeinError("stalled", "It does not respond.");
+  }
+  if (!(error instanceof SkeinError)) throw error;
+  // In a folder from an older version, a new master first has to raise the feature level.
+  const isEarly = isLaunched && error.code === "not_yet";
+  const mayPass = error.kind.retryable || error.code === "outcome_unknown";
+  if (isEarly || mayPass || refusals.includes(error.code)) return error;
+  throw error;
+}
+
+function heldElsewhere(dataDir: string, by: string, cause: SkeinError): SkeinError {
+  const message = `A master is running in ${dataDir} (${by}), but cannot be used from here. ${cause.message}`;
+  return new SkeinError("conflict", message, {
+    hint: "It may be in another container. Give each container its own folder, or run one master for all of them and use `url` and `token`.",
+    cause,
+  });
+}

@@ -1,0 +1,110 @@
+// Decides when a master that a launcher has started exits, since no terminal or service manager owns it (M8).
+
+import { copyFileSync, fstatSync, ftruncateSync } from "node:fs";
+import { delay } from "../../lib/abort.ts";
+import type { Log } from "../../lib/log.ts";
+import type { RunningMaster } from "../../master/master.ts";
+import { limits } from "../../protocol/limits.ts";
+import { isRunning, logFile, readLaunched } from "./launched.ts";
+
+export interface Situation {
+  /** How long no connection has been open. */
+  readonly unusedMs: number;
+  /** Set if a test has started the master. */
+  readonly owner?: "running" | "exited" | undefined;
+  /** Set from SIGTERM on. */
+  readonly terminated?: { readonly sinceMs: number; readonly hasHosted: boolean } | undefined;
+}
+
+export interface LifetimeOptions {
+  readonly dataDir: string;
+  readonly owner?: number | undefined;
+  readonly log: Log;
+  /** Resolves on the first signal of any kind. */
+  readonly asked: Promise<unknown>;
+  readonly onInterrupt: (listener: () => void) => () => void;
+}
+
+const lookMs = 200;
+const stderr = 2;
+
+export function reasonToExit({ unusedMs, owner, terminated }: Situation): string | undefined {
+  // systemd signals the application and its master together, and a hosted worker has no disk for its outcomes.
+  if (terminated && (!terminated.hasHosted || terminated.sinceMs >= limits.launchedLeaveMs)) {
+    return "it received SIGTERM";
+  }
+  if (owner === "exited" && unusedMs > 0) return "the test that started it has exited";
+  const idleMs = owner ? limits.launchedTestIdleMs : limits.launchedIdleMs;
+  return unusedMs >= idleMs ? "it has no clients" : undefined;
+}
+
+export class Lifetime implements Disposable {
+  readonly #options: LifetimeOptions;
+  readonly #timer: NodeJS.Timeout;
+  readonly #stopListening: () => void;
+  #isOver = false;
+  #askedAt: number | undefined;
+
+  constructor(options: LifetimeOptions) {
+    this.#options = options;
+    this.#timer = setInterval(() => this.#tendFolder(), lookMs);
+    this.#stopListening = options.onInterrupt(() => (this.#isOver = true));
+    void options.asked.then(() => (this.#askedAt = performance.now()));
+  }
+
+  /** Resolves when the master should stop. */
+  async over(master: Pick<RunningMaster, "unusedMs" | "hasHostedWorkers">): Promise<void> {
+    const { owner, log } = this.#options;
+    for (; !this.#isOver; await delay(lookMs)) {
+      const askedAt = this.#askedAt;
+      const reason = reasonToExit({
+        unusedMs: master.unusedMs(),
+        owner: owner === undefined ? undefined : isRunning(owner) ? "running" : "exited",
+        terminated:
+          askedAt === undefined
+            ? undefined
+            : { sinceMs: performance.now() - askedAt, hasHosted: master.hasHostedWorkers() },
+      });
+      if (reason === undefined) continue;
+      log.info("master stopping", { reason });
+      break;
+    }
+    // A test may have deleted the folder just before it exited.
+    this.#tendFolder();
+  }
+
+  /**
+   * Deleting the folder is how a developer starts afresh, and how a test cleans up. A clean stop would write files,
+   * either bringing the folder back or damaging that of a successor.
+   */
+  abandonFolder(): never {
+    this.#options.log.warn("master stopping", { reason: "its folder was deleted or replaced" });
+    process.exit(0);
+  }
+
+  #tendFolder(): void {
+    const { dataDir } = this.#options;
+    try {
+      if (readLaunched(dataDir)?.pid !== process.pid) this.abandonFolder();
+      boundLog(stderr, logFile(dataDir));
+    } catch {
+      // The disk is full or failing, which the master reports itself. The next look tries again.
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#isOver = true;
+    clearInterval(this.#timer);
+    this.#stopListening();
+  }
+}
+
+/** The file is copied and truncated instead of renamed, because it is stderr, where Node also reports a crash. */
+export function boundLog(descriptor: number, file: string): void {
+  if (fstatSync(descriptor).size < limits.launchedLogBytesMax) return;
+  try {
+    copyFileSync(file, `${file}.1`);
+  } finally {
+    ftruncateSync(descriptor);
+  }
+}

@@ -1,0 +1,194 @@
+// An application with the option `data` finds or starts its folder's master, and the CLI finds it in the project.
+
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { once } from "node:events";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { build } from "esbuild";
+import { expect, test } from "vitest";
+import { takeFileLock } from "../../../src/lib/files/file-lock.ts";
+import { hasPostgres, Postgres } from "../../tools/postgres.ts";
+import { endProcess, isAlive, tryKill, until } from "../tools.ts";
+import { Project } from "./project.ts";
+
+const ensure = "skein master --ensure --data .skein --app shop --json";
+const ensured = async (project: Project, env = {}) =>
+  JSON.parse((await project.run(ensure, env)).stdout) as { url: string; token: string };
+
+test("two processes share one master, which they restart after a kill, and which commands find and stop", async () => {
+  await using project = await Project.open();
+  const env = { DATA: "var/jobs", ORDER: "o1" };
+  const apps = await Promise.all([project.serve(env), project.serve(env)]);
+  const output = () => apps.map(({ text }) => text.stdout).join("");
+  await until(() => output().includes("charged o1"));
+  const address = project.read("var/jobs/masters/m1/address");
+  expect(project.masters()).toHaveLength(1);
+
+  project.masters().forEach(tryKill);
+  await project.terminal.write("open", "");
+  await until(() => project.read("var/jobs/master.log").split("master ready").length === 3);
+  mkdirSync(join(project.dir, "src"));
+  await project.run("env -C src skein job get o1 --wait");
+  expect(project.read("charges")).toBe("o1\n");
+  expect(project.read("var/jobs/masters/m1/address")).toBe(address);
+
+  const hook = await project.run("skein hook set chat --on job.failed --webhook http://127.0.0.1:1");
+  expect(hook.stderr).toMatch(/does not call webhooks.*skein worker/s);
+
+  await Promise.all(apps.map(({ child }) => endProcess(child, "SIGKILL")));
+  expect(project.masters()).toHaveLength(1);
+  await project.run("env -C src skein master stop");
+  expect(project.masters()).toEqual([]);
+  const { stderr } = await project.run("skein status", {}, 7);
+  expect(stderr).toMatch(/No master is running in .*var\/jobs.*--ensure/s);
+  // These are the extensions that nodemon watches.
+  const files = readdirSync(join(project.dir, "var"), { recursive: true, encoding: "utf8" });
+  expect(files.filter((file) => /\.([cm]?js|json|ts)$/.test(file))).toEqual([]);
+});
+
+test("a job resumes after its step when both the application and its master were killed (release only)", async () => {
+  await using project = await Project.open();
+  const app = await project.serve({ ORDER: "o1" });
+  await app.prints(/charged o1/);
+  await endProcess(app.child, "SIGKILL");
+  project.masters().forEach(tryKill);
+  await project.terminal.write("open", "");
+  await (await project.serve()).prints(/shipped o1/);
+  expect(project.read("charges")).toBe("o1\n");
+  expect((await project.run("skein why o1")).stdout).toContain("succeeded");
+  expect((await project.run("skein ui")).stdout).toContain(
+    project.read(".skein/masters/m1/address").trim(),
+  );
+  expect((await project.run("skein master stop")).stderr).toContain("Stop shop first");
+});
+
+test("after SIGTERM to both, the master records the application's last result before it exits (release only)", async () => {
+  await using project = await Project.open();
+  const app = await project.serve({ ORDER: "o1" });
+  await app.prints(/charged o1/);
+  const [master = NaN] = project.masters();
+  process.kill(master, "SIGTERM");
+  await until(() => project.read(".skein/masters/m1/lock").includes("ending"));
+  app.child.kill("SIGTERM");
+  await app.prints(/closing/);
+  await project.run("skein job list");
+  await project.terminal.write("open", "");
+  await app.ended;
+  await until(() => !isAlive(master));
+  expect(project.masters()).toEqual([]);
+  await project.run("skein master --ensure");
+  expect((await project.run("skein job get o1")).stdout).toContain("succeeded");
+});
+
+test("`skein up` replaces the application's master until Ctrl-C, and `skein worker` calls a webhook (release only)", async () => {
+  await using project = await Project.open();
+  await project.terminal.write("open", "");
+  const app = await project.serve();
+  const up = project.start("skein up --port 0 --workers 0");
+  await up.prints(/First job/);
+  expect(project.masters()).toEqual([]);
+  await project.run(`skein enqueue order '"o1"'`);
+  await app.prints(/shipped o1/);
+  expect((await project.run("skein master stop", {}, 5)).stderr).toContain("Ctrl-C");
+  await endProcess(up.child, "SIGINT");
+  await until(() => project.read(".skein/masters/m1/address") !== "");
+  expect(project.masters()).toHaveLength(1);
+
+  let calls = 0;
+  await using chat = createServer((_request, response) => response.end(String(++calls)));
+  await once(chat.listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${(chat.address() as AddressInfo).port}`;
+  await project.start("skein worker --port 0").prints(/worker ready/);
+  const hook = await project.run(`skein hook set chat --on job.succeeded --for order --webhook ${url}`);
+  expect(hook.stderr).not.toContain("does not call webhooks");
+  await project.run(`skein enqueue order '"o2"'`);
+  await until(() => calls > 0);
+  expect(existsSync(join(project.dir, ".skein/workers"))).toBe(true);
+});
+
+test("a launcher replaces a revoked token and an older master, also when its port is taken (release only)", async () => {
+  await using project = await Project.open();
+  const first = await ensured(project, { npm_lifecycle_event: "npx", npm_lifecycle_script: "skein" });
+  const before = project.masters();
+  expect(await ensured(project)).toEqual(first);
+  await project.run("skein token revoke shop");
+  const second = await ensured(project);
+  expect(second.token).not.toBe(first.token);
+  expect(project.masters()).toEqual(before);
+
+  await using squatter = createServer();
+  await once(squatter.listen(0, "127.0.0.1"), "listening");
+  await project.terminal.write(".skein/launcher/port", `${(squatter.address() as AddressInfo).port}`);
+  const record = { ...(JSON.parse(project.read(".skein/launcher/master")) as object), version: "0.7.9" };
+  await project.terminal.write(".skein/launcher/master", JSON.stringify(record));
+  expect((await ensured(project)).token).toBe(second.token);
+  expect(project.masters()).toHaveLength(1);
+  expect(project.masters()).not.toEqual(before);
+});
+
+test("a master whose folder is deleted exits, and does not bring the folder back (release only)", async () => {
+  await using project = await Project.open();
+  await ensured(project);
+  rmSync(join(project.dir, ".skein"), { recursive: true });
+  await until(() => project.masters().length === 0);
+  expect(existsSync(join(project.dir, ".skein"))).toBe(false);
+});
+
+test("`start` rejects with the cause if the folder is held elsewhere, or its journal is damaged (release only)", async () => {
+  await using project = await Project.open();
+  const own = join(project.dir, ".skein/masters/m1");
+  mkdirSync(own, { recursive: true });
+  // This is how a master in another container looks from here.
+  const lock = takeFileLock(join(own, "lock"));
+  writeFileSync(join(own, "address"), "http://127.0.0.1:1\n");
+  await project.terminal.write(".skein/token", "t".repeat(40));
+  const held = await project.run("node server.mjs", {}, 1);
+  expect(held.stderr).toContain(`${project.dir}/.skein (process ${process.pid}`);
+  expect(held.stderr).toContain("another container");
+  if (lock.taken) lock.release();
+
+  await project.terminal.write(".skein/journal.db", "not a database ".repeat(100));
+  expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/did not start.*journal/s);
+});
+
+test("a bundled application finds the installed package, or says that it is missing (release only)", async () => {
+  await using project = await Project.open();
+  const contents = `import { ensureMaster } from "./dist/worker/hosted/local-master.js";
+    ensureMaster({ dataDir: process.env.DATA, app: "@acme/shop" }).then(({ url }) => console.log(url));`;
+  const stdin = { contents, resolveDir: join(import.meta.dirname, "../../..") };
+  const outfile = join(project.dir, "build/chunks/1.cjs");
+  await build({ stdin, outfile, bundle: true, minify: true, platform: "node" });
+  // Only the bundle's own place leads to the package. The loader would fail in the launcher.
+  await project.terminal.write("loader.cjs", `if (process.argv.includes("master")) process.exit(9);`);
+  const line = `env -C .. node -e 'require("./project/build/chunks/1.cjs")'`;
+  const env = { DATA: "jobs", NODE_OPTIONS: `--require ${project.dir}/loader.cjs` };
+  expect((await project.run(line, env)).stdout).toContain("http://127.0.0.1:");
+  rmSync(join(project.dir, "node_modules"), { recursive: true });
+  expect((await project.run(line, env, 1)).stderr).toContain("npm install skein");
+});
+
+test.skipIf(!hasPostgres())(
+  "a job that began under `data` ends on PostgreSQL without repeating its step (needs PostgreSQL) (release only)",
+  async () => {
+    await using postgres = await Postgres.start();
+    await using project = await Project.open();
+    const env = { SKEIN_JOURNAL: postgres.journalUrl() };
+    const app = await project.serve({ ORDER: "o1", GRACE: "1ms" });
+    await app.prints(/charged o1/);
+    expect((await project.run("skein journal move", env, 5)).stderr).toContain("skein master stop");
+    await endProcess(app.child, "SIGTERM");
+
+    await project.run("skein master stop");
+    await project.run("skein journal move", env);
+    await project.start("skein master --data .skein --port 0", env).prints(/master ready/);
+    await project.run("skein token revoke shop");
+    const made = await project.run("skein token create shop --role app --queues '*' --json");
+    const { url, token } = JSON.parse(made.stdout) as { url: string; token: string };
+
+    await project.terminal.write("open", "");
+    await (await project.serve({ MASTER: url, TOKEN: token })).prints(/shipped o1/);
+    expect(project.read("charges")).toBe("o1\n");
+    expect((await project.run("node server.mjs", {}, 1)).stderr).toContain("moved to PostgreSQL");
+  },
+);
