@@ -6,7 +6,8 @@ import {
   type RetryTime,
 } from "../../../protocol/data/retry-after.ts";
 import type { Labels } from "../../../protocol/model.ts";
-import { type SlotTaskLog, taskLog } from "../../slots/child/slot-context.ts";
+import { taskLog } from "../../slots/child/process-scope.ts";
+import type { SlotTaskLog } from "../../slots/child/slot-scope.ts";
 import type { SlotFiles } from "../../slots/child/slot-files.ts";
 import type { SlotSkein } from "../../slots/child/slot-skein.ts";
 import { SlotGang } from "../../slots/gang/gang.ts";
@@ -29,6 +30,11 @@ export class CallContext {
   readonly worker: string;
   readonly setup: unknown;
   readonly traceparent: string | undefined;
+  /** A call has no queue, and runs once. */
+  readonly queue = "";
+  readonly failures = 0;
+  readonly maxAttempts = 1;
+  readonly #receivedWall = Date.now();
   readonly log: SlotTaskLog = taskLog;
   /** All calls share the replica's connection. */
   readonly skein: SlotSkein["skein"];
@@ -54,6 +60,14 @@ export class CallContext {
     this.traceparent = typeof traceparent === "string" ? traceparent : undefined;
     this.#files = files;
     this.skein = skein;
+  }
+
+  get id(): string {
+    return this.job;
+  }
+
+  get enqueuedAt(): Date {
+    return new Date(this.#receivedWall);
   }
 
   /** Aborted when the caller leaves, or `timeouts.run` is over. */
