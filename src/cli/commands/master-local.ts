@@ -91,7 +91,7 @@ async function connectedApps(data: string, cli: Cli): Promise<readonly string[]>
   const client = await cli.client({ data });
   const once = { retryMs: 0, signal: AbortSignal.timeout(askMs) };
   const { items } = await client.workers({ limit: 1_000 }, once);
-  const names = items.flatMap(({ hosted, connected, app }) => (hosted && connected && app ? app.name : []));
+  const names = items.flatMap(({ places, connected, app }) => (places && connected && app ? app.name : []));
   return [...new Set(names)];
 }
 

@@ -72,7 +72,7 @@ async function warnOfNoCaller(client: Client, options: SetOptions, cli: Cli): Pr
   const page = await client
     .workers({ filter: "state:active", limit: 1_000 }, { signal: cli.io.signal, retryMs: 0 })
     .catch(() => undefined);
-  if (!page || page.items.some(({ hosted }) => !hosted)) return;
+  if (!page || page.items.some(({ places }) => !places)) return;
   if (page.items.length === 0 && !(dataDir && existsSync(launcherDir(dataDir)))) return;
   cli.sayNext(
     `${cli.err.symbols.warn} A worker inside an application does not call webhooks, so the calls wait for another worker. Alternatively, use --task with a task that calls fetch.`,
