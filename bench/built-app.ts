@@ -9,11 +9,19 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** `source` exports the list `tasks`. Each call makes a new project, and returns the path of its module. */
 export function builtApp(source: URL): string {
+  // A worker also looks for tasks among the members of the default export.
+  return built(`export { tasks as default } from ${JSON.stringify(fileURLToPath(source))};`);
+}
+
+/** The same for a program that hosts its own worker. */
+export function builtProgram(source: URL): string {
+  return built(`import ${JSON.stringify(fileURLToPath(source))};`);
+}
+
+function built(contents: string): string {
   const project = makeTemporaryDirectory("app");
   makeProject(project);
   const outfile = join(project, "jobs.js");
-  // A worker also looks for tasks among the members of the default export.
-  const contents = `export { tasks as default } from ${JSON.stringify(fileURLToPath(source))};`;
   buildSync({
     stdin: { contents, resolveDir: root },
     outfile,

@@ -2,6 +2,7 @@
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
  * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
  * `npm run bench -- apps …`: reloads, steps, suspended flows, tenants and hooks (apps/main.ts).
+ * `npm run bench -- hosted …`: a worker in the application's process, beside BullMQ (jobs/hosted.ts).
  * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker and pg-boss (cloud/main.ts).
  * `npm run bench -- compute …`: files, environments and the cache, beside GNU parallel (compute/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
@@ -26,6 +27,7 @@ import { runFailover } from "./failover/main.ts";
 import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
 import { runGoals } from "./goals.ts";
+import { runHosted } from "./jobs/hosted.ts";
 import { runJobs } from "./jobs/main.ts";
 import { runReplay } from "./replay/main.ts";
 import { runPast } from "./past/main.ts";
@@ -34,6 +36,7 @@ import { runWork } from "./work/main.ts";
 const suite = new Map([
   ["jobs", runJobs],
   ["apps", runApps],
+  ["hosted", runHosted],
   ["cloud", runCloud],
   ["compute", runCompute],
   ["first-version", runFirstVersion],

@@ -1,4 +1,4 @@
-// The README's first job: `skein up --app examples/welcome.ts`
+// The README's app: `skein up --app examples/welcome.ts`
 import { defineTask } from "skein";
 
 export const welcome = defineTask({

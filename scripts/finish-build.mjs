@@ -7,7 +7,7 @@ const root = join(import.meta.dirname, "..");
 const dist = join(root, "dist");
 
 for (const path of await readdir(dist, { recursive: true }).catch(() => [])) {
-  const [, module] = /^(?!dashboard\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js)$/.exec(path) ?? [];
+  const [, module] = /^(?!dashboard\/|commonjs\/|cli\/bundles\/)(.+?)(?:\.d\.ts|\.[cm]?js)$/.exec(path) ?? [];
   if (module === undefined || existsSync(join(root, "src", `${module}.ts`))) continue;
   await rm(join(dist, path), { force: true });
 }

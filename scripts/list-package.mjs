@@ -21,7 +21,7 @@ const { packages, ...lock } = JSON.parse(read("package-lock.json"));
 const needed = neededOf(packages);
 const dependencies = exactVersionsOf(needed);
 const { name, version, bin, engines } = manifest;
-const code = find(["dist/**/*.{js,cjs,mjs}", "dist/dashboard/**"]);
+const code = find(["dist/**/*.{js,cjs,mjs,d.cts}", "dist/dashboard/**"]);
 const types = publicTypes();
 const contents = {
   manifest: { ...manifest, dependencies },
@@ -74,7 +74,7 @@ function otherFiles() {
 
 /** npm tests every file against every rule, so the code is named by its kind. */
 function ignoreRules() {
-  const kept = ["*/", "*.js", "*.cjs", "*.mjs", "/dashboard/**", "/package-contents.json"];
+  const kept = ["*/", "*.js", "*.cjs", "*.mjs", "*.d.cts", "/dashboard/**", "/package-contents.json"];
   return ["*", ...[...kept, ...types.map((path) => path.slice("dist".length))].map((rule) => `!${rule}`)];
 }
 

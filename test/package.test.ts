@@ -112,6 +112,84 @@ test("every entry point compiles without skipLibCheck, and loads", () => {
   expect(node("all.mjs")).toMatchObject({ status: 0, stderr: "" });
 });
 
+const commonjs = ["skein", "skein/producer", "skein/testing", "skein/worker"];
+/** With this flag, Node resolves and loads a package as Jest does. */
+const withoutEsm = "--no-experimental-require-module";
+
+test.for(commonjs)("%s has the same exports for a loader that cannot require an ES module", (name) => {
+  const program = `import("${name}").then((imported) =>
+    assert.deepEqual(Object.keys(require("${name}")).sort(), Object.keys(imported)))`;
+  expect(node(withoutEsm, "-e", program)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test("in Node, require and import give the same copy of every entry point", () => {
+  const names = [...entryPointsOf(installed).keys()].map((name) => join("skein", name));
+  const program = `for (const name of ${JSON.stringify(names)})
+    import(name).then((imported) => assert.deepStrictEqual({ ...require(name) }, { ...imported }))`;
+  expect(node("-e", program)).toMatchObject({ status: 0, stderr: "" });
+});
+
+test("tasks and errors are recognized across all copies", () => {
+  const program = `import("skein").then(async (imported) => {
+    const [sdk, producer, { runTask }, worker] = ${JSON.stringify(commonjs)}.map(require);
+    const copies = [imported, sdk, producer, worker];
+    assert.equal(new Set(copies.map((one) => one.SkeinError)).size, copies.length);
+    for (const one of copies) for (const other of copies)
+      assert(new one.SkeinError("invalid", "no") instanceof other.SkeinError);
+    for (const { defineTask } of [imported, sdk, worker]) {
+      const run = (n, ctx) => ctx.step("send", () => producer.createProducer().enqueue("mail", n));
+      const task = defineTask({ name: "order", run });
+      assert(imported.isTask(task) && sdk.isTask(task));
+      worker.createWorker({ app: "shop" }).handle(task);
+      console.log((await runTask(task, 7)).enqueued[0].input);
+    }
+  })`;
+  expect(node(withoutEsm, "-e", program)).toMatchObject({ stdout: "7\n7\n7\n", stderr: "" });
+});
+
+test("a CommonJS program compiles with node16, and its tasks keep their types across entry points", () => {
+  const program = `import { defineTask } from "skein";
+    import { SkeinError } from "skein/producer";
+    import { runTask } from "skein/testing";
+    import { createWorker } from "skein/worker";
+    export const half = defineTask({ name: "half", run: (n: number) => n / 2 });
+    export const { jobs } = createWorker({ app: "shop" }).handle(half);
+    export const error: SkeinError = new SkeinError("invalid", "no");
+    // @ts-expect-error
+    void jobs.enqueue("half", "1");
+    // @ts-expect-error
+    void runTask(half, "1");`;
+  writeFileSync(join(project, "old.cts"), program);
+  const flags = "--strict --declaration --module node16 --target esnext --types node".split(" ");
+  const tsc = join(root, "node_modules", ".bin", "tsc");
+  expect(node(tsc, ...flags, "old.cts")).toMatchObject({ status: 0, stdout: "" });
+});
+
+test("TypeScript's old resolution, which ignores `exports`, finds the types of every entry point", () => {
+  const { types, typesVersions } = JSON.parse(read("package.json"));
+  for (const [name, path] of entryPointsOf(installed)) {
+    expect(name === "." ? [types] : typesVersions["*"][name.slice(2)]).toEqual([`./dist/${path}`]);
+  }
+});
+
+test("skein/worker is one file, which needs no other file and no package but the tracing API", async () => {
+  const { metafile, warnings } = await build({
+    stdin: { contents: 'export * from "skein/worker";', resolveDir: project },
+    absWorkingDir: installed,
+    external: ["@opentelemetry/api"],
+    bundle: true,
+    platform: "node",
+    metafile: true,
+    write: false,
+    logLevel: "silent",
+    logOverride: { "unsupported-require-call": "warning", "unsupported-dynamic-import": "warning" },
+  });
+  expect(warnings).toEqual([]);
+  const files = Object.keys(metafile.inputs).filter((path) => path !== "<stdin>");
+  expect(files).toEqual(["dist/commonjs/worker.cjs", "dist/commonjs/worker.mjs"]);
+  expect(read("dist/commonjs/worker.cjs")).not.toMatch(/import\.meta|__filename|createRequire/);
+});
+
 /** The first frame in the package: its function, its file, and the line of code that it points to. */
 function firstFrame(stack: string) {
   const [, name, path = "", line] =

@@ -4,13 +4,14 @@ import { mkdir, readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { commandsIn, programsIn, projectOf } from "./tools/document-programs.ts";
+import { commandsIn, programsIn, projectOf, sectionOf } from "./tools/document-programs.ts";
 import { Terminal } from "./tools/terminal.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const read = (path: string) => readFile(join(root, path), "utf8");
 const readme = await read("README.md");
-const programs = programsIn(readme);
+/** test/processes/app-frameworks.test.ts runs the first job, which needs Express. */
+const programs = programsIn(sectionOf(readme, "Run jobs in separate processes"));
 
 /** The test's terminal has `skein` on its path, and is outside the checkout, where `npx` would not find it. */
 const commandsOf = (section: string) =>
@@ -21,7 +22,7 @@ test("the README shows the example file that its commands load", async () => {
   expect(programs.get("examples/welcome.ts")).toBe(file.slice(file.indexOf("\n") + 1));
 });
 
-test("the README's first job, producer and service run", async () => {
+test("the README's app, producer and service run", async () => {
   await using project = await projectOf(programs);
   expect(await project.compile()).toBe("");
 
@@ -34,12 +35,12 @@ test("the README's first job, producer and service run", async () => {
   await terminal.write("examples/web.ts", await read("examples/web.ts"));
   for (const [name, text] of programs) await terminal.write(name, text);
 
-  const [up = "", enqueue = ""] = commandsOf("Your first job");
+  const [up = "", enqueue = ""] = commandsOf("Run jobs in separate processes");
   await terminal.up(`${up.replace("skein up ", "")} --gateway-port 0`);
   expect((await terminal.ok(enqueue)).stdout).toBe('"Ada is on board"\n');
 
   await terminal.ok("skein token create web --role producer > skein.env");
-  await terminal.ok(`${join(root, "node_modules/.bin/tsx")} --env-file skein.env server.ts`);
+  await terminal.ok(`${join(root, "node_modules/.bin/tsx")} --env-file skein.env web.ts`);
   const duplicate = await terminal.ok("skein enqueue welcome Other --id user-7 --wait");
   expect(duplicate.stdout).toBe('"Grace is on board"\n');
 

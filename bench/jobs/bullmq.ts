@@ -3,6 +3,7 @@ import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../application.ts";
 import { connectionTo, loadBullmq, type BullmqConnection } from "../peers/bullmq-api.ts";
 import { startRedis } from "../peers/servers.ts";
+import { costOf } from "./host-cost.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
 import type { Absent, Caller, Servers, Setup } from "./system.ts";
 
@@ -14,13 +15,15 @@ export async function startBullmq(open: Closer, setup: Setup): Promise<Servers |
   if (started.kind === "missing") return { absent: started.reason };
   const connection = connectionTo(open.use(started.server));
   const worker = startWorkerProgram(open, setup);
-  await worker.call("bullmq", { kind: "bullmq", connection, queue: queueName, concurrency }, work);
+  const settings = { kind: "bullmq", connection, queue: queueName, concurrency } as const;
+  const host = await costOf(worker, () => worker.call("bullmq", settings, work));
   const queue = new (await loadBullmq()).Queue(queueName, { connection });
   open.defer(() => queue.close());
   const state = work === "delayed" ? "delayed" : "completed";
   const jobsEach = app.isFlow(work) ? 1 + app.childrenEach : 1;
   return {
     address: connection,
+    host,
     pids: () => [started.server.pid, worker.pid],
     missing: async (sent) => sent - ((await queue.getJobCounts(state))[state] ?? 0) / jobsEach,
   };

@@ -4,7 +4,7 @@ import type { Load } from "./side.ts";
 
 export interface Shape extends Load {
   readonly what: string;
-  readonly goal?: { readonly atLeast: number; readonly target: number };
+  readonly goal?: { readonly atLeast: number; readonly target?: number };
   /** Every fsync of every server takes this much longer. */
   readonly syncMs?: number;
   /** A round is this many jobs, instead of a time. */

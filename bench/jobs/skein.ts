@@ -1,10 +1,14 @@
 /** Skein's side: one master and one worker, with their default settings. */
 import { connect, type Skein, type SubmitOptions, type Task } from "skein";
+import type { Client } from "skein/client";
 import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import * as app from "../application.ts";
-import { builtApp } from "../built-app.ts";
+import { builtApp, builtProgram } from "../built-app.ts";
+import { startProgram } from "../program.ts";
 import { enqueuerOf } from "./enqueue.ts";
+import { costOf } from "./host-cost.ts";
+import type { HostProgram } from "./host-program.ts";
 import { newSchema, type Caller, type Servers, type Setup } from "./system.ts";
 import * as tasks from "./tasks.ts";
 
@@ -26,7 +30,7 @@ const jobsEach: Partial<Record<app.Work, number>> = {
 
 /** `dir` is an existing data directory to resume from. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
-  const { work, atOnce, named, database, env = {} } = setup;
+  const { work, atOnce, named, isHosted, database, env = {} } = setup;
   const schema = newSchema();
   // With one cpu there is one shared slot, so that as many concurrently waiting jobs as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
@@ -35,7 +39,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
   const each = jobsEach[named && work === "after" ? "running" : work] ?? 1;
   const cluster = open.use(
     await ProcessCluster.start({
-      workers: 1,
+      workers: isHosted ? 0 : 1,
       cpus,
       workerArgs,
       env: () => env,
@@ -44,6 +48,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
     }),
   );
   const { client } = open.use(await cluster.connect());
+  const hosted = isHosted ? await startHost(open, cluster, client, setup) : undefined;
   const filter = `queue:default state:${work === "delayed" ? "unfinished" : "succeeded"}`;
   // The archive answers, so a master cannot gain by writing to it later.
   const count = async () => (await client.jobs({ filter, limit: 1 })).total ?? 0;
@@ -51,9 +56,18 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
   return {
     cluster,
     address: { url: cluster.url, token: cluster.token, schema },
-    pids: () => [cluster.master.pid ?? 0, cluster.worker("w1").pid ?? 0],
+    host: hosted?.cost,
+    pids: () => [cluster.master.pid ?? 0, (hosted ?? cluster.worker("w1")).pid ?? 0],
     missing: async (sent) => sent - ((await count()) - before) / each,
   };
+}
+
+async function startHost(open: Closer, { url }: ProcessCluster, client: Client, setup: Setup) {
+  const { token } = await client.createToken({ name: "bench", role: "app" });
+  const file = builtProgram(new URL("./host-program.ts", import.meta.url));
+  const host = open.use(startProgram<HostProgram>(file, setup.env));
+  const cost = await costOf(host, () => host.call("start", { url, token }, setup.atOnce ?? 200));
+  return { pid: host.pid, cost };
 }
 
 export async function openSkeinCaller(address: Address, setup: Setup): Promise<Caller> {

@@ -1,5 +1,6 @@
 /** What the benchmark needs of Skein and of each peer: servers, and a caller that another process can open. */
 import type { Work } from "../application.ts";
+import type { HostCost } from "./host-cost.ts";
 
 export const systemNames = ["Skein", "BullMQ", "graphile-worker"] as const;
 export type SystemName = (typeof systemNames)[number] | "pg-boss" | "Skein in SQL";
@@ -10,6 +11,8 @@ export interface Setup {
   readonly atOnce?: number;
   /** Skein's jobs are enqueued by name. `varied` jobs have many names and tenants. */
   readonly named?: "plain" | "varied" | undefined;
+  /** Skein's worker runs inside an application's process, with `atOnce` as its concurrency. */
+  readonly isHosted?: boolean;
   /** Leaves out the keys, of which a cluster of Skein remembers only so many. Named jobs get random ids. */
   readonly withoutKeys?: boolean;
   /** A PostgreSQL that all sides share. Skein has its journal there. */
@@ -21,6 +24,8 @@ export interface Setup {
 export interface Servers<Address = unknown> {
   /** Plain data, with which a caller finds the servers. */
   readonly address: Address;
+  /** Set if the worker is a library inside a process. */
+  readonly host?: HostCost | undefined;
   /** The process that stores the jobs, and the worker. Both may have children. */
   pids(): number[];
   /**

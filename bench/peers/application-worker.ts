@@ -13,6 +13,8 @@ import { openBoss, queue, type BossSettings } from "./pg-boss-api.ts";
 const tally = { runs: 0, sum: 0 };
 
 const methods = {
+  ready: () => {},
+
   async bullmq(settings: BullmqWorkerSettings, work: app.Work): Promise<void> {
     const { Worker } = await loadBullmq();
     const run = async (job: BullmqJob<app.Input>) => {

@@ -13,10 +13,10 @@ import { commandsIn } from "../tools/document-programs.ts";
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
 test.skipIf(chromiumFound === undefined)(
-  "the first commands of the README, typed as they stand there, end in a dashboard that lists the job (skipped without Chromium)",
+  "the README's commands for an app, typed as they stand there, end in a dashboard that lists the job (skipped without Chromium)",
   async () => {
     const readme = await readFile(join(root, "README.md"), "utf8");
-    const [up = "", ...typed] = commandsIn(readme, "Your first job");
+    const [up = "", ...typed] = commandsIn(readme, "Run jobs in separate processes");
     const upTo = typed.findIndex((line) => /\bskein ui\b/.test(line)) + 1;
     expect(up).toMatch(/\bskein up\b/);
     expect(upTo).toBeGreaterThan(1);

@@ -1,9 +1,10 @@
-// A Next.js app is built and served as docs/services.md says. Its folder has hundreds of megabytes.
+// A Next.js app is built and served as docs/services.md says, and hosts a worker as docs/frameworks.md says.
+// Its folder has hundreds of megabytes.
 
 import { cp, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { installApp, linkSkein, registryEnv } from "../tools/frameworks.ts";
+import { installApp, installSkein, linkSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
 
 const terminal = await Terminal.open();
@@ -15,12 +16,12 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
   let up: { readonly url: string };
   beforeAll(async () => {
     const root = join(import.meta.dirname, "..", "..");
-    // Next.js follows no link that leaves its project.
-    for (const part of ["package.json", "dist/producer", "dist/client", "dist/protocol"]) {
-      const to = join(terminal.project, "node_modules", "skein", part);
-      await cp(join(root, part), to, { recursive: true });
+    await installSkein(terminal.project);
+    for (const [name, text] of await recipeOf("Next.js")) {
+      await terminal.write(name === "instrumentation.js" ? "recipe.js" : name, text);
     }
-    await terminal.ok("npm run build", { NEXT_TELEMETRY_DISABLED: "1" });
+    const built = await terminal.ok("npm run build", { NEXT_TELEMETRY_DISABLED: "1" });
+    expect(built.stdout + built.stderr).not.toContain("skein/dist");
     const app = join(terminal.home, "app");
     await cp(join(root, "test", "frameworks", "producers"), app, { recursive: true });
     await linkSkein(app);
@@ -38,6 +39,18 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
     const next = terminal.start("node_modules/.bin/next start -H 127.0.0.1 -p 0", env);
     const [own] = await next.prints(/http:\/\/127\.0\.0\.1:\d+(?=[^]*Ready)/);
     await expectOrder(own);
+  });
+
+  test("runs jobs in its own process, and drains at SIGTERM", async () => {
+    const env = { HOSTS_WORKER: "1", NEXT_MANUAL_SIG_HANDLE: "true", NEXT_TELEMETRY_DISABLED: "1" };
+    const next = terminal.start("node_modules/.bin/next start -H 127.0.0.1 -p 0", env);
+    const [url] = await next.prints(/http:\/\/127\.0\.0\.1:\d+(?=[^]*Ready)/);
+    const response = await fetch(`${url}/api/greet`, { method: "POST", body: '"Ada"' });
+    const { id } = await response.json();
+    const again = await terminal.ok(`skein enqueue greet Other --id ${id} --wait`);
+    expect(again.stdout).toBe('"Hello, Ada!"\n');
+    next.child.kill("SIGTERM");
+    expect(await next.ended).toMatchObject({ code: 0, stderr: "" });
   });
 
   test("runs from a copy, and a deploy uploads little (release only)", async () => {

@@ -1,22 +1,29 @@
 // Workers load real projects unbundled: a NestJS module with decorators, and a pnpm workspace in TypeScript.
+// Express and NestJS also host a worker, with the code of the README and of docs/frameworks.md.
 
-import { mkdir, symlink } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { readFile } from "node:fs/promises";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startTestCluster, type WorkerApp } from "../../src/testing/index.ts";
-import { installApp, registryEnv } from "../tools/frameworks.ts";
+import { programsIn } from "../tools/document-programs.ts";
+import { freePorts } from "../tools/etcd.ts";
+import { installApp, installSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
+import { endProcess } from "./tools.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const terminal = await Terminal.open();
 afterAll(() => terminal[Symbol.asyncDispose]());
 const withNpm = test.skipIf(!(await installApp(terminal, "apps")));
 const { project } = terminal;
+beforeAll(() => installSkein(project));
+
+const decorators = { experimentalDecorators: true, emitDecoratorMetadata: true };
+const stopMaster = async () => void (await terminal.ok("skein master stop"));
 
 async function write(files: Readonly<Record<string, string | object>>): Promise<void> {
   for (const [name, content] of Object.entries(files)) {
-    await mkdir(dirname(join(project, name)), { recursive: true });
     await terminal.write(name, typeof content === "string" ? content : JSON.stringify(content));
   }
 }
@@ -35,8 +42,6 @@ async function open(app: WorkerApp) {
 withNpm(
   "a compiled NestJS module gets its services by their types (needs the npm registry)",
   async () => {
-    await symlink(root, join(project, "node_modules/skein"));
-    const decorators = { experimentalDecorators: true, emitDecoratorMetadata: true };
     const output = { module: "nodenext", rootDir: "src", outDir: "dist", noCheck: true };
     await write({
       "tsconfig.json": { compilerOptions: { ...decorators, ...output }, include: ["src"] },
@@ -101,5 +106,85 @@ withNpm(
     await write({ "mono/time/index.ts": time("m") });
     await expect.poll(() => jobs.app()).not.toEqual(first);
     expect(await jobs.run("remind", 2)).toBe(120_000);
+  },
+);
+
+withNpm(
+  "the README's first job survives kill -9, and does not repeat its step (needs the npm registry)",
+  async () => {
+    const server = programsIn(await readFile(join(root, "README.md"), "utf8")).get("server.js");
+    const [port] = await freePorts(1);
+    const listen = `listen(${port}, "127.0.0.1", () => console.error("listening"))`;
+    await write({ "server.js": server?.replace("listen(3000)", listen) ?? "" });
+    onTestFinished(stopMaster);
+    const first = terminal.start("node server.js");
+    await first.prints(/listening/);
+    const response = await fetch(`http://127.0.0.1:${port}/signup/Ada`, { method: "POST" });
+    const { jobId } = await response.json();
+    const page = async () => (await terminal.ok(`skein job get ${jobId}`)).stdout;
+    await expect.poll(page).toContain("pause");
+    await endProcess(first.child, "SIGKILL");
+    const second = terminal.start("node server.js");
+    await second.prints(/on board/);
+    second.child.kill("SIGTERM");
+    expect(await second.ended).toMatchObject({ code: 0, stderr: "listening\n" });
+    expect(first.text.stdout + second.text.stdout).toBe("Hello, Ada\nAda is on board\n");
+  },
+);
+
+withNpm(
+  "a NestJS app in CommonJS keeps all 600 rows of its write buffer through a rolling deploy (needs the npm registry)",
+  async () => {
+    const typeRoots = [join(root, "node_modules/@types")];
+    const checks = { strict: true, skipLibCheck: true, types: ["node"], typeRoots };
+    await write({
+      "nest/tsconfig.json": { compilerOptions: { ...decorators, ...checks, module: "node16" } },
+      "nest/jobs.service.ts": (await recipeOf("NestJS")).get("jobs.service.ts") ?? "",
+      // The old version is slow, so that it is stopped in the middle of its jobs.
+      "nest/audit.service.ts": `import { appendFileSync } from "node:fs";
+      import { setTimeout as sleep } from "node:timers/promises";
+      import { Injectable } from "@nestjs/common";
+      @Injectable() export class AuditService {
+        private readonly rows: string[] = [];
+        async record(order: number) {
+          await sleep(process.argv[2] === "old" && order >= 50 ? 1_000 : 5);
+          this.rows.push(order + " " + process.argv[2] + "\\n");
+        }
+        async onApplicationShutdown() {
+          await sleep(100);
+          appendFileSync("rows", this.rows.join(""));
+        }
+      }`,
+      "nest/main.ts": `import "reflect-metadata";
+      import { Module } from "@nestjs/common";
+      import { NestFactory } from "@nestjs/core";
+      import { AuditService } from "./audit.service";
+      import { JobsService } from "./jobs.service";
+      @Module({ providers: [AuditService, JobsService] }) class Shop {}
+      void NestFactory.createApplicationContext(Shop).then(async (app) => {
+        const { jobs } = app.enableShutdownHooks().get(JobsService);
+        const ids = Array.from({ length: 600 }, (_, order) => String(order));
+        await jobs.enqueueMany(ids.map((id) => ({ task: "audit", input: Number(id), id })));
+        await jobs.job("audit", "0").result();
+        console.log("serving");
+        if (process.argv[2] === "old") return;
+        await Promise.all(ids.map((id) => jobs.job("audit", id).result()));
+        console.log("all succeeded");
+      });`,
+    });
+    await terminal.ok(`${join(root, "node_modules/.bin/tsc")} -p nest`);
+    onTestFinished(stopMaster);
+    const old = terminal.start("node nest/main.js old");
+    await old.prints(/serving/);
+    const next = terminal.start("node nest/main.js new");
+    await next.prints(/serving/);
+    await endProcess(old.child, "SIGTERM");
+    await next.prints(/all succeeded/);
+    await endProcess(next.child, "SIGTERM");
+
+    const rows = (await readFile(join(project, "rows"), "utf8")).trimEnd().split("\n");
+    const orders = rows.map((row) => Number.parseInt(row)).toSorted((a, b) => a - b);
+    expect(orders).toEqual(Array.from({ length: 600 }, (_, order) => order));
+    expect(new Set(rows.map((row) => row.split(" ")[1]))).toEqual(new Set(["old", "new"]));
   },
 );

@@ -51,15 +51,15 @@ const pathOf = (file: string) => fileURLToPath(new URL(`../../${file}`, import.m
 
 export function readEntryPoints(): EntryPoint[] {
   const manifest = JSON.parse(readFileSync(pathOf("package.json"), "utf8")) as {
-    exports: Record<string, { default?: string }>;
+    exports: Record<string, { types?: string }>;
   };
   const api = new API({ cwd: pathOf("") });
   try {
     const openProjects = [pathOf("test/reference/entry-points.json")];
     const [project] = api.updateSnapshot({ openProjects }).getProjects();
-    return Object.entries(manifest.exports).flatMap(([key, { default: built }]) => {
+    return Object.entries(manifest.exports).flatMap(([key, { types: built }]) => {
       if (built === undefined) return [];
-      const path = pathOf(built.replace("./dist/", "src/").replace(/\.js$/, ".ts"));
+      const path = pathOf(built.replace("./dist/", "src/").replace(/\.d\.ts$/, ".ts"));
       const file = project?.program.getSourceFile(path);
       const module = file && project?.checker.getSymbolAtLocation(file);
       if (!project || !module) throw new Error(`${path} is not in entry-points.json.`);

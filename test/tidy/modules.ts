@@ -32,10 +32,10 @@ export function manifestOf(sources: readonly Source[], path = "package.json"): M
 function entryPoints(sources: readonly Source[]): readonly string[] {
   const { bin = {}, exports = {}, scripts = {} } = manifestOf(sources);
   const targets = Object.values(exports).map((one) =>
-    typeof one === "string" ? one : (one["default"] ?? ""),
+    typeof one === "string" ? one : (one["types"] ?? ""),
   );
   const published = [...Object.values(bin), ...targets].map((target) =>
-    target.replace(/^\.\/dist\//, "src/").replace(/\.js$/, ".ts"),
+    target.replace(/^\.\/dist\//, "src/").replace(/\.(js|d\.ts)$/, ".ts"),
   );
   const started = Object.values(scripts).flatMap((script) => script.split(/\s+/));
   return [...published, ...started];

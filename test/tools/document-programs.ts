@@ -7,18 +7,24 @@ import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
-/** Returns the files in a document's TypeScript blocks. Each file starts with a comment that names it. */
+/** Returns the files in a document's TypeScript and JavaScript blocks. Each file starts with a comment that names it. */
 export function programsIn(document: string): ReadonlyMap<string, string> {
-  const blocks = [...document.matchAll(/```ts\n(.*?)```/gs)].map(([, block = ""]) => block);
-  const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.ts)\n/m).slice(1));
+  const blocks = [...document.matchAll(/```[jt]s\n(.*?)```/gs)].map(([, block = ""]) => block);
+  const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.[jt]s)\n/m).slice(1));
   const names = pieces.filter((_, i) => i % 2 === 0);
   return new Map(names.map((name, i) => [name, pieces[i * 2 + 1] ?? ""]));
 }
 
+/** Returns the text under a heading of the second level. */
+export function sectionOf(document: string, title: string): string {
+  const [, rest] = document.split(`\n## ${title}\n`);
+  if (rest === undefined) throw new Error(`The document has no section "${title}".`);
+  return rest.split("\n## ")[0] ?? "";
+}
+
 /** Returns the indented command lines of a document's section, without their comments. */
 export function commandsIn(document: string, section: string): readonly string[] {
-  const [, rest = ""] = document.split(`\n## ${section}\n`);
-  const [own = ""] = rest.replaceAll(/```.*?```/gs, "").split("\n## ");
+  const own = sectionOf(document, section).replaceAll(/```.*?```/gs, "");
   const lines = own.split("\n").filter((line) => line.startsWith("    "));
   return lines.map((line) => line.replace(/\s+# .*$/, "").trim());
 }

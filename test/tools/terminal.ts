@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { chmod, mkdir, mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { endProcess, hasEnded, until } from "../processes/tools.ts";
 
@@ -46,8 +46,9 @@ export class Terminal implements AsyncDisposable {
     return terminal;
   }
 
-  write(file: string, text: string): Promise<void> {
-    return writeFile(join(this.project, file), text);
+  async write(file: string, text: string): Promise<void> {
+    await mkdir(dirname(join(this.project, file)), { recursive: true });
+    await writeFile(join(this.project, file), text);
   }
 
   /** Starts one command, which gets the signals of `child.kill`. */

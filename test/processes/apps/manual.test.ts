@@ -4,16 +4,17 @@ import { mkdir, readFile, symlink } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { programsIn, projectOf } from "../../tools/document-programs.ts";
+import { commandsIn, programsIn, projectOf } from "../../tools/document-programs.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
 const root = fileURLToPath(new URL("../../..", import.meta.url));
 const apps = await readFile(join(root, "docs/apps.md"), "utf8");
 const steps = await readFile(join(root, "docs/steps.md"), "utf8");
 
-test("the first job of the manual runs from the command line and from a producer", async () => {
-  const lines = [...apps.matchAll(/^ {4}((?:skein|tsx) .*?)(?: +# .*)?$/gm)];
-  const [start = "", enqueue = "", token = "", web = ""] = lines.map(([, line]) => line);
+test("the first job of the manual runs in its own process, from the command line and from a producer", async () => {
+  const [own = ""] = commandsIn(apps, "Your first job");
+  const [start = "", enqueue = ""] = commandsIn(apps, "Run jobs in separate processes");
+  const [token = "", web = ""] = commandsIn(apps, "Enqueue from your server");
   await using terminal = await Terminal.open();
   // As after `npm init`, the project does not say "type": "module".
   await terminal.write("package.json", '{"name": "shop"}');
@@ -21,6 +22,10 @@ test("the first job of the manual runs from the command line and from a producer
   await symlink(root, join(terminal.project, "node_modules/skein"));
   await symlink(join(root, "node_modules/tsx"), join(terminal.project, "node_modules/tsx"));
   for (const [name, text] of programsIn(apps)) await terminal.write(name, text);
+
+  const hosted = await terminal.type(join(root, "node_modules/.bin/") + own);
+  await terminal.ok("skein master stop");
+  expect(hosted).toEqual({ code: 0, stdout: "Hello, Ada!\n", stderr: "" });
 
   const up = await terminal.up(start.replace("skein up ", ""));
   expect(up.text.stderr).toContain("First job:  skein enqueue");

@@ -1,4 +1,4 @@
-/** The deploys, reboots and outages of the soak of flows. None of them is a crash, so none may repeat a step. */
+/** The deploys, reboots and outages of the soak of flows, and the kill of a host. Only that may repeat a step. */
 import { execFile } from "node:child_process";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -8,10 +8,12 @@ import type { Postgres } from "../../tools/postgres.ts";
 import { cli } from "../process-cluster.ts";
 import { hasEnded, until } from "../tools.ts";
 import { workers, type Target } from "./faults.ts";
+import { hostCount, type FlowHosts } from "./flow-hosts.ts";
 
 export interface FlowTarget extends Target {
   /** The module that the workers watch. */
   readonly app: string;
+  readonly hosts: FlowHosts;
   /** Only on PostgreSQL. */
   readonly cloud: Cloud | undefined;
   /** The longest that a worker or a master may take to stop or to start. */
@@ -38,6 +40,17 @@ async function deployWorker({ cluster, cloud, random, boundMs }: FlowTarget): Pr
   if (cloud) rmSync(cluster.workerDir(id), { recursive: true });
   cluster.startWorker(id);
   return id;
+}
+
+/** A host has no spool, so it loses its unrecorded steps if it exits during an outage. `allAtOnce` spares it. */
+async function deployHost({ hosts, random, boundMs }: FlowTarget): Promise<string> {
+  return `pid ${await hosts.replace(random.below(hostCount), "SIGTERM", boundMs)}`;
+}
+
+export async function killHost({ hosts, random, boundMs, killed }: FlowTarget): Promise<string> {
+  const pid = await hosts.replace(random.below(hostCount), "SIGKILL", boundMs);
+  killed?.add(pid);
+  return `pid ${pid}`;
 }
 
 async function reloadApp({ app }: FlowTarget): Promise<string> {
@@ -100,7 +113,7 @@ async function allAtOnce(target: FlowTarget, cloud: Cloud): Promise<string> {
 }
 
 export function orderlyFaults(cloud: Cloud | undefined): Record<string, Act> {
-  const deploys = { "worker deployed": deployWorker, "app reloaded": reloadApp };
+  const deploys = { "worker deployed": deployWorker, "host deployed": deployHost, "app reloaded": reloadApp };
   if (!cloud) return { ...deploys, "rolling reboot": rebootMasters };
   return {
     ...deploys,

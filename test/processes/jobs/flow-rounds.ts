@@ -12,9 +12,10 @@ import { EtcdCluster } from "../../tools/etcd.ts";
 import { Postgres } from "../../tools/postgres.ts";
 import { bucketKeys, Seaweed } from "../../tools/seaweed.ts";
 import { ProcessCluster, until } from "../process-cluster.ts";
-import { checkAllLive, faults as kills, faultsInTurns, workers } from "./faults.ts";
+import { checkAllLive, faults as workerKills, faultsInTurns, workers } from "./faults.ts";
 import { auditFlows, countEffects, type Accounts } from "./flow-audit.ts";
-import { orderlyFaults, type FlowTarget } from "./flow-faults.ts";
+import { killHost, orderlyFaults, type FlowTarget } from "./flow-faults.ts";
+import { FlowHosts, hostCount } from "./flow-hosts.ts";
 import { FlowLoad } from "./flow-load.ts";
 
 export interface SoakOptions {
@@ -24,7 +25,7 @@ export interface SoakOptions {
   /** The longest outage. With 0, there is none, and the journal is in SQLite or etcd. */
   readonly outageMs: number;
   readonly etcd?: boolean;
-  /** Also kills workers and shared slots. */
+  /** Also kills workers, shared slots and hosts. */
   readonly crashes: boolean;
   /** Jobs per second. */
   readonly rate: number;
@@ -34,6 +35,11 @@ export interface SoakOptions {
 
 /** With fewer faults, the kills may well hit no attempt. */
 const judgedFaults = 30;
+
+const kills: Readonly<Record<string, (target: FlowTarget) => Promise<string | void>>> = {
+  ...workerKills,
+  "host killed": killHost,
+};
 
 /** Returns what is wrong. */
 export async function soakFlows(options: SoakOptions): Promise<string[]> {
@@ -59,13 +65,15 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   await using skein = await cluster.connect();
   const { client } = skein;
   await client.setHook("refund", { on: ["job.failed"], task: "refund" });
+  const notes = join(cluster.dir, "notes");
+  await using hosts = await startHosts(cluster, client, notes);
   const [random, boundMs] = [new Random(seed), 180_000 + 2 * longestMs];
   let outages = 0;
   // One outage in four is the longest. Three kinds of faults take turns, so each gets some of those.
   const outageMs = () => (outages++ % 4 === 0 ? longestMs : random.between(1_000, longestMs / 2));
   const cloud = postgres && bucket && { postgres, bucket, outageMs };
-  const target = { cluster, client, random, app, cloud, boundMs, killed: new Set<number>() };
-  const notes = join(cluster.dir, "notes");
+  const killed = new Set<number>();
+  const target = { cluster, client, random, app, hosts, cloud, boundMs, killed };
   const load = new FlowLoad(cluster, {
     rate,
     random: new Random(`load ${seed}`),
@@ -77,21 +85,29 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   );
   await load.stop();
   if (!postgres && load.wrong.length === 0) await askEveryMaster(target, load);
-  if (load.wrong.length > 0) return [...load.wrong, ...cluster.errors];
+  if (load.wrong.length > 0) return [...load.wrong, ...cluster.errors, ...hosts.errors];
   await until(async () => {
     const { waiting } = await client.hook("refund");
     return waiting === 0 && (await client.jobs({ filter: "state:unfinished" })).total === 0;
   });
   checkAllLive(cluster);
-  const { told } = load;
-  const accounts = {
-    told,
-    notes: readNotes(notes),
-    jobs: await allJobs(client),
-    killed: target.killed,
-  };
+  const jobs = await allJobs(client);
+  const accounts = { told: load.told, notes: readNotes(notes), jobs, killed };
   const missed = await summarize(client, accounts, options);
-  return [...auditFlows(accounts), ...cluster.errors, ...missed];
+  return [...auditFlows(accounts), ...cluster.errors, ...auditHosts(hosts, accounts, options), ...missed];
+}
+
+function auditHosts({ pids, errors }: FlowHosts, { notes }: Accounts, { print }: SoakOptions) {
+  const effects = notes.filter(([what]) => what === "effect");
+  const hosted = effects.filter((note) => pids.has(Number(note[6]))).length;
+  print(`${hosted} of ${effects.length} steps with an effect ran in hosts.`);
+  const isMixed = hosted > 0 && hosted < effects.length;
+  return isMixed ? errors : [...errors, "one kind of worker ran no step"];
+}
+
+async function startHosts(cluster: ProcessCluster, client: Client, notes: string) {
+  const { token } = await client.createToken({ name: "bench", role: "app" });
+  return new FlowHosts({ SKEIN_URL: cluster.urls.join(), SKEIN_TOKEN: token, TEST_NOTES: notes });
 }
 
 async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions): Promise<void> {
@@ -99,6 +115,7 @@ async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions):
   const orderly = orderlyFaults(cloud);
   const killing = options.crashes ? Object.keys(kills) : ["leader killed"];
   const next = faultsInTurns(random, options.kinds ?? [...Object.keys(orderly), ...killing]);
+  await cluster.workersActive(workers.length + hostCount);
   await until(() => load.told.size > 0 || load.wrong.length > 0);
   for (let n = 1; n <= options.faults && load.wrong.length === 0; n++) {
     await sleep(random.between(200, 2_000));
@@ -109,7 +126,7 @@ async function strike(target: FlowTarget, load: FlowLoad, options: SoakOptions):
     const details = await fault(target);
     // A task that loses three workers fails as poison (W9). Wait, so that no task meets many faults.
     await load.passed();
-    await cluster.workersActive(workers.length);
+    await cluster.workersActive(workers.length + hostCount);
     const what = details ? `${name} (${details})` : name;
     options.print(`${n} of ${options.faults}: ${what}, ${load.told.size} jobs have ended`);
   }

@@ -2,7 +2,7 @@
  * `npm run soak:apps -- [--faults 50] [--outage 120] [--etcd] [--crashes] [--only FAULT] [--rate 10] [--seed 1]` enqueues named jobs and flows
  * during deploys, leader kills, and outages of PostgreSQL and the bucket. With `--outage 0` it runs on SQLite, and
  * with `--etcd` on etcd. Both have rolling reboots of the masters instead of outages.
- * `--crashes` also kills workers and shared slots. It fails if a job or an effect is lost or doubled.
+ * `--crashes` also kills workers, shared slots and hosts. It fails if a job or an effect is lost or doubled.
  */
 import { parseArgs } from "node:util";
 import { soakFlows } from "./flow-rounds.ts";

@@ -1,0 +1,113 @@
+// Builds the CommonJS form of the entry points in dist/commonjs, for loaders that cannot require an ES module, such
+// as Jest's. Node and bundlers keep loading the modules, through the conditions "module-sync" and "module".
+//
+// `skein/worker` is the exception: every loader gets the bundle, which contains the code of its thread. So it starts
+// fast, and an application's bundler has only one file to copy.
+import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { join, posix, relative } from "node:path";
+import { bundle, bundled, root } from "./bundle-file.mjs";
+
+const folder = join(root, "dist/commonjs");
+const { version } = JSON.parse(await readFile(join(root, "package.json"), "utf8"));
+
+/** Function names and line breaks stay, for stack traces. */
+const compact = { minifyWhitespace: true, minifySyntax: true };
+/** `ws` tries these, and works without them. */
+const addons = ["bufferutil", "utf-8-validate"];
+
+/** In Jest, the errors of Node's own modules come from another realm, and fail `instanceof Error`. */
+const anyError = `export const AnyError = {
+  [Symbol.hasInstance]: (value) =>
+    value instanceof Error || /^\\[object (Error|DOMException)\\]$/.test(Object.prototype.toString.call(value)),
+};`;
+
+/** A test's fake timers replace the globals, which would stop the worker too. */
+const realTimers = `
+export { clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
+export { performance } from "node:perf_hooks";
+export const queueMicrotask = (act) => void Promise.resolve().then(act);`;
+
+export async function bundleCommonjs() {
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder);
+  const external = { packages: "external" };
+  await Promise.all([
+    bundleEntry("producer", "producer", external),
+    bundleEntry("sdk", "sdk", {
+      ...external,
+      replaced: { "sdk/bundling/load-tasks.js": throughNode("sdk/bundling/load-tasks.js", "loadTasks") },
+    }),
+    bundleEntry("testing", "testing", {
+      ...external,
+      replaced: { "testing/cluster.js": throughNode("testing/cluster.js", "startTestCluster") },
+    }),
+    bundleWorker(),
+  ]);
+}
+
+async function bundleEntry(name, source, { replaced = {}, globals = "", ...options }) {
+  // The module's own declarations are reused, so that a task has one type in both forms.
+  const types = `// @ts-ignore With "module": "node16", CommonJS may not import an ES module, even for its types.
+export * from "../${source}/index.js";\n`;
+  await writeFile(join(folder, `${name}.d.cts`), types);
+  return bundle(join(folder, `${name}.cjs`), {
+    entryPoints: [join(root, "dist", source, "index.js")],
+    ...compact,
+    // Jest refuses `import()`.
+    supported: { "dynamic-import": false },
+    edit: (text) => text.replaceAll(/\binstanceof Error\b/g, "instanceof AnyError"),
+    inject: ["skein-globals"],
+    plugins: [replacing(replaced), providing("skein-globals", anyError + globals)],
+    ...options,
+  });
+}
+
+async function bundleWorker() {
+  const replaced = { "lib/version.js": `export const version = ${JSON.stringify(version)};` };
+  const thread = await bundled(folder, {
+    entryPoints: [join(root, "dist/worker/hosted/thread-main.js")],
+    ...compact,
+    external: addons,
+    plugins: [replacing(replaced)],
+  });
+  const threadCode = `export const threadCode = () => ({ code: ${JSON.stringify(thread.code)}, isSource: true });`;
+  await bundleEntry("worker", "worker/hosted", {
+    external: ["@opentelemetry/api"],
+    globals: realTimers,
+    replaced: { ...replaced, "worker/hosted/thread-code.js": threadCode },
+  });
+  const names = Object.keys(await import("../dist/worker/hosted/index.js"));
+  await writeFile(join(folder, "worker.mjs"), `export { ${names.join(", ")} } from "./worker.cjs";\n`);
+}
+
+/**
+ * Returns a module whose async function calls that of the compiled module. It serves what cannot be bundled: a
+ * function that imports the user's ES modules, and an entire cluster. Node's own loader runs it, also inside Jest.
+ */
+function throughNode(module, name) {
+  const file = JSON.stringify(posix.join("..", module));
+  return `import { pathToFileURL } from "node:url";
+import { constants, Script } from "node:vm";
+export async function ${name}(...values) {
+  const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER;
+  const load = new Script("(url) => import(url)", { importModuleDynamically }).runInThisContext();
+  return (await load(new URL(${file}, pathToFileURL(__filename)).href)).${name}(...values);
+}`;
+}
+
+/** Replaces the text of modules, which are named by their paths in `dist`. */
+function replacing(texts) {
+  const load = ({ path }) => {
+    const module = relative(join(root, "dist"), path);
+    return module in texts ? { contents: texts[module] } : undefined;
+  };
+  return { name: "replacing", setup: (build) => build.onLoad({ filter: /\.js$/ }, load) };
+}
+
+function providing(name, contents) {
+  const setup = (build) => {
+    build.onResolve({ filter: new RegExp(`^${name}$`) }, ({ path }) => ({ path, namespace: name }));
+    build.onLoad({ filter: /./, namespace: name }, () => ({ contents }));
+  };
+  return { name, setup };
+}
