@@ -8,7 +8,7 @@ import type { Postgres } from "../../tools/postgres.ts";
 import { cli } from "../process-cluster.ts";
 import { hasEnded, until } from "../tools.ts";
 import { workers, type Target } from "./faults.ts";
-import { hostCount, type FlowHosts } from "./flow-hosts.ts";
+import type { FlowHosts } from "./flow-hosts.ts";
 
 export interface FlowTarget extends Target {
   /** The module that the workers watch. */
@@ -44,11 +44,11 @@ async function deployWorker({ cluster, cloud, random, boundMs }: FlowTarget): Pr
 
 /** A host has no spool, so it loses its unrecorded steps if it exits during an outage. `allAtOnce` spares it. */
 async function deployHost({ hosts, random, boundMs }: FlowTarget): Promise<string> {
-  return `pid ${await hosts.replace(random.below(hostCount), "SIGTERM", boundMs)}`;
+  return `pid ${await hosts.replace(random.pick(hosts.running), "SIGTERM", boundMs)}`;
 }
 
 export async function killHost({ hosts, random, boundMs, killed }: FlowTarget): Promise<string> {
-  const pid = await hosts.replace(random.below(hostCount), "SIGKILL", boundMs);
+  const pid = await hosts.replace(random.pick(hosts.running), "SIGKILL", boundMs);
   killed?.add(pid);
   return `pid ${pid}`;
 }

@@ -11,28 +11,27 @@ export class FlowHosts implements AsyncDisposable {
   readonly errors: string[] = [];
   /** The pids of all hosts, past and present. */
   readonly pids = new Set<number>();
+  readonly running: ChildProcess[];
   readonly #program = builtProgram(new URL("./flow-host.ts", import.meta.url));
   readonly #env: Readonly<Record<string, string>>;
-  readonly #hosts: ChildProcess[];
 
   constructor(env: Readonly<Record<string, string>>) {
     this.#env = env;
-    this.#hosts = Array.from({ length: hostCount }, () => this.#start());
+    this.running = Array.from({ length: hostCount }, () => this.#start());
   }
 
   /** Ends a host and starts its successor. Returns the pid of the old one. */
-  async replace(index: number, signal: "SIGTERM" | "SIGKILL", boundMs: number): Promise<number> {
-    const old = this.#hosts[index];
-    if (!old?.kill(signal)) throw new Error(`host ${index} is not running`);
+  async replace(old: ChildProcess, signal: "SIGTERM" | "SIGKILL", boundMs: number): Promise<number> {
+    if (!old.kill(signal)) throw new Error(`the host ${old.pid} is not running`);
     await until(() => hasEnded(old), boundMs);
     if (signal === "SIGTERM" && old.exitCode !== 0)
       throw new Error(`a host exited with ${old.exitCode ?? old.signalCode}`);
-    this.#hosts[index] = this.#start();
+    this.running[this.running.indexOf(old)] = this.#start();
     return old.pid ?? 0;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#hosts.map((host) => endProcess(host, "SIGKILL")));
+    await Promise.all(this.running.map((host) => endProcess(host, "SIGKILL")));
   }
 
   #start(): ChildProcess {
