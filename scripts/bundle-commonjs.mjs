@@ -45,7 +45,7 @@ export async function bundleCommonjs() {
   ]);
 }
 
-async function bundleEntry(name, source, { replaced = {}, globals = "", ...options }) {
+async function bundleEntry(name, source, { replaced = {}, globals = "", edit = (text) => text, ...options }) {
   // The module's own declarations are reused, so that a task has one type in both forms.
   const types = `// @ts-ignore With "module": "node16", CommonJS may not import an ES module, even for its types.
 export * from "../${source}/index.js";\n`;
@@ -55,7 +55,7 @@ export * from "../${source}/index.js";\n`;
     ...compact,
     // Jest refuses `import()`.
     supported: { "dynamic-import": false },
-    edit: (text) => text.replaceAll(/\binstanceof Error\b/g, "instanceof AnyError"),
+    edit: (text) => edit(text).replaceAll(/\binstanceof Error\b/g, "instanceof AnyError"),
     inject: ["skein-globals"],
     plugins: [replacing(replaced), providing("skein-globals", anyError + globals)],
     ...options,
@@ -74,7 +74,18 @@ async function bundleWorker() {
   await bundleEntry("worker", "worker/hosted", {
     external: ["@opentelemetry/api"],
     globals: realTimers,
-    replaced: { ...replaced, "worker/hosted/thread-code.js": threadCode },
+    // An application's bundler moves the file, and follows only a plain `require`. Any other use of the
+    // module's URL must be in code that the worker leaves out, which test/package.test.ts checks.
+    edit: (text) =>
+      text.replace("const require = createRequire(import.meta.url);", "").replaceAll("import.meta.url", "__filename"),
+    replaced: {
+      ...replaced,
+      "worker/hosted/thread-code.js": threadCode,
+      "sdk/bundling/bundle.js": refusing("bundleTask", "submit code"),
+      "sdk/node-transport.js": refusing("openNodeTransport", "open its own connections"),
+      "sdk/services/calling.js": refusing("openCalling", "call services"),
+      "sdk/services/serve.js": refusing("serve", "deploy services"),
+    },
   });
   const names = Object.keys(await import("../dist/worker/hosted/index.js"));
   await writeFile(join(folder, "worker.mjs"), `export { ${names.join(", ")} } from "./worker.cjs";\n`);
@@ -92,6 +103,15 @@ export async function ${name}(...values) {
   const importModuleDynamically = constants.USE_MAIN_CONTEXT_DEFAULT_LOADER;
   const load = new Script("(url) => import(url)", { importModuleDynamically }).runInThisContext();
   return (await load(new URL(${file}, pathToFileURL(__filename)).href)).${name}(...values);
+}`;
+}
+
+/** Returns a stand-in for a part of `ctx.skein` that needs esbuild or undici. An app's token has no use for those. */
+function refusing(name, act) {
+  return `import { SkeinError } from ${JSON.stringify(join(root, "dist/protocol/errors.js"))};
+export function ${name}() {
+  const hint = "Run this task on a worker with --app.";
+  throw new SkeinError("forbidden", "A job in the application's own process cannot ${act}.", { hint });
 }`;
 }
 
