@@ -19,7 +19,6 @@ const children = [
   "master/storage/logs/log-thread",
   "master/storage/snapshots/snapshot-thread",
   "worker/data/data-thread",
-  "worker/hosted/thread-main",
   "worker/replicas/replica-main",
   "worker/slots/slot-main",
   "worker/slots/slot-thread",
