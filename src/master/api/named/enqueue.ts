@@ -26,6 +26,8 @@ import { traceSubmit } from "../jobs/submit-trace.ts";
 import { checkCapacity, newJobId } from "../jobs/submit.ts";
 import { findAll, findArchived, foundOf, type FoundJob } from "./find.ts";
 import { readMembers, type Member } from "./members.ts";
+import type { AppScope } from "../../../protocol/access/app-scope.ts";
+import { checkNameScope, requireUpstreamInScope } from "../jobs/app-scope.ts";
 
 type Answer = EnqueuedView | SkeinError;
 
@@ -55,7 +57,9 @@ export async function handleEnqueue(
   const { master, clock } = context;
   checkCapacity(master, call.bearer);
   context.poisoned.check(call.bytes);
-  const members = readMembers(call.bytes, Math.floor(clock.wall()));
+  const all = readMembers(call.bytes, Math.floor(clock.wall()));
+  const { scope } = call.bearer;
+  const members = scope ? await Promise.all(all.map((one) => inScope(context, scope, one))) : all;
   const { bearer: actor, bytes, request } = call;
   const sender = { actor, bytes, traceparent: request.headers["traceparent"] };
   const answers = await enqueueMembers(context, sender, members, await requireLead(context));
@@ -66,6 +70,15 @@ export async function handleEnqueue(
   return {
     items: answers.map((one) => (one instanceof SkeinError ? { problem: problemOf(one) } : one)),
   };
+}
+
+/** This precedes the lookup of the caller's id, whose answer would reveal another app's job. */
+async function inScope(context: ApiContext, scope: AppScope, member: Member | SkeinError) {
+  if (member instanceof SkeinError) return member;
+  const outside = checkNameScope(context, scope, member.task);
+  if (outside) return outside;
+  const refs = member.own?.after?.map(({ job }) => job) ?? [];
+  return requireUpstreamInScope(context, scope, refs).then(() => member, asAnswer);
 }
 
 /** Answers each member once its job is durable. It makes jobs only in `term`. */
