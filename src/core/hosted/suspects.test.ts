@@ -117,11 +117,11 @@ test("a suspect that waits for its child is not charged, and lets that child run
   if (!named.ok) throw new Error(named.message);
   const wait = () => cluster.child(parent, { spec: named.spec, body: "child" });
   const child = wait();
-  crash();
-  wait();
-  crash();
-  wait();
-  rest();
+  for (let i = 0; i < 2; i++) {
+    crash();
+    rest();
+    wait();
+  }
   expect([hostLosses(parent, 0), hostLosses(child, 0)]).toEqual([2, 2]);
   expect(cluster.all([parent, child])).toBe("aa");
 });
@@ -171,7 +171,8 @@ test("suspects and their class survive a snapshot, and are in the digest", () =>
   restored.time = cluster.time;
   expect(digestOf(restored.state)).toBe(digestOf(cluster.state));
   restored.wait(1);
-  expect(restored.all([...restored.state.jobs.values()])).toBe("ar");
+  expect(restored.all([...restored.state.jobs.values()])).toBe(cluster.all(jobs));
+  expect([...restored.state.classes.keys()]).toEqual([expect.stringContaining("suspects")]);
   jobs[0]?.suspects?.set(0, { deaths: 0, wasLost: false, hostLosses: 3 });
   expect(digestOf(decodeState(encodeState(cluster.state)))).not.toBe(digestOf(cluster.state));
 });
