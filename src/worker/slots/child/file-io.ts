@@ -1,5 +1,4 @@
-// Reads and writes stored files inside a slot. The bytes pass through the disk, never through the pipe. Only a
-// hosted worker, which has no disk, sends them in its answer.
+// Reads and writes stored files inside a slot. The bytes pass through the disk, never through the pipe.
 
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
@@ -25,9 +24,7 @@ export async function* readStored(
   from: number,
   to: number,
 ): AsyncGenerator<Uint8Array> {
-  const answer = await asker.ask({ kind: "need", file, from, to });
-  if ("bytes" in answer) return yield answer.bytes;
-  const { path, offset } = answer;
+  const { path, offset } = await asker.ask({ kind: "need", file, from, to });
   await using handle = await open(path).finally(() => asker.doneWith(path));
   for (let at = from; at < to;) {
     const chunk = Buffer.allocUnsafeSlow(Math.min(chunkBytes, to - at));

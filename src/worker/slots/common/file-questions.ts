@@ -10,6 +10,8 @@ import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 export interface Questions {
   /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
   readonly need: { readonly file: FileRef; readonly from: number; readonly to: number };
+  /** The same, for a slot without a disk. */
+  readonly bytes: Questions["need"];
   /** A file or an unpacked folder for the task's code. It exists until the attempt or the slot ends. */
   readonly path: {
     readonly file: FileRef;
@@ -45,8 +47,9 @@ export interface Stall {
 export const stallNoticeMs = 200;
 
 export interface Answers {
-  /** `offset` is the position in the stored file of the first byte at `path`. A hosted worker sends the bytes. */
-  readonly need: { readonly path: string; readonly offset: number } | { readonly bytes: Uint8Array };
+  /** `offset` is the position in the stored file of the first byte at `path`. */
+  readonly need: { readonly path: string; readonly offset: number };
+  readonly bytes: Uint8Array;
   readonly path: string;
   readonly put: { readonly hash: string; readonly size: number };
   /** JSON with tags, or null if nothing has that name. */

@@ -137,6 +137,9 @@ export class FileAnswers {
       switch (question.kind) {
         case "need":
           return await this.#need(entry, held, question);
+        case "bytes":
+          if (!held.files.read) throw new Error("this worker passes files on its disk");
+          return await held.files.read(checkedFile(question.file), question.from, question.to);
         case "path":
           return await this.#path(held, question);
         case "put":
@@ -173,7 +176,6 @@ export class FileAnswers {
     if (![from, to].every(Number.isSafeInteger) || from < 0 || from > to || to > file.size) {
       throw new RangeError(`byte range ${from} to ${to} is not valid for ${file.name}`);
     }
-    if (held.files.read) return { bytes: await held.files.read(file, from, to) };
     const path = await this.#inputs.newPath();
     try {
       const range = to - from < file.size ? { from, to } : undefined;
