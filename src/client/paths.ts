@@ -108,6 +108,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   removeService: ["DELETE", "/v1/services/:service"],
   whatIf: ["POST", "/v1/what-if"],
   apps: ["GET", "/v1/apps"],
+  removeApp: ["DELETE", "/v1/apps/:app"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],
   setSchedule: ["PUT", "/v1/schedules/:schedule"],
@@ -174,12 +175,14 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
       (_, key: string) => `/${encodeURIComponent(String((params[key] as Value) ?? ""))}`,
     );
   }
-  let separator = "?";
+  return path + queryText(query);
+}
+
+export function queryText(query: Values): string {
+  let text = "";
   for (const key of Object.keys(query)) {
     const value = query[key] as Value;
-    if (value === undefined) continue;
-    path += `${separator}${key}=${encodeURIComponent(String(value))}`;
-    separator = "&";
+    if (value !== undefined) text += `${text ? "&" : "?"}${key}=${encodeURIComponent(String(value))}`;
   }
-  return path;
+  return text;
 }

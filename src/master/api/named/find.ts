@@ -2,21 +2,24 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
-import type { State } from "../../../core/state.ts";
+import type { Job, State } from "../../../core/state.ts";
 import { checkCallerId, type CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { JobState } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { lackingPart } from "../jobs/lookup.ts";
+import { isNotFound, lackingPart } from "../jobs/lookup.ts";
 import { findOwnJob, requireNamedOwner, type Use } from "../jobs/owner.ts";
+import type { Bearer } from "../../access/bearer.ts";
+import { checkNameScope, isInScope } from "../jobs/app-scope.ts";
 
 export interface FoundJob {
   readonly number: number;
   /** The id that Skein made. */
   readonly id: string;
   readonly state: JobState;
+  readonly callKey?: string | undefined;
 }
 
 /**
@@ -30,24 +33,45 @@ export async function findNamedJob(
 ): Promise<number> {
   const { bearer, params } = call;
   if ("job" in params) return findOwnJob(context, { bearer, params }, use);
-  const { number } = await findByCaller(context, { params });
+  const { number } = await findByCaller(context, { bearer, params });
   await requireNamedOwner(context, bearer, number, use);
   return number;
 }
 
-/** @throws SkeinError `not_found` */
+/** @throws SkeinError `not_found`, `forbidden` */
 export async function findByCaller(
   context: ApiContext,
-  { params }: { readonly params: CallerRef },
+  { bearer, params }: { readonly bearer: Bearer; readonly params: CallerRef },
 ): Promise<FoundJob> {
   const caller = { task: params.task, id: checkCallerId(params.id) };
-  const [found] = await findAll(context.master, [caller]);
+  const [found] = await findVisible(context, bearer, [caller]);
   if (found) return found;
+  const outside = checkNameScope(context, bearer.scope, caller.task);
+  if (outside) throw outside;
   const message = `Task ${caller.task} has no job with the id ${JSON.stringify(caller.id)}.`;
   const hint = "It was never enqueued, was deleted, or has passed its retention period.";
   const partial = lackingPart(context.master.archive);
   if (partial === undefined) throw new SkeinError("not_found", message, { hint });
   throw new SkeinError("not_found", message, { hint: `${hint} Or: ${partial}`, partial });
+}
+
+/** Like `findAll`, but to an app the jobs of other apps are missing. */
+export async function findVisible(
+  context: ApiContext,
+  { scope }: Bearer,
+  callers: readonly CallerRef[],
+): Promise<(FoundJob | undefined)[]> {
+  const all = await findAll(context.master, callers);
+  if (!scope) return all;
+  const visible = all.map(async (job) => {
+    try {
+      return job && (await isInScope(context, scope, job.number)) ? job : undefined;
+    } catch (error) {
+      if (isNotFound(error)) return undefined;
+      throw error;
+    }
+  });
+  return Promise.all(visible);
 }
 
 /** Returns only what is durable. @throws SkeinError `stalled` if the archive cannot answer */
@@ -58,12 +82,16 @@ export async function findAll(
   const live = await readState(master, (state) =>
     callers.map(({ task, id }) => {
       const job = jobOfCaller(state, task, id);
-      return job && { number: job.number, id: job.id, state: jobStateOf(job) };
+      return job && foundOf(job);
     }),
   );
   const rest = callers.filter((caller, i) => !live[i] && master.archive.mayHave(caller));
   const archived = await findArchived(master, rest);
   return callers.map((caller, i) => live[i] ?? archived.get(caller));
+}
+
+export function foundOf(job: Job): FoundJob {
+  return { number: job.number, id: job.id, state: jobStateOf(job), callKey: job.spec.callKey };
 }
 
 /** @throws SkeinError `stalled` if the archive cannot answer */
@@ -91,7 +119,7 @@ export async function findArchived<Caller extends CallerRef>(
   for (const [i, caller] of callers.entries()) {
     const row = rows[i];
     if (!row || deleting.has(row.number)) continue;
-    found.set(caller, { number: row.number, id: row.id, state: row.state ?? "waiting" });
+    found.set(caller, { ...row, state: row.state ?? "waiting" });
   }
   return found;
 }
