@@ -15,7 +15,7 @@ import type { RequestKey } from "./jobs/request-key.ts";
 import type { StepSaved } from "./saves/entry.ts";
 import type { TroubleSet } from "./troubles/trouble.ts";
 import type { AppSet } from "./apps/app.ts";
-import type { JobChanged, JobRetried } from "./ids/entries.ts";
+import type { IdReused, JobChanged, JobRetried } from "./ids/entries.ts";
 import type { HookChanged, HookFired } from "./hooks/hook.ts";
 import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
@@ -291,7 +291,8 @@ export interface Reported {
 
 export interface WorkerRegistered {
   readonly kind: "workerRegistered";
-  readonly v: 1;
+  /** Version 2 is that of a hosted worker. It also changes how the worker's attempts and its loss are applied. */
+  readonly v: 1 | 2;
   readonly worker: WorkerNumber;
   readonly info: WorkerInfo;
 }
@@ -429,8 +430,9 @@ export interface Asked {
     | "cordon"
     | "uncordon"
     | "forgetWorker"
+    | "removeApp"
     | "stepDown";
-  /** The public name of the job, task, queue, worker or master. */
+  /** The public name of the job, task, queue, worker, app or master. */
   readonly on: string;
 }
 /** The journal continues in etcd or PostgreSQL. */
@@ -547,6 +549,7 @@ export type Entry =
   | JobChanged
   | MemoryRaised
   | JobRetried
+  | IdReused
   | JobCreated
   | PartAdded
   | JobClosed
