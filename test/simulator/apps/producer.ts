@@ -177,7 +177,7 @@ export class SimProducer {
   async #delete(params: CallerRef): Promise<void> {
     const { ids } = this.#apps.checker;
     const { id, number } = await this.#byId(params, ({ context }) =>
-      findByCaller(context, { params }),
+      findByCaller(context, { ...callOf("GET"), params }),
     );
     ids.mayDelete(number);
     const call = { ...callOf("DELETE"), params: { job: id }, body: undefined };
