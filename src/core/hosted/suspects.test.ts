@@ -108,22 +108,18 @@ test("a finished step clears the count, so a flow that makes progress outlives a
   expect([cluster.letters(flow), hostLosses(flow, 0)]).toEqual(["a", 0]);
 });
 
-test("a suspect that waits for its child is not charged, and lets that child run as a suspect", () => {
+test("a suspect that waits for its child is not charged, and lets another suspect run", () => {
   const { cluster, crash, rest } = application();
-  const parent = enqueue(cluster, "digest");
+  const [parent, other] = [enqueue(cluster, "digest"), enqueue(cluster, "send")];
   crash(2);
   rest();
+  expect(cluster.all([parent, other])).toBe("ar");
   const named = namedSpec(cluster.state, "send", {}, "test");
   if (!named.ok) throw new Error(named.message);
-  const wait = () => cluster.child(parent, { spec: named.spec, body: "child" });
-  const child = wait();
-  for (let i = 0; i < 2; i++) {
-    crash();
-    rest();
-    wait();
-  }
-  expect([hostLosses(parent, 0), hostLosses(child, 0)]).toEqual([2, 2]);
-  expect(cluster.all([parent, child])).toBe("aa");
+  const child = cluster.child(parent, { spec: named.spec });
+  expect(cluster.all([parent, other, child])).toBe("aaa");
+  crash();
+  expect([parent, other, child].map((job) => hostLosses(job, 0))).toEqual([2, 3, 1]);
 });
 
 test("an application that closes its worker is charged nothing", () => {
