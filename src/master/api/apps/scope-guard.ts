@@ -6,7 +6,7 @@ import { maySetQueue, type AppScope } from "../../../protocol/access/app-scope.t
 import { SkeinError } from "../../../protocol/errors.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import type { RouteName } from "../../../protocol/routes.ts";
-import type { ApiContext, Call } from "../http/handler.ts";
+import type { ApiContext, GuardedCall } from "../http/handler.ts";
 import { looksBack } from "../http/reads.ts";
 import { isObject } from "../http/validation.ts";
 import { requireInScope } from "../jobs/app-scope.ts";
@@ -18,22 +18,23 @@ export async function guardScope(
   context: ApiContext,
   scope: AppScope,
   name: RouteName,
-  { params, query, request }: Call<RouteName>,
+  { params, query, request }: GuardedCall,
 ): Promise<void> {
   if (looksBack(request)) {
     throw new SkeinError("forbidden", "An app's token and passes cannot read past states.");
   }
   if ((name === "jobs" || name === "jobCounts") && isObject(query)) {
-    const { filter = "" } = query as Call<"jobs">["query"]; // both routes have this field
+    const filter = typeof query["filter"] === "string" ? query["filter"] : "";
     // The term comes first, where an open quote in the filter cannot swallow it.
     Object.assign(query, { filter: `${isTerm("app", scope.app)} ${filter}` });
   }
-  if (!params) return;
-  if ("job" in params) Object.assign(params, { job: await ownId(context, scope, params.job) });
-  if (name === "setQueue" && "queue" in params && !maySetQueue(scope, params.queue)) {
-    const message = `This token of app ${scope.app} cannot change queue ${params.queue}.`;
+  if (!isObject(params)) return;
+  const { job, queue } = params;
+  if (typeof job === "string") Object.assign(params, { job: await ownId(context, scope, job) });
+  if (name === "setQueue" && typeof queue === "string" && !maySetQueue(scope, queue)) {
+    const message = `This token of app ${scope.app} cannot change queue ${queue}.`;
     throw new SkeinError("forbidden", message, {
-      hint: `Create one that lists the queue: \`skein token create NAME --role app --app ${scope.app} --queues ${params.queue}\`.`,
+      hint: `Create one that lists the queue: \`skein token create NAME --role app --app ${scope.app} --queues ${queue}\`.`,
     });
   }
 }

@@ -200,7 +200,7 @@ async function handle(
       ? handlers.atMoment(context, moment, typed)
       : (handlers[name] as Handler<RouteName>)(context, typed);
   const { scope } = call.bearer;
-  const run = scope ? () => handlers.guardScope(context, scope, name, typed).then(serve) : serve;
+  const run = scope ? () => handlers.guardScope(context, scope, name, call).then(serve) : serve;
   const isChange = route.method !== "GET" && !unconfirmed.has(name);
   if (isChange || submits.has(name)) checkNotRefused(context.master);
   const answer = await (isChange ? asLeader<unknown>(context, run, bytes.length) : run());

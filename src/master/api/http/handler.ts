@@ -93,6 +93,13 @@ export type MomentHandler = (
   call: Call<RouteName>,
 ) => Promise<object>;
 
+/** The call of any route. */
+export interface GuardedCall {
+  readonly params: unknown;
+  readonly query: unknown;
+  readonly request: FastifyRequest;
+}
+
 export type Handlers = { readonly [Name in RouteName]: Handler<Name> } & {
   readonly atMoment: MomentHandler;
   /** Runs before the handler of every request whose bearer has a scope. */
@@ -100,6 +107,6 @@ export type Handlers = { readonly [Name in RouteName]: Handler<Name> } & {
     context: ApiContext,
     scope: AppScope,
     name: RouteName,
-    call: Call<RouteName>,
+    call: GuardedCall,
   ) => Promise<void>;
 };

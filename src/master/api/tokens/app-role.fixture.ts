@@ -1,12 +1,12 @@
 // A cluster in which the app "shop" has a token and a hosted worker, beside the app "bank" and a submitter.
 
-import { expect } from "vitest";
+import { vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
 import type { PassAttempt } from "../../../protocol/access/token.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { viewOf } from "../jobs/flow-world.fixture.ts";
-import { bearing, holder, sessionOf, type Holder } from "./holders.fixture.ts";
+import { bearing, holder, sessionOf, waiting, type Holder } from "./holders.fixture.ts";
 
 export const hostedInfo = { amounts: {}, hosted: { queues: {}, tasks: {} } };
 export const shopManifest = manifestOf(["order"]);
@@ -41,7 +41,7 @@ export function signedBy({ told }: Session, attempt: PassAttempt): Holder {
 }
 
 export async function runningPass(world: ApiWorld, session: Session, job: string) {
-  await expect.poll(async () => (await viewOf(world, job)).attempts).toBe(1);
+  await vi.waitUntil(async () => (await viewOf(world, job)).attempts === 1, waiting);
   return signedBy(session, { job: (await viewOf(world, job)).number, task: 0, attempt: 1 });
 }
 

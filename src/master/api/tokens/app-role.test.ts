@@ -193,7 +193,7 @@ describe("a session", () => {
     expect(await register()).toBeUndefined();
     const retried = await world.post(`/v1/jobs/${waiting}/retry`, {}, shop.bank);
     expect(said(retried)).toMatch(/^403 .* no longer belongs to app bank/);
-    expect(said(await world.post("/v1/schedules/wages/run"))).toMatch(/no longer belongs to app bank/);
+    expect(said(await world.post("/v1/schedules/wages/run", {}))).toMatch(/no longer belongs to app bank/);
     expect((await world.get("/v1/tasks/pay/jobs/7", shop.token)).status).toBe(404);
   });
 
@@ -251,9 +251,9 @@ describe("schedules and revocation", () => {
     expect((await put("/v1/schedules/of-admin", daily, second)).status).toBe(403);
     expect((await world.call("DELETE", "/v1/schedules/nightly", shop.bank)).status).toBe(403);
     expect((await endName(world, "shop")).json["schedules"]).toBeUndefined();
-    expect((await world.post("/v1/schedules/nightly/run")).status).toBe(201);
+    expect((await world.post("/v1/schedules/nightly/run", {})).status).toBe(201);
     expect((await endName(world, "shop-2")).json["schedules"]).toEqual(["nightly"]);
-    expect((await world.post("/v1/schedules/nightly/run")).text).toContain("--role app --app shop");
+    expect((await world.post("/v1/schedules/nightly/run", {})).text).toContain("--role app --app shop");
   });
 
   test("revoking the token ends its session and its passes, and frees its jobs", async () => {

@@ -126,6 +126,9 @@ export function stall({ journal }: ApiWorld, call: "append" | "readAfter" | "hea
   return gate;
 }
 
+/** Unlike `expect.poll`, `vi.waitUntil` also works in `beforeAll`. */
+export const waiting = { timeout: 10_000, interval: 10 };
+
 type Upgrade = { readonly status: number; readonly json: unknown; readonly socket: WebSocket };
 
 export function upgrade({ port }: ApiWorld, path: string, { headers }: Holder): Promise<Upgrade> {
@@ -169,6 +172,6 @@ export async function sessionOf(
   say({ kind: "hello", protocol, version, id, incarnation, journalId: null });
   say({ kind: "register", term, held: [], started: [], recorded: 0, reports: [], ...more, info });
   const last = ["refuse", loop.leads ? "verdict" : "welcome"];
-  await expect.poll(() => told.some(({ kind }) => last.includes(kind))).toBe(true);
+  await vi.waitUntil(() => told.some(({ kind }) => last.includes(kind)), waiting);
   return { socket, told, say, closed, fallSilent: () => clearInterval(pings) };
 }
