@@ -75,6 +75,7 @@ type LaterCall =
   | keyof HookClient
   | "apps"
   | "removeApp"
+  | "createToken"
   | "demand"
   | "jobCounts"
   | "jobErrors"

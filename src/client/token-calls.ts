@@ -7,6 +7,7 @@ import type {
   TokenView,
   WhoamiView,
 } from "../protocol/access/token-views.ts";
+import { formatToken, secretBytes, toHex } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { lacksRoute } from "../protocol/old-messages.ts";
 import type { AskRoute, RouteBody } from "./ask.ts";
@@ -31,6 +32,14 @@ export interface TokenClient extends Added<AddedTokenCalls> {
 }
 
 interface AddedTokenCalls {
+  /**
+   * Creates a token with a new secret, as `skein token create` does. It works at the masters in `url`, which is a
+   * comma-separated list. The cluster stores only its hash, so it cannot be shown again.
+   */
+  readonly createToken: (
+    terms: Omit<RouteBody<"makeToken">, "hash" | "invitation" | "uses">,
+    options?: CallOptions,
+  ) => Promise<TokenView & { readonly token: string; readonly url: string }>;
   /** Revokes all tokens and invitations of a name. */
   readonly revokeTokens: (name: string, options?: CallOptions) => Promise<EndedTokensView>;
 }
@@ -59,6 +68,17 @@ export function tokenCalls(askAny: AskRoute) {
     tokens: (query, options) =>
       ask("tokens", { query: { all: query?.all ? "1" : undefined } }, options),
     makeToken: (body, options) => ask("makeToken", { json: body }, options),
+    createToken: async (terms, options) => {
+      const { masters, pin } = await ask("whoami", {}, options);
+      const listening = masters.filter((url) => url.startsWith("https://"));
+      // A producer has only `fetch`, which cannot check a pin.
+      const isPinned = listening.length > 0 && terms.role !== "producer";
+      const secret = crypto.getRandomValues(new Uint8Array(secretBytes));
+      const hash = toHex(new Uint8Array(await crypto.subtle.digest("SHA-256", secret)));
+      const made = await ask("makeToken", { json: { ...terms, hash } }, options);
+      const token = formatToken({ secret, pin: (isPinned && pin) || undefined });
+      return { ...made, token, url: (listening.length > 0 ? listening : masters).join() };
+    },
     revokeTokens,
     endTokens: revokeTokens,
   } satisfies TokenClient;

@@ -58,7 +58,7 @@ export function parseToken(text: string): TokenParts | undefined {
   return { ...parts, pass: { job, task, attempt } };
 }
 
-function toHex(bytes: Uint8Array): string {
+export function toHex(bytes: Uint8Array): string {
   let hex = "";
   for (const byte of bytes) hex += (byte < 16 ? "0" : "") + byte.toString(16);
   return hex;

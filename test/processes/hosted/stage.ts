@@ -1,6 +1,5 @@
 // A master in this process, and hosted workers with tokens of the role `app`.
 
-import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { connect as dial, createServer, type AddressInfo, type Socket } from "node:net";
@@ -9,9 +8,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { createClient, type WholeClient } from "../../../src/client/index.ts";
 import { silentLog } from "../../../src/lib/log.ts";
-import { hashOfSecret } from "../../../src/lib/tls/certificate.ts";
 import { startMaster, type RunningMaster } from "../../../src/master/master.ts";
-import { formatToken, secretBytes } from "../../../src/protocol/access/token.ts";
 import { createWorker } from "../../../src/worker/hosted/index.ts";
 import type { HostedWorkerOptions, WorkerEvents } from "../../../src/worker/hosted/index.ts";
 
@@ -50,9 +47,8 @@ export class Stage implements AsyncDisposable {
 
   /** Returns the options for the workers of a new app. */
   async newApp(app = `app-${++this.#apps}`): Promise<{ app: string; url: string; token: string }> {
-    const secret = randomBytes(secretBytes);
-    await this.admin.makeToken({ name: app, role: "app", hash: hashOfSecret(secret) });
-    return { app, url: this.url, token: formatToken({ secret, pin: undefined }) };
+    const { token } = await this.admin.createToken({ name: app, role: "app" });
+    return { app, url: this.url, token };
   }
 
   /** Stops the master, calls `meanwhile`, and starts it again on the same port. */

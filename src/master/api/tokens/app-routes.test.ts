@@ -3,8 +3,9 @@
 
 import { hash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { sessionPath } from "../../../protocol/messages.ts";
 import type { Route } from "../../../protocol/route.ts";
-import { peerPath, routes, sessionPath, type RouteName } from "../../../protocol/routes.ts";
+import { peerPath, routes, type RouteName } from "../../../protocol/routes.ts";
 import { commandSpec, type Answered } from "../api-world.fixture.ts";
 import { socketsOf } from "../serve.ts";
 import { enqueue, openShop, type Shop } from "./app-role.fixture.ts";
@@ -102,6 +103,7 @@ const unfit: Partial<Record<RouteName, string>> = {
   retryJob: "conflict",
   retryNamedJob: "conflict",
   retryTask: "conflict",
+  logs: "not_found",
   part: "part_differs",
   waits: "cannot_wait",
   undoWork: "invalid",
@@ -128,7 +130,7 @@ test("neither reads a past state, nor submits code in any form", async () => {
   const { world, token, pass, job } = shop;
   const bundle = { task: "order", code: { kind: "function", bundle: hash("sha256", "") } };
   for (const who of [token, pass]) {
-    for (const path of ["/v1/jobs?at=1s", `/v1/jobs/${job}/tasks/0/why?waited=true`])
+    for (const path of ["/v1/jobs?at=2020-01-01T00:00:00Z", `/v1/jobs/${job}/tasks/0/why?waited=true`])
       expect((await world.get(path, who)).status).toBe(403);
   }
   const passText = pass.headers["authorization"]?.split(" ")[1];
