@@ -181,7 +181,8 @@ export function queryText(query: Values): string {
   let text = "";
   for (const key of Object.keys(query)) {
     const value = query[key] as Value;
-    if (value !== undefined) text += `${text ? "&" : "?"}${key}=${encodeURIComponent(String(value))}`;
+    if (value !== undefined)
+      text += `${text ? "&" : "?"}${key}=${encodeURIComponent(String(value))}`;
   }
   return text;
 }

@@ -516,7 +516,10 @@ export const routes = {
       runningMax: z.int().min(0).optional(),
       queuedMax: z.int().min(0).optional(),
       /** It can also be a string such as "100/1m". Null removes the rate. */
-      rate: z.union([rateSchema, z.string().max(64)]).nullable().optional(),
+      rate: z
+        .union([rateSchema, z.string().max(64)])
+        .nullable()
+        .optional(),
       /** Ended jobs are deleted after this long. Null leaves that to the archive's limits. */
       keepMs: keep.nullable().optional(),
       /** The same for failed jobs. With null they follow `keepMs`. */

@@ -15,7 +15,15 @@ beforeAll(async () => {
 afterAll(() => cluster[Symbol.asyncDispose]());
 afterEach(() => void vi.unstubAllGlobals());
 
-const zeros = { ready: 0, delayed: 0, running: 0, suspended: 0, succeeded: 0, failed: 0, cancelled: 0 };
+const zeros = {
+  ready: 0,
+  delayed: 0,
+  running: 0,
+  suspended: 0,
+  succeeded: 0,
+  failed: 0,
+  cancelled: 0,
+};
 const patience = { timeout: 30_000 };
 const reaches = (queue: NamedQueue, counts: object) =>
   expect.poll(() => queue.counts(), patience).toEqual({ ...zeros, ...counts });
@@ -85,7 +93,9 @@ test("a page ends at 100 jobs or 4 MiB, and a result that is too large is marked
   const big = jobs.queue("big");
   await big.set({ paused: true });
   const inputs = Array.from({ length: 140 }, (_, i) => (i < 20 ? "x".repeat(250_000) : i));
-  await jobs.enqueueMany(inputs.map((input, i) => ({ task: "echo", queue: "big", id: `b${i}`, input })));
+  await jobs.enqueueMany(
+    inputs.map((input, i) => ({ task: "echo", queue: "big", id: `b${i}`, input })),
+  );
   const pages = [await big.list({ limit: 500 })];
   for (let after; (after = pages.at(-1)?.next);) pages.push(await big.list({ after }));
   expect(pages.map((page) => page.jobs.length)).toEqual([100, 36, 4]);
@@ -142,7 +152,8 @@ test("a failed job is retried once, and deleting the failed ones spares its retr
 
 test("declaring a schedule again keeps its next run and an operator's pause", async () => {
   const options = { queue: "digests", retry: { attempts: 3, backoff: "10s" } };
-  const declare = (input: string) => jobs.schedule("digest", { every: "1h" }, "echo", input, options);
+  const declare = (input: string) =>
+    jobs.schedule("digest", { every: "1h" }, "echo", input, options);
   const all = await Promise.all([declare("v1"), declare("v1"), declare("v1")]);
   expect(all.filter(({ changed }) => changed)).toMatchObject([{ queue: "digests" }]);
   const bySdk = await cluster.skein.schedule("digest", { every: "1h" }, "echo", "v1", options);

@@ -84,7 +84,12 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
     job: [...state.finished].at(-1) ?? 0,
     by: delayed?.id ?? "",
   });
-  add(term, { kind: "idReused", v: 1, job: [...state.finished].at(-1) ?? 0, by: delayed?.id ?? "" });
+  add(term, {
+    kind: "idReused",
+    v: 1,
+    job: [...state.finished].at(-1) ?? 0,
+    by: delayed?.id ?? "",
+  });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };

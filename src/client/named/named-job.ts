@@ -38,7 +38,8 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   const path = producerPaths.namedJob
     .replace(":task", segment(task, "A task's name"))
     .replace(":id", segment(id, "A job's id"));
-  const read = <T>(request: NamedRequest, limit: Limit) => resend<T>(line.send, request, limit, { id });
+  const read = <T>(request: NamedRequest, limit: Limit) =>
+    resend<T>(line.send, request, limit, { id });
   const change = <T>(method: string, to: string, json: object, options: NamedCallOptions) => {
     const request = { method, path: path + to, body: JSON.stringify(json), key: randomId() };
     return line.track(read<T>(request, limitOf(options)));

@@ -9,7 +9,12 @@ import type { Limit, NamedRequest, Send } from "./tries.ts";
 /** What a request is about, for its errors: a job with its caller's id, or words such as "queue mail". */
 type Subject = { readonly id: string } | string;
 
-export async function resend<T>(send: Send, request: NamedRequest, limit: Limit, subject: Subject): Promise<T> {
+export async function resend<T>(
+  send: Send,
+  request: NamedRequest,
+  limit: Limit,
+  subject: Subject,
+): Promise<T> {
   const over = new AbortController();
   const stop = () => over.abort();
   let forget = atLimit({ ...limit, ms: limit.ms + (request.waitMs ?? 0) }, stop);
@@ -39,12 +44,20 @@ export async function resend<T>(send: Send, request: NamedRequest, limit: Limit,
   }
 }
 
-export function unanswered(method: string, limit: Limit, last: SkeinError | undefined, subject: Subject) {
+export function unanswered(
+  method: string,
+  limit: Limit,
+  last: SkeinError | undefined,
+  subject: Subject,
+) {
   const { signal } = limit;
   const id = typeof subject === "string" ? undefined : subject.id;
   const what = typeof subject === "string" ? subject : `job ${JSON.stringify(id)}`;
   const why = whyOver(limit, last);
-  const details = { ...(id !== undefined && { id }), cause: signal?.aborted ? signal.reason : last };
+  const details = {
+    ...(id !== undefined && { id }),
+    cause: signal?.aborted ? signal.reason : last,
+  };
   if (method !== "GET") {
     const hint = `Check its state, or retry the call. ${last?.hint ?? ""}`.trim();
     const message = `It is unknown whether ${what} was changed: ${why}`;

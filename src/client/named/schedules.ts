@@ -2,7 +2,10 @@
 
 import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
 import type { Overlap } from "../../protocol/model.ts";
-import type { ScheduleChangedView, ScheduleView } from "../../protocol/schedules/schedule-routes.ts";
+import type {
+  ScheduleChangedView,
+  ScheduleView,
+} from "../../protocol/schedules/schedule-routes.ts";
 import { producerPaths } from "../paths.ts";
 import { segment, unlessMissing } from "./named-job.ts";
 import { checkPlain, timeText } from "./plain-json.ts";

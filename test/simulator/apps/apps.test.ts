@@ -23,15 +23,18 @@ describe("the simulator with an app", () => {
   it.each([
     ["undos", firstUndoSeed, ["undos", "undosAfterUndos", "retriedUndos", "retriedOriginals"]],
     ["reused ids", firstReuseSeed, ofReuse],
-  ])("finds nothing wrong in as many seeds with %s as it takes to meet their situations", async (_, from, situations) => {
-    let unmet = situations;
-    for (let seed = from; seed < from + 40 && unmet.length > 0; seed++) {
-      const result = await runAnySeed(seed);
-      if (result.failure) throw new Error(failureText(result));
-      unmet = unmet.filter((name) => !result.apps[name]);
-    }
-    expect(unmet).toEqual([]);
-  });
+  ])(
+    "finds nothing wrong in as many seeds with %s as it takes to meet their situations",
+    async (_, from, situations) => {
+      let unmet = situations;
+      for (let seed = from; seed < from + 40 && unmet.length > 0; seed++) {
+        const result = await runAnySeed(seed);
+        if (result.failure) throw new Error(failureText(result));
+        unmet = unmet.filter((name) => !result.apps[name]);
+      }
+      expect(unmet).toEqual([]);
+    },
+  );
 
   it.each([
     [6_004_163, "a deposed leader called a live job missing"],

@@ -163,7 +163,10 @@ export class IdChecker {
   accepted(event: string, job: number): void {
     if (!this.#callKeys.has(job)) return;
     const first = this.#accepted.get(event) ?? job;
-    this.#apps.world.check(first === job, `I11: jobs ${first} and ${job} accept the event ${event}`);
+    this.#apps.world.check(
+      first === job,
+      `I11: jobs ${first} and ${job} accept the event ${event}`,
+    );
     this.#accepted.set(event, job);
   }
 

@@ -81,7 +81,8 @@ export class SimProducer {
       tenant: random.pick(tenants) || null,
       delay: random.pick([null, null, 3_000]),
       priority: random.pick([null, null, 1]),
-      ...(reusesIds && random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),
+      ...(reusesIds &&
+        random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),
     }));
   }
 

@@ -4,7 +4,7 @@ import { Command } from "commander";
 import { limits } from "../../../protocol/limits.ts";
 import { timingText } from "../../../protocol/schedules/schedule-words.ts";
 import type { Task } from "../../../sdk/task.ts";
-import type { ScheduleTiming } from "../../../sdk/schedule.ts";
+import type { ScheduleTiming } from "../../../client/named/schedules.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
 import { oneInput } from "../../inputs/one-input.ts";
 import type { Cli } from "../../invocation/cli.ts";

@@ -141,7 +141,8 @@ export async function fittingJobs(
       found.set(job.number, job);
   }
   const all = [...found.values()].sort((a, b) => b.number - a.number).slice(0, limit);
-  const fitting = eligible === retriable ? withoutInvoked(all.filter((job) => !job.retriedBy)) : all;
+  const fitting =
+    eligible === retriable ? withoutInvoked(all.filter((job) => !job.retriedBy)) : all;
   checkCount(fitting.length, expectedCount);
   const last = limit === undefined ? undefined : all[limit - 1];
   const range = { fitting, upTo: all[0]?.number ?? 0, next: last && last.number - 1 };

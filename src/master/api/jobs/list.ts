@@ -103,7 +103,14 @@ export async function matchingJobs(
       .slice(-limit)
       .map((job) => {
         const { id, number, tasks, spec } = job;
-        return { id, number, task: spec.task, tasks: tasks.count, by: spec.by, stage: phaseOf(job) };
+        return {
+          id,
+          number,
+          task: spec.task,
+          tasks: tasks.count,
+          by: spec.by,
+          stage: phaseOf(job),
+        };
       }),
   );
   // A job that ends meanwhile is in the archive too.
@@ -246,7 +253,11 @@ function liveJobs(
 }
 
 /** The unfinished jobs that match, oldest first. */
-export function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
+export function fittingIn(
+  state: State,
+  terms: readonly Term[],
+  states: readonly JobState[],
+): Job[] {
   const onPhase = terms.filter(({ field }) => field === "phase");
   const onKind = terms.filter(({ field }) => isOfKind(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));

@@ -75,7 +75,8 @@ async function valuesOf(archive: Archive, { number, state, ended }: JobView): Pr
     if (values[name] === undefined) (values.omitted ??= []).push(name);
   };
   add("input", line.length === 0 || isReferenceLine(line) ? undefined : line);
-  if (state === "succeeded") add("result", outcome && !storedOf(outcome) ? outcome.value : undefined);
+  if (state === "succeeded")
+    add("result", outcome && !storedOf(outcome) ? outcome.value : undefined);
   else if (ended !== null) values.error = outcome && outcomeError(outcome);
   else {
     const failed = attempts.findLast(({ charged }) => charged);

@@ -165,9 +165,7 @@ async function retryEnded(
     spec: { ...spec, by: actor.name },
     key,
     strictQueues: master.settings.strictQueues,
-    enqueued: isOnly
-      ? { callerId, term, atWall, retries: old.number }
-      : undefined,
+    enqueued: isOnly ? { callerId, term, atWall, retries: old.number } : undefined,
     actor,
   });
   const view = await see(job);

@@ -6,7 +6,13 @@ import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { holds, parseFilter, type Term } from "../../../protocol/filter.ts";
-import { endStates, jobPhases, jobStates, type JobPhase, type JobState } from "../../../protocol/model.ts";
+import {
+  endStates,
+  jobPhases,
+  jobStates,
+  type JobPhase,
+  type JobState,
+} from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { count } from "../../../protocol/text.ts";
@@ -64,7 +70,8 @@ function phaseCounts(state: State, terms: readonly Term[], states: readonly JobS
   }
   for (const kind of [...state.kinds.byNumber.values(), ...state.kinds.unnumbered.values()]) {
     for (const isChild of [false, true]) {
-      if (!holds(terms, (field) => (isOfKind(field) ? kind.spec[field] : String(isChild)))) continue;
+      if (!holds(terms, (field) => (isOfKind(field) ? kind.spec[field] : String(isChild))))
+        continue;
       for (const phase of jobPhases) counts[phase] += jobsInPhase(kind, phase, isChild);
     }
   }

@@ -392,19 +392,22 @@ const places = [
   ["archive", retire],
 ] as const;
 
-test.each(places)("reuseId takes the id from an ended job in the %s, but a resend finds its own", async (_, move) => {
-  const first = await order("7", reuse("a"));
-  expect(await order("7", reuse("b"))).toMatchObject({ jobId: first.jobId, created: false });
-  await fail(first.jobId);
-  move(first.jobId);
-  for (const repeat of [reuse("a"), {}])
-    expect(await order("7", repeat)).toMatchObject({ jobId: first.jobId, state: "failed" });
-  const both = await Promise.all([order("7", reuse("c")), order("7", { reuseId: true })]);
-  expect(both.filter(({ created }) => created)).toHaveLength(1);
-  expect(await view("7")).toMatchObject({ id: both[0].jobId, retryOf: null });
-  const old = await world.get(`/v1/jobs/${first.jobId}`);
-  expect(old.json).toMatchObject({ callerId: "7", idReusedBy: both[1].jobId });
-});
+test.each(places)(
+  "reuseId takes the id from an ended job in the %s, but a resend finds its own",
+  async (_, move) => {
+    const first = await order("7", reuse("a"));
+    expect(await order("7", reuse("b"))).toMatchObject({ jobId: first.jobId, created: false });
+    await fail(first.jobId);
+    move(first.jobId);
+    for (const repeat of [reuse("a"), {}])
+      expect(await order("7", repeat)).toMatchObject({ jobId: first.jobId, state: "failed" });
+    const both = await Promise.all([order("7", reuse("c")), order("7", { reuseId: true })]);
+    expect(both.filter(({ created }) => created)).toHaveLength(1);
+    expect(await view("7")).toMatchObject({ id: both[0].jobId, retryOf: null });
+    const old = await world.get(`/v1/jobs/${first.jobId}`);
+    expect(old.json).toMatchObject({ callerId: "7", idReusedBy: both[1].jobId });
+  },
+);
 
 test("a member with reuseId is not answered with the ended job that an earlier member repeats", async () => {
   const { jobId } = await order("7", reuse("a"));
@@ -419,17 +422,20 @@ test("a member with reuseId is not answered with the ended job that an earlier m
   ]);
 });
 
-test.each(places)("a job in the %s never gets a reused id back, and neither does its retry", async (_, move) => {
-  const first = await order("7");
-  await fail(first.jobId);
-  move(first.jobId);
-  const second = await order("7", reuse("a"));
-  const retry = (await world.post(`/v1/jobs/${first.jobId}/retry`)).json;
-  expect([retry["retryOf"], retry["callerId"]]).toEqual([first.jobId, undefined]);
-  expect((await view("7"))["id"]).toBe(second.jobId);
-  await world.call("DELETE", `/v1/jobs/${second.jobId}`);
-  expect((await world.get(pathOf("7"))).status).toBe(404);
-});
+test.each(places)(
+  "a job in the %s never gets a reused id back, and neither does its retry",
+  async (_, move) => {
+    const first = await order("7");
+    await fail(first.jobId);
+    move(first.jobId);
+    const second = await order("7", reuse("a"));
+    const retry = (await world.post(`/v1/jobs/${first.jobId}/retry`)).json;
+    expect([retry["retryOf"], retry["callerId"]]).toEqual([first.jobId, undefined]);
+    expect((await view("7"))["id"]).toBe(second.jobId);
+    await world.call("DELETE", `/v1/jobs/${second.jobId}`);
+    expect((await world.get(pathOf("7"))).status).toBe(404);
+  },
+);
 
 test("a resent cancel or event spares the job that has reused the id", async () => {
   const send = async (to: string, key: string) =>
@@ -458,8 +464,13 @@ test("the phases of a queue are counted without visiting its waiting jobs", asyn
   const delays = [null, null, "1h"].map((delay) => ({ task: "mail", delay }));
   await enqueue(...delays, { task: "mail", delay: "1h", tenant: "a" }, { task: "order" });
   const phasesOf = async (filter: string) =>
-    (await world.get(`/v1/jobs:counts?phases=true&filter=${encodeURIComponent(filter)}`)).json["phases"];
-  const visits = vi.spyOn(world.master.loop.peek(({ jobs }) => jobs), "values");
+    (await world.get(`/v1/jobs:counts?phases=true&filter=${encodeURIComponent(filter)}`)).json[
+      "phases"
+    ];
+  const visits = vi.spyOn(
+    world.master.loop.peek(({ jobs }) => jobs),
+    "values",
+  );
   const none = { ready: 0, delayed: 0, running: 0, suspended: 0 };
   expect(await phasesOf("queue:mail child:false")).toEqual({ ...none, ready: 2, delayed: 2 });
   expect(await phasesOf("!task:mail")).toEqual({ ...none, running: 1 });

@@ -134,7 +134,11 @@ export class AppProducer {
 
 function withId<Job extends NamedJobOptions>(job: Job): Job {
   const random = randomUUID().replaceAll("-", "");
-  return { ...job, id: job.id === undefined ? random : job.id, ...(job.reuseId && { callKey: job.callKey ?? random }) };
+  return {
+    ...job,
+    id: job.id === undefined ? random : job.id,
+    ...(job.reuseId && { callKey: job.callKey ?? random }),
+  };
 }
 
 /** Only this call can have created a job with a random id. */

@@ -341,7 +341,8 @@ export class SlotSkein {
         job: ((first: string, id?: unknown) =>
           typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
         sql: enqueueSql,
-        queue: (name) => namedQueue((...all) => this.#use((skein) => skein.sendNamed(...all)), name),
+        queue: (name) =>
+          namedQueue((...all) => this.#use((skein) => skein.sendNamed(...all)), name),
         map: (task, inputs, options) => {
           markHandled(inputs);
           return this.#use((skein) => skein.map(task, inputs, options));

@@ -56,17 +56,22 @@ test.each([
 test.each([
   ["SQLite", () => open()],
   ["memory", async () => new MemoryArchive()],
-])("in %s a reused id finds its new job with the call's key, and never the old one", async (_, make) => {
-  await using archive: Archive = await make();
-  add(archive, jobEvent(1, named("7")), endEvent(1, "failed", named("7")));
-  const event = jobEvent(70_000, named("7"));
-  const facts = { ...event.facts, own: '{"callKey":"k2","callerId":"7"}' };
-  add(archive, { ...event, facts }, { kind: "idReused", job: 1, by: idOf(70_000) });
-  expect(await archive.callerJobs([order("7")])).toMatchObject([{ number: 70_000, callKey: "k2" }]);
-  add(archive, { kind: "deleted", job: 70_000 });
-  expect(await numbers(archive, "7")).toEqual([undefined]);
-  expect(decodeJob((await archive.job(1))[0]?.json ?? "").idReusedBy).toBe(idOf(70_000));
-});
+])(
+  "in %s a reused id finds its new job with the call's key, and never the old one",
+  async (_, make) => {
+    await using archive: Archive = await make();
+    add(archive, jobEvent(1, named("7")), endEvent(1, "failed", named("7")));
+    const event = jobEvent(70_000, named("7"));
+    const facts = { ...event.facts, own: '{"callKey":"k2","callerId":"7"}' };
+    add(archive, { ...event, facts }, { kind: "idReused", job: 1, by: idOf(70_000) });
+    expect(await archive.callerJobs([order("7")])).toMatchObject([
+      { number: 70_000, callKey: "k2" },
+    ]);
+    add(archive, { kind: "deleted", job: 70_000 });
+    expect(await numbers(archive, "7")).toEqual([undefined]);
+    expect(decodeJob((await archive.job(1))[0]?.json ?? "").idReusedBy).toBe(idOf(70_000));
+  },
+);
 
 test("after a start the filter has the stored ids, and then each that is added", async () => {
   const jobs = Array.from({ length: 2_100 }, (_, i) => jobEvent(i + 1, named(`old ${i}`)));
@@ -85,15 +90,18 @@ test("after a start the filter has the stored ids, and then each that is added",
   expect(await numbers(archive, "new", "from the gap")).toEqual([3_000, 3_001]);
 });
 
-test.each(["retried", "idReused"] as const)("a job gets its id back if the event %s is taken back", async (kind) => {
-  {
-    await using before = await open();
-    add(before, jobEvent(1, named("7")), endEvent(1, "failed", named("7")));
-    add(before, jobEvent(2, named("7")), { kind, job: 1, by: idOf(2) });
-  }
-  await using archive = await open({ takeBack: { index: 1, wall: 10, nextJob: 2, jobs: [] } });
-  expect(await numbers(archive, "7")).toEqual([1]);
-});
+test.each(["retried", "idReused"] as const)(
+  "a job gets its id back if the event %s is taken back",
+  async (kind) => {
+    {
+      await using before = await open();
+      add(before, jobEvent(1, named("7")), endEvent(1, "failed", named("7")));
+      add(before, jobEvent(2, named("7")), { kind, job: 1, by: idOf(2) });
+    }
+    await using archive = await open({ takeBack: { index: 1, wall: 10, nextJob: 2, jobs: [] } });
+    expect(await numbers(archive, "7")).toEqual([1]);
+  },
+);
 
 test("the later steps of a job are taken back, so that their numbers can be used again", async () => {
   {
