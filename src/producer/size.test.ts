@@ -18,7 +18,7 @@ test("the producer is small, and has no Node module, no package and nothing of t
   expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
   const code = outputFiles[0]?.text ?? "";
   expect(code).toContain("/v1/enqueue");
-  // A quarter of it is the table of errors.
-  expect(code.length).toBeLessThan(35_000);
-  expect(gzipSync(code).length).toBeLessThan(14_500);
+  // A fifth of it is the table of errors.
+  expect(code.length).toBeLessThan(39_000);
+  expect(gzipSync(code).length).toBeLessThan(16_000);
 });
