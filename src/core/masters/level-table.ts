@@ -65,7 +65,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   undosWaived: { 1: 8 },
 
   // Workers
-  workerRegistered: { 1: 1 },
+  workerRegistered: { 1: 1, 2: 8 },
   workerChanged: { 1: 1 },
   workerLost: { 1: 1, 2: 7 },
   workerHolds: { 1: 7 },
@@ -77,7 +77,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   reserved: { 1: 1 },
 
   // Access
-  tokenMade: { 1: 2, 2: 7 },
+  tokenMade: { 1: 2, 2: 7, 3: 8 },
   tokenEnded: { 1: 2 },
   keyed: { 1: 2 },
   asked: { 1: 2 },
@@ -173,6 +173,7 @@ export function scheduleLevel({ spec, bounds }: ScheduleSettings): number {
 
 /** The level that a state with a token of this role needs. */
 export function roleLevel(role: TokenRole): number {
+  if (role === "app") return levelOf("tokenMade", 3);
   return levelOf(role === "producer" ? "appSet" : "tokenMade");
 }
 

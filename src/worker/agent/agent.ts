@@ -24,7 +24,7 @@ import type {
 import { endReasons } from "../../protocol/model.ts";
 import type { JournalPosition } from "../../protocol/model/cluster.ts";
 import type { FollowUp } from "../../protocol/model/steps.ts";
-import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import type { Hosted, WorkerInfo } from "../../protocol/model/workers.ts";
 import type { Blobs } from "../data/blobs.ts";
 import type { ResolveInput } from "../payloads/inputs.ts";
 import type { ResultKeeper } from "../payloads/results.ts";
@@ -71,7 +71,7 @@ export interface AgentOptions {
 export class Agent {
   readonly #attempts: WorkerAttempts;
   readonly #ports: AgentPorts;
-  readonly #info: WorkerInfo;
+  #info: WorkerInfo;
   readonly #reports: Reports;
   readonly #outbox: ReportOutbox;
   readonly #hints: ProgressHints;
@@ -93,7 +93,8 @@ export class Agent {
         held: this.#attempts.held,
         pending: this.#reports.pending,
         unrecorded: this.#reports.unrecorded,
-        keepsResults: this.#reports.namesPayloads,
+        // A hosted worker has no disk, so all of its outcomes exist only here.
+        keepsResults: this.#reports.namesPayloads || info.hosted !== undefined,
         keepsBlobs: ports.blobs?.delaysDrain ?? false,
         hasLeader: this.#leader !== undefined,
         hasReplicas: this.#attempts.replicas.count > 0,
@@ -129,6 +130,7 @@ export class Agent {
       ...ports,
       slotsMax,
       amounts: info.amounts,
+      hosted: info.hosted,
       reports: this.#reports,
       outbox: this.#outbox,
       hints: this.#hints,
@@ -360,6 +362,13 @@ export class Agent {
   get #runsApp(): boolean | undefined {
     const { app, stepping } = this.#ports;
     return app && stepping && (!this.#leaving.handsOver || stepping.isAppStopping === true);
+  }
+
+  /** Changes the limits of a hosted worker. The leader learns of them from the next registration. */
+  setPlaces(hosted: Hosted): void {
+    this.#info = { ...this.#info, hosted };
+    this.#attempts.setPlaces(hosted);
+    this.#turnSoon();
   }
 
   /** Call this when the answer of `AgentPorts.port` has changed. */
