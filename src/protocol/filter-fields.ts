@@ -29,8 +29,6 @@ const jobStateWords = [...jobStates, "unfinished"] as const;
 export const filterFields = {
   jobs: {
     state: words(...jobStateWords),
-    /** A job that has ended has none. */
-    phase: words(...jobPhases),
     queue: text,
     task: text,
     /** Only a named job has one. */
@@ -45,6 +43,8 @@ export const filterFields = {
     /** The job of the task that this one undoes. */
     undoOf: text,
     asks: flag,
+    /** A job that has ended has none. */
+    phase: words(...jobPhases),
     unique: text,
     callerId: text,
     tenant: text,

@@ -2,23 +2,44 @@
 
 import { fileURLToPath } from "node:url";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { hashOfSecret } from "../lib/tls/certificate.ts";
 import { createProducer, type NamedQueue, type Producer } from "../producer/index.ts";
+import { newToken, parseToken } from "../protocol/access/token.ts";
+import { connect, defineTask } from "../sdk/index.ts";
+import { createWorker } from "../worker/hosted/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
 
 let cluster: TestCluster;
 let jobs: Producer;
+let access: { url: string; token: string };
 beforeAll(async () => {
   const app = fileURLToPath(new URL("queues.fixture.ts", import.meta.url));
   cluster = await startTestCluster({ cpus: 2, app });
-  jobs = createProducer({ url: cluster.url, token: cluster.token, callTimeout: "30s" });
+  access = await accessOf((await cluster.skein.client.apps()).items[0]?.name ?? "");
+  jobs = createProducer({ ...access, callTimeout: "30s" });
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
 afterEach(() => void vi.unstubAllGlobals());
 
-const zeros = { ready: 0, delayed: 0, running: 0, suspended: 0, succeeded: 0, failed: 0, cancelled: 0 };
+const zeros = {
+  ready: 0,
+  delayed: 0,
+  running: 0,
+  suspended: 0,
+  succeeded: 0,
+  failed: 0,
+  cancelled: 0,
+};
 const patience = { timeout: 30_000 };
 const reaches = (queue: NamedQueue, counts: object) =>
   expect.poll(() => queue.counts(), patience).toEqual({ ...zeros, ...counts });
+
+async function accessOf(app: string) {
+  const token = newToken(undefined);
+  const hash = hashOfSecret(parseToken(token)?.secret ?? new Uint8Array(0));
+  await cluster.skein.client.makeToken({ hash, name: "web", role: "app", app, queues: ["*"] });
+  return { url: cluster.url, token };
+}
 
 /** Loses the response to the first request that matches, after `meanwhile` has run. */
 function loseResponse(isIt: (line: string) => boolean, meanwhile: () => Promise<unknown>): void {
@@ -85,7 +106,9 @@ test("a page ends at 100 jobs or 4 MiB, and a result that is too large is marked
   const big = jobs.queue("big");
   await big.set({ paused: true });
   const inputs = Array.from({ length: 140 }, (_, i) => (i < 20 ? "x".repeat(250_000) : i));
-  await jobs.enqueueMany(inputs.map((input, i) => ({ task: "echo", queue: "big", id: `b${i}`, input })));
+  await jobs.enqueueMany(
+    inputs.map((input, i) => ({ task: "echo", queue: "big", id: `b${i}`, input })),
+  );
   const pages = [await big.list({ limit: 500 })];
   for (let after; (after = pages.at(-1)?.next);) pages.push(await big.list({ after }));
   expect(pages.map((page) => page.jobs.length)).toEqual([100, 36, 4]);
@@ -142,10 +165,12 @@ test("a failed job is retried once, and deleting the failed ones spares its retr
 
 test("declaring a schedule again keeps its next run and an operator's pause", async () => {
   const options = { queue: "digests", retry: { attempts: 3, backoff: "10s" } };
-  const declare = (input: string) => jobs.schedule("digest", { every: "1h" }, "echo", input, options);
+  const declare = (input: string) =>
+    jobs.schedule("digest", { every: "1h" }, "echo", input, options);
   const all = await Promise.all([declare("v1"), declare("v1"), declare("v1")]);
   expect(all.filter(({ changed }) => changed)).toMatchObject([{ queue: "digests" }]);
-  const bySdk = await cluster.skein.schedule("digest", { every: "1h" }, "echo", "v1", options);
+  await using skein = await connect(access);
+  const bySdk = await skein.schedule("digest", { every: "1h" }, "echo", "v1", options);
   expect(bySdk.changed).toBe(false);
   expect(await declare("v2")).toMatchObject({ changed: true, next: all[0].next });
   await cluster.skein.client.pauseSchedule("digest", { paused: true });
@@ -176,6 +201,20 @@ test("with reuseId, a lost response creates one job, even if that ends before th
   );
   const job = await jobs.enqueue("echo", 1, { queue: "once", id: "lost", reuseId: true });
   expect([job.state, await queue.counts()]).toEqual(["succeeded", { ...zeros, succeeded: 1 }]);
+});
+
+test("a hosted worker's producer has the same calls", async () => {
+  const worker = createWorker({ app: "hosted", url: cluster.url, token: cluster.token });
+  worker.handle(defineTask({ name: "tick", queue: "ticks", run: () => 1 }));
+  try {
+    await worker.start();
+    await worker.jobs.schedule("ticks", { every: "1s", runs: 1 }, "tick");
+    await reaches(worker.jobs.queue("ticks"), { succeeded: 1 });
+    expect(await jobs.queue("ticks").counts()).toEqual(zeros);
+    expect(await worker.jobs.unschedule("ticks")).toBe(true);
+  } finally {
+    await worker.close();
+  }
 });
 
 test.each<[string, (queue: NamedQueue) => unknown]>([

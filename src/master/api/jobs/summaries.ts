@@ -6,14 +6,21 @@ import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { holds, parseFilter, type Term } from "../../../protocol/filter.ts";
-import { endStates, jobPhases, jobStates, type JobPhase, type JobState } from "../../../protocol/model.ts";
+import {
+  endStates,
+  jobPhases,
+  jobStates,
+  type JobPhase,
+  type JobState,
+} from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fittingIn, isOfKind, liveStates, ofArchive, resolveTerms, splitStates } from "./list.ts";
+import { fittingIn, isOfKind, liveStates, ofArchive, resolveTerms } from "./list.ts";
+import { splitStates, valueOfKind } from "./list.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
@@ -64,7 +71,9 @@ function phaseCounts(state: State, terms: readonly Term[], states: readonly JobS
   }
   for (const kind of [...state.kinds.byNumber.values(), ...state.kinds.unnumbered.values()]) {
     for (const isChild of [false, true]) {
-      if (!holds(terms, (field) => (isOfKind(field) ? kind.spec[field] : String(isChild)))) continue;
+      const valueOf = (field: string) =>
+        isOfKind(field) ? valueOfKind(kind.spec, field) : String(isChild);
+      if (!holds(terms, valueOf)) continue;
       for (const phase of jobPhases) counts[phase] += jobsInPhase(kind, phase, isChild);
     }
   }
