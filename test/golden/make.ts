@@ -16,6 +16,7 @@ import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-ma
 import { digestOf } from "../simulator/check-state.ts";
 import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
+import { tellOfHosted } from "./hosted-story.ts";
 import { tellOfServices } from "./service-story.ts";
 import { tellOfWork } from "./work-story.ts";
 import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
@@ -114,6 +115,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const settings = { weight: 1000, runningMax: 0, queuedMax: 0, keepMs: 3_600_000 };
   const kept = { name: "kept", namespace: "default", by: "token", paused: false, pausedReason: "" };
   add(term, { kind: "queueSet", v: 3, ...kept, settings });
+  tellOfHosted(state, (turn) => made.push(encodeTurn(made.at(-1) ?? last, turn)));
   add(term, { kind: "moved", v: 1, cluster: "cdf818194e3a8c32", prefix: "/skein" });
   add(term, { kind: "workerForgotten", v: 1, worker: lost?.number ?? 0 });
   add(term, { kind: "resigned", v: 1, to: "m2", digest: digestOf(state) });

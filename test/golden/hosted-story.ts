@@ -1,0 +1,36 @@
+// The part of the golden journal about hosted workers. An application crashes twice, and its job becomes a suspect.
+
+import { manifestOf } from "../../src/core/apps/apps.fixture.ts";
+import { namedSpec } from "../../src/core/apps/named-spec.ts";
+import { lines } from "../../src/core/cluster.fixture.ts";
+import { hostedInfo } from "../../src/core/hosted/hosted.fixture.ts";
+import { present } from "../../src/core/invariants.ts";
+import { decide, openTurn } from "../../src/core/machine.ts";
+import type { State } from "../../src/core/state.ts";
+import { emit, type Turn } from "../../src/core/turn.ts";
+
+export function tellOfHosted(state: State, keep: (turn: Turn) => void): void {
+  const [other] = state.workers.values();
+  const manifest = manifestOf(["send"], "v1", "site");
+  const job = state.nextJob;
+  for (const attempt of [1, 2]) {
+    const turn = openTurn(state, state.term, state.time + 500, state.wall + 500);
+    const own = { id: `site-${attempt}`, ...hostedInfo({ tasks: { send: 2 } }) };
+    const info = { ...present(other, "a worker").info, ...own };
+    const worker = state.nextWorker;
+    decide(turn, { kind: "register", info, manifest, otherAnswers: false, started: [] });
+    if (attempt === 1) enqueue(turn);
+    emit(turn, { kind: "assigned", v: 1, job, first: 0, count: 1, attempt, worker });
+    const how = { reason: "its process exited", gone: false, silent: false, started: [] };
+    decide(turn, { kind: "loseWorker", worker, incarnation: info.incarnation, ...how });
+    keep(turn);
+  }
+}
+
+function enqueue(turn: Turn): void {
+  const named = namedSpec(turn.state, "send", {}, "token");
+  if (!named.ok) throw new Error(named.message);
+  const input = { parts: [lines(1)], open: false, key: null, archived: new Map<string, string>() };
+  const id = "5e4d000000000001";
+  decide(turn, { kind: "submit", id, spec: named.spec, ...input, strictQueues: false });
+}
