@@ -41,7 +41,8 @@ function checkPlaces(state: State, worker: Worker, limits: Hosted): void {
     const awake = count - sleepersOn(worker, job);
     if (awake > 0) taken.set(key, (taken.get(key) ?? 0) + awake);
   }
-  for (const [key, count] of taken) same(worker.hosted?.taken.get(key) ?? 0, count, `${name} ${key}`);
+  for (const [key, count] of taken)
+    same(worker.hosted?.taken.get(key) ?? 0, count, `${name} ${key}`);
   same(worker.hosted?.taken.size ?? -1, taken.size, `${name} kinds of places`);
   same(worker.used.size + worker.slotsUsed + worker.aheadCount, 0, `${name} amounts and slots`);
 }

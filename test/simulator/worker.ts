@@ -292,7 +292,12 @@ const inlineOnly: ResultKeeper = {
   forget: () => {},
 };
 
-function infoOf(worker: SimWorker, life: number, incarnation: string, host?: HostProcess): WorkerInfo {
+function infoOf(
+  worker: SimWorker,
+  life: number,
+  incarnation: string,
+  host?: HostProcess,
+): WorkerInfo {
   const { id, amounts, labels, slotsMax } = worker.plan;
   const info = {
     ...(slotsMax !== undefined && { slotsMax }),

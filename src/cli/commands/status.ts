@@ -54,7 +54,10 @@ function statusPage(view: Status, cli: Cli): string {
     [
       ["workers", [`${workers.active} active`, ...ill].join(", ")],
       ["cpu", slots.cpu > 0 ? `${slots.used} of ${slots.cpu} in use` : undefined],
-      ["places", places && `${count(places.used)} of ${count(places.total)} in use on hosted workers`],
+      [
+        "places",
+        places && `${count(places.used)} of ${count(places.total)} in use on hosted workers`,
+      ],
       ["jobs", `${count(jobs.unfinished)} unfinished, ${count(jobs.finished)} finished`],
       ["tasks", jobCountsText({ counts: view.tasks, asks: view.asks }, style)],
       ["services", servicesText(view)],

@@ -130,7 +130,9 @@ function defineList(list: Command, cli: Cli): void {
 function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
   const style = cli.out;
   const use = (name: string) => (worker: WorkerItem) =>
-    worker.places ? "" : `${amount(name, worker.used[name] ?? 0)}/${amount(name, worker.amounts[name] ?? 0)}`;
+    worker.places
+      ? ""
+      : `${amount(name, worker.used[name] ?? 0)}/${amount(name, worker.amounts[name] ?? 0)}`;
   const amounts = [
     { title: "CPU", cell: use("cpu"), align: "right" },
     { title: "MEMORY", cell: use("memory"), align: "right" },

@@ -31,7 +31,10 @@ export type Change =
   /** Restart a worker with a higher limit of slots. */
   | { readonly kind: "slotsMax"; readonly worker: string; readonly to: number }
   /** Raise the concurrency of a queue or task in the process of a hosted worker. */
-  | ({ readonly kind: "concurrency"; readonly app: string; readonly to: number } & Pick<Places, "of" | "name">)
+  | ({ readonly kind: "concurrency"; readonly app: string; readonly to: number } & Pick<
+      Places,
+      "of" | "name"
+    >)
   /** Start a process of an app whose hosted workers handle the task. */
   | { readonly kind: "host"; readonly app: string; readonly task: string }
   /** Add this many workers for parents, because enough like them sleep on all others. */

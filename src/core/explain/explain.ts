@@ -106,7 +106,10 @@ function reasonsFor(
   if (byte === taskState.ready) {
     const reasons = ready(state, job, time, said);
     if (!isSuspect(job, task) || waitsAsSuspect(job)) return reasons;
-    const last = reason("order", "It is a suspect, so the other ready tasks of its job start first.");
+    const last = reason(
+      "order",
+      "It is a suspect, so the other ready tasks of its job start first.",
+    );
     return reasons.map((one) => (one.rule === "order" ? last : one));
   }
   const left = waitLeft(state, job, task, { time, wall });
@@ -226,7 +229,10 @@ function backoff(
   const { attempts } = policyOf(state, job.spec).retry;
   if (job.gang) return reason("backoff", pauseText(job, attempts, seconds));
   if (failures === 0 && isSuspect(job, task))
-    return reason("backoff", `It may have crashed its application, and will be retried in ${seconds} s.`);
+    return reason(
+      "backoff",
+      `It may have crashed its application, and will be retried in ${seconds} s.`,
+    );
   if (failures === 0 && job.spec.code.kind === "app") {
     const text = `Its last attempt does not count as a failure, and it will be retried in ${seconds} s.`;
     return reason("backoff", text);

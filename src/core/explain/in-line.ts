@@ -75,7 +75,10 @@ function wantsOneOf(state: State, own: TaskClass, job: Job, takers: readonly Wor
   const first = frontOf(own);
   if (!first) return false;
   return takers.some(
-    (worker) => competeOn(worker, job, first) && couldEverRun(state, first, worker) && !hasEnoughAsleep(state, first, worker),
+    (worker) =>
+      competeOn(worker, job, first) &&
+      couldEverRun(state, first, worker) &&
+      !hasEnoughAsleep(state, first, worker),
   );
 }
 

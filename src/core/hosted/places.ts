@@ -13,7 +13,6 @@ import { isOnAny } from "../on-worker.ts";
 import type { HostedUse, Job, State, Worker } from "../state.ts";
 import { isSuspect, waitsAsSuspect } from "./suspects.ts";
 
-
 /** Why no hosted worker can run the job, if that is so. Its cpu and memory are the application's concern. */
 export function notHostedText({ spec, amounts }: Job): string | undefined {
   const { kind } = spec.code;
@@ -32,7 +31,9 @@ export function hostingApp({ definitions }: State, job: Job): string | undefined
   const definition = definitions.get(job.spec.task);
   if (!definition?.version.isHosted || notHostedText(job) !== undefined) return undefined;
   // A hosted worker has no labels of its own.
-  return Object.keys(job.spec.needs.required).every(isHiddenLabel) ? definition.app.name : undefined;
+  return Object.keys(job.spec.needs.required).every(isHiddenLabel)
+    ? definition.app.name
+    : undefined;
 }
 
 export function placesOf({ limits }: HostedUse, { spec }: Job): Places {
@@ -76,7 +77,10 @@ export interface PlacesInUse extends Places {
 }
 
 /** The places of the worker's tasks and of its running jobs, which an enqueue or a hook may put in another queue. */
-export function placesInUse({ apps, jobs }: State, { info, hosted, active }: Worker): PlacesInUse[] {
+export function placesInUse(
+  { apps, jobs }: State,
+  { info, hosted, active }: Worker,
+): PlacesInUse[] {
   if (!hosted) return [];
   const version = info.app && apps.get(info.app.name)?.versions.get(info.app.version);
   const defined = [...(version?.byName ?? [])].map(([task, { queue }]) => ({ task, queue }));

@@ -57,7 +57,9 @@ test("a backlog of jobs that crash the application does not count against a susp
     cluster.wait(limits.suspectDelayMs / 2);
   }
   expect(healthy && hostLosses(healthy, 0)).toBe(2);
-  expect(healthy && cluster.why(healthy)).toContain("has just started, and accepts suspects in 5 s");
+  expect(healthy && cluster.why(healthy)).toContain(
+    "has just started, and accepts suspects in 5 s",
+  );
   rest();
   expect(healthy && cluster.letters(healthy)).toBe("a");
 });

@@ -177,7 +177,8 @@ export const workerFilters: readonly WorkerFilter[] = [
     passing: true,
     refuses(state, job, _own, worker, time = state.time) {
       const left = probationLeft(job, worker, time);
-      if (left > 0) return `has just started, and accepts suspects in ${lasting(Math.max(1_000, left))}`;
+      if (left > 0)
+        return `has just started, and accepts suspects in ${lasting(Math.max(1_000, left))}`;
       const other = worker.hosted && waitsAsSuspect(job) && runningSuspect(worker, worker.hosted);
       return other ? `already runs a suspect, of job ${other.id}` : undefined;
     },

@@ -97,28 +97,27 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
 function Reserved({ worker }: { readonly worker: WorkerDetailView }) {
   const { amounts, used } = worker;
   return (
-        <Card title="Reserved by its tasks">
-          <dl className="meters">
-            {Object.entries(amounts).map(([name, total]) => (
-              <div key={name}>
-                <dt>
-                  <Name text={name} />
-                </dt>
-                <dd>
-                  <Meter name={name} used={used[name] ?? 0} total={total} />
-                  <span className="num dim">
-                    {amount(name, used[name] ?? 0)} of {amount(name, total)}
-                  </span>
-                </dd>
-              </div>
-            ))}
-          </dl>
-          {worker.asOf ? null : <p>Used: {measuredText(worker.measured, used)}.</p>}
-          <p className="dim">
-            {plural(worker.running, "task")} running, {count(worker.ahead)} sent ahead of a free
-            slot.
-          </p>
-        </Card>
+    <Card title="Reserved by its tasks">
+      <dl className="meters">
+        {Object.entries(amounts).map(([name, total]) => (
+          <div key={name}>
+            <dt>
+              <Name text={name} />
+            </dt>
+            <dd>
+              <Meter name={name} used={used[name] ?? 0} total={total} />
+              <span className="num dim">
+                {amount(name, used[name] ?? 0)} of {amount(name, total)}
+              </span>
+            </dd>
+          </div>
+        ))}
+      </dl>
+      {worker.asOf ? null : <p>Used: {measuredText(worker.measured, used)}.</p>}
+      <p className="dim">
+        {plural(worker.running, "task")} running, {count(worker.ahead)} sent ahead of a free slot.
+      </p>
+    </Card>
   );
 }
 

@@ -57,7 +57,13 @@ function viewOf(master: Master, state: State, worker: Worker): WorkerView {
   // The worker's own address is on its loopback interface, which says nothing about another machine.
   const remote = sessions.remoteOf(number);
   const address = remote && !/^(127\.|\[::1\])/.test(remote) ? remote : worker.info.address;
-  const view = { ...recordedWorker(state, worker), address, connected, lastHour: hour.lastHour, fault };
+  const view = {
+    ...recordedWorker(state, worker),
+    address,
+    connected,
+    lastHour: hour.lastHour,
+    fault,
+  };
   const measured = sessions.conditions.loads.of(worker)?.measured;
   const owed = blobs.worker(number)?.owed;
   const isOut = isAway(worker) || (isDraining(worker) && view.state !== "cordoned");

@@ -32,8 +32,10 @@ const readers: Readers = {
   task: ({ state }, { params }) => taskThen(state, jobThen(state, params.job), params.task),
   why: ({ state, time }, { params }) =>
     whyThen(state, jobThen(state, params.job), params.task, time),
-  workers: ({ state, wall }, { query }) => workersPage(state, query, wall, (one) => recordedWorker(state, one)),
-  worker: ({ state }, { params }) => workerDetail(state, params.worker, (one) => recordedWorker(state, one)),
+  workers: ({ state, wall }, { query }) =>
+    workersPage(state, query, wall, (one) => recordedWorker(state, one)),
+  worker: ({ state }, { params }) =>
+    workerDetail(state, params.worker, (one) => recordedWorker(state, one)),
   queues: ({ state, wall }, { query }) => queuesPage(state, query, wall),
   queue: ({ state, time }, { params }) => queueDetail(state, params.queue, time),
   services: ({ state }) => servicesThen(state),

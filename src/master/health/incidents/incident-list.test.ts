@@ -269,7 +269,12 @@ describe("incidents", () => {
 });
 
 test("a hosted worker that exits is an incident only if it had tasks, and is not expected back", async () => {
-  const loss = { about: "worker.lost", reason: "its process exited", cause: "exit", isHosted: true } as const;
+  const loss = {
+    about: "worker.lost",
+    reason: "its process exited",
+    cause: "exit",
+    isHosted: true,
+  } as const;
   const story = new Story("m1").at(100).note({ ...loss, worker: "shop-1", tasks: 0 });
   story.at(1_000).note({ ...loss, worker: "shop-2", tasks: 3 });
   expect(await story.lines()).toEqual(["Worker shop-2 was lost at 12:16:40: its process exited."]);

@@ -88,7 +88,8 @@ function ofNone(state: State, resting: readonly string[], isScaled: boolean): Pr
 
 /** The apps whose hosted workers would run the ready tasks, or all such apps if no task is ready. */
 function appsToStart(state: State): string[] {
-  if (state.classes.size === 0) return [...state.apps.values()].filter(hasHosted).map(({ name }) => name);
+  if (state.classes.size === 0)
+    return [...state.apps.values()].filter(hasHosted).map(({ name }) => name);
   const jobs = [...state.classes.values()].flatMap((own) => frontOf(own) ?? []);
   return [...new Set(jobs.flatMap((job) => hostingApp(state, job) ?? []))];
 }
