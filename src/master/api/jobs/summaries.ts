@@ -19,7 +19,8 @@ import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fittingIn, isOfKind, liveStates, ofArchive, resolveTerms, splitStates } from "./list.ts";
+import { fittingIn, isOfKind, liveStates, ofArchive, resolveTerms } from "./list.ts";
+import { splitStates, valueOfKind } from "./list.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
@@ -70,8 +71,9 @@ function phaseCounts(state: State, terms: readonly Term[], states: readonly JobS
   }
   for (const kind of [...state.kinds.byNumber.values(), ...state.kinds.unnumbered.values()]) {
     for (const isChild of [false, true]) {
-      if (!holds(terms, (field) => (isOfKind(field) ? kind.spec[field] : String(isChild))))
-        continue;
+      const valueOf = (field: string) =>
+        isOfKind(field) ? valueOfKind(kind.spec, field) : String(isChild);
+      if (!holds(terms, valueOf)) continue;
       for (const phase of jobPhases) counts[phase] += jobsInPhase(kind, phase, isChild);
     }
   }

@@ -472,7 +472,7 @@ test("the phases of a queue are counted without visiting its waiting jobs", asyn
     "values",
   );
   const none = { ready: 0, delayed: 0, running: 0, suspended: 0 };
-  expect(await phasesOf("queue:mail child:false")).toEqual({ ...none, ready: 2, delayed: 2 });
+  expect(await phasesOf("app:shop queue:mail child:false")).toEqual({ ...none, ready: 2, delayed: 2 });
   expect(await phasesOf("!task:mail")).toEqual({ ...none, running: 1 });
   expect(visits).not.toHaveBeenCalled();
   expect(await phasesOf("tenant:a")).toEqual({ ...none, delayed: 1 });
