@@ -44,7 +44,7 @@ export function checkWorkers(
   const of = (...states: string[]) => workers.filter(({ state }) => states.includes(state));
   const active = of("active").length;
   const waiting = tasks.ready + tasks.waiting + tasks.backoff;
-  const start = "skein worker, or skein up --workers 2";
+  const start = "skein worker, skein up --workers 2, or your application if it hosts a worker";
   if (active === 0 && noWorkerLevel(waiting) === "bad") {
     const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
     return bad("workers", "none is active", why, start);
