@@ -100,7 +100,7 @@ export function unknownTask(state: State, name: string): Refusal {
     .map(([known]) => known);
   if (names.length === 0) {
     return refuse("unknown_task", `There is no task ${asked}, because no worker has run an app.`, {
-      hint: "Start one first: `await worker.start()` in the app, or `skein worker --app ./jobs.js`.",
+      hint: "Start one first: `worker.start()` or `skein worker --app ./jobs.js`.",
     });
   }
   const closest = nearest(name, names);

@@ -186,7 +186,7 @@ async function numberOf(master: Master, id: string): Promise<number> {
 /** What the state says about a worker. */
 export function recordedWorker(state: State, worker: Worker): AnyItem<"workers"> {
   const { info } = worker;
-  const places = placesInUse(state, worker).map(({ key: _, ...shown }) => shown);
+  const places = placesInUse(state, worker).map(({ key: _key, ...shown }) => shown);
   return {
     id: info.id,
     number: worker.number,
