@@ -274,6 +274,8 @@ class Host implements AsyncDisposable {
     }
     const error = exit.kind === "died" ? exit.error : new SkeinError("older_copy", exit.reason);
     if (!this.#wasAccepted) throw error;
+    // A restored cluster may not know the tasks, so `jobs` waits for the next registration.
+    this.#offers.first();
     const why = exit.kind === "died" ? "its thread died" : "the cluster's data was replaced";
     const message = `The worker has aborted its attempts and is restarting, because ${why}: ${error.message}`;
     this.#listeners.emit("problem", { kind: "restarted", message, error });

@@ -43,7 +43,7 @@ const tasks = {
     ctx.log.error("only for the job's log");
     await ctx.step("large", () => "x".repeat(100_000));
     await ctx.invoke("child", child, 0);
-    const handle = await skein.submit(child, 500, { detached: true });
+    const handle = await skein.submit(child, 500);
     void handle.result();
     void handle.wait();
     void skein.job(handle.id).results();
