@@ -184,8 +184,12 @@ export class World {
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
     const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
-    this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
+    this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
+<<<<<<< HEAD
+=======
+    if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
+>>>>>>> o-role
     this.objects = hasObjects ? new SimObjects(this) : undefined;
   }
 
