@@ -1,6 +1,5 @@
 /** Skein's side: one master and one worker, with their default settings. */
 import { connect, type Skein, type SubmitOptions, type Task } from "skein";
-import type { Client } from "skein/client";
 import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import * as app from "../application.ts";
@@ -48,7 +47,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
     }),
   );
   const { client } = open.use(await cluster.connect());
-  const hosted = isHosted ? await startHost(open, cluster, client, setup) : undefined;
+  const hosted = isHosted ? await startHost(open, cluster, setup) : undefined;
   const filter = `queue:default state:${work === "delayed" ? "unfinished" : "succeeded"}`;
   // The archive answers, so a master cannot gain by writing to it later.
   const count = async () => (await client.jobs({ filter, limit: 1 })).total ?? 0;
@@ -62,11 +61,11 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
   };
 }
 
-async function startHost(open: Closer, { url }: ProcessCluster, client: Client, setup: Setup) {
-  const { token } = await client.createToken({ name: "bench", role: "app" });
+async function startHost(open: Closer, cluster: ProcessCluster, setup: Setup) {
+  const access = { url: cluster.url, token: await cluster.appToken("bench") };
   const file = builtProgram(new URL("./host-program.ts", import.meta.url));
   const host = open.use(startProgram<HostProgram>(file, setup.env));
-  const cost = await costOf(host, () => host.call("start", { url, token }, setup.atOnce ?? 200));
+  const cost = await costOf(host, () => host.call("start", access, setup.atOnce ?? 200));
   return { pid: host.pid, cost };
 }
 

@@ -10,6 +10,8 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { connect, type Skein } from "skein";
+import { hashOfToken } from "../../src/cli/connection/invitation.ts";
+import { newToken } from "../../src/protocol/access/token.ts";
 import { MasterProcess } from "./master-process.ts";
 import { describeProcess, endProcess, processesIn, tryKill, until } from "./tools.ts";
 
@@ -142,6 +144,14 @@ export class ProcessCluster implements AsyncDisposable {
 
   connect(): Promise<Skein> {
     return connect({ url: this.urls.join(","), token: this.token, retryMs: this.#options.retryMs });
+  }
+
+  /** Creates a token with the role `app`. */
+  async appToken(app: string): Promise<string> {
+    const token = newToken(undefined);
+    await using skein = await this.connect();
+    await skein.client.makeToken({ name: app, role: "app", hash: hashOfToken(token) });
+    return token;
   }
 
   /** Starts the first master as the leader, then the others as standbys. */

@@ -66,7 +66,7 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   const { client } = skein;
   await client.setHook("refund", { on: ["job.failed"], task: "refund" });
   const notes = join(cluster.dir, "notes");
-  await using hosts = await startHosts(cluster, client, notes);
+  await using hosts = await startHosts(cluster, notes);
   const [random, boundMs] = [new Random(seed), 180_000 + 2 * longestMs];
   let outages = 0;
   // One outage in four is the longest. Three kinds of faults take turns, so each gets some of those.
@@ -105,8 +105,8 @@ function auditHosts({ pids, errors }: FlowHosts, { notes }: Accounts, { print }:
   return isMixed ? errors : [...errors, "one kind of worker ran no step"];
 }
 
-async function startHosts(cluster: ProcessCluster, client: Client, notes: string) {
-  const { token } = await client.createToken({ name: "bench", role: "app" });
+async function startHosts(cluster: ProcessCluster, notes: string): Promise<FlowHosts> {
+  const token = await cluster.appToken("bench");
   return new FlowHosts({ SKEIN_URL: cluster.urls.join(), SKEIN_TOKEN: token, TEST_NOTES: notes });
 }
 
