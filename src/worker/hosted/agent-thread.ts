@@ -112,6 +112,7 @@ function startThread(workerData: ThreadStart): Worker {
     // Otherwise Node would pipe these into the application's own streams.
     stdout: true,
     stderr: true,
-    resourceLimits: { maxYoungGenerationSizeMb: 6 },
+    // The default would let this thread take another 48 MiB of the application's memory under load.
+    resourceLimits: { maxYoungGenerationSizeMb: 3 },
   });
 }
