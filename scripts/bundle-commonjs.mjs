@@ -88,7 +88,10 @@ async function bundleWorker() {
     },
   });
   const names = Object.keys(await import("../dist/worker/hosted/index.js"));
-  await writeFile(join(folder, "worker.mjs"), `export { ${names.join(", ")} } from "./worker.cjs";\n`);
+  // Node scans the CommonJS file that a module imports for its names. For the bundle, that would cost 7 MiB and 0.1 s.
+  const copies = names.map((name) => `exports.${name} = worker.${name};\n`).join("");
+  await writeFile(join(folder, "worker-names.cjs"), `const worker = require("./worker.cjs");\n${copies}`);
+  await writeFile(join(folder, "worker.mjs"), `export { ${names.join(", ")} } from "./worker-names.cjs";\n`);
 }
 
 /**

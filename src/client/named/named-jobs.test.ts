@@ -46,7 +46,7 @@ function inTask(errors: readonly SkeinError[], answer: (body: string | undefined
     return answer(request.body);
   };
   const patience: OutageTolerance = { during: (wait) => wait, failed: () => {} };
-  const task = { patience, token: "pass", over: new AbortController().signal };
+  const task = { patience, token: "pass", url: "", over: new AbortController().signal };
   return { sent, jobs: namedJobsOf({ request: send }, { ...task, track: (change) => change }) };
 }
 

@@ -36,7 +36,8 @@ export class AgentThread {
   constructor(options: AgentThreadOptions) {
     this.#o = options;
     this.#events = new AttemptEvents(options.listeners);
-    const post = (bytes: Uint8Array<ArrayBuffer>) => this.#post({ kind: "frame", bytes }, [bytes.buffer]);
+    const post = (bytes: Uint8Array<ArrayBuffer>) =>
+      this.#post({ kind: "frame", bytes }, [bytes.buffer]);
     this.#runner = new HostedRunner(options.tasks, post, this.#events);
     try {
       this.#thread = startThread({ ...options.start, rows: this.#runner.rows.shared });

@@ -55,7 +55,7 @@ describe("handle", () => {
     ["not a task", { name: "plain", run }],
   ])("throws for a task that %s", (text, task) => {
     const worker = createWorker({ app: "shop" }).handle(send);
-    expect(() => worker.handle(task as typeof send)).toThrow(invalid(text));
+    expect(() => worker.handle(task as never)).toThrow(invalid(text));
   });
 
   test("types the names, inputs and results of `jobs`, as does a type argument", () => {
