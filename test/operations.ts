@@ -143,6 +143,7 @@ function tokenCallsOf(client: Client) {
     makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
     endTokens: () => client.endTokens("ci"),
     revokeTokens: () => client.revokeTokens("ci"),
+    createToken: () => client.createToken({ name: "ci", role: "submitter" }),
   };
 }
 
