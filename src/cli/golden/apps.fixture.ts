@@ -34,4 +34,7 @@ const shop: AppView = {
   ],
 };
 
-export const appRoutes: FakeRoutes = { "GET /v1/apps": () => ({ items: [shop] }), "DELETE /v1/apps/shop": () => ({ name: "shop", removed: ["v1"] }) };
+export const appRoutes: FakeRoutes = {
+  "GET /v1/apps": () => ({ items: [shop] }),
+  "DELETE /v1/apps/shop": () => ({ name: "shop", removed: ["v1"] }),
+};

@@ -294,7 +294,8 @@ function judge(
   // A parent that lost its pass could not read its children's results, and may have caught that error.
   const isFenced =
     job.spec.fenced || job.flow?.families.has(task) === true || stepsOf(job, task) !== undefined;
-  const wins = reason.state === "succeeded" && older && !isFenced && mayReportOn(worker.info, job.spec);
+  const wins =
+    reason.state === "succeeded" && older && !isFenced && mayReportOn(worker.info, job.spec);
   return wins && !isEnded(job.tasks, task) ? "final" : "nothing";
 }
 

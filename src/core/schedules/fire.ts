@@ -142,7 +142,8 @@ function submitRun(turn: Turn, { name, settings }: Schedule, run: TimedRun): Sub
   };
   const rest = { open: false, archived: new Map<string, string>(), strictQueues: false };
   const request = { kind: "submit", id, spec, key, parts: [input], due: true, ...rest } as const;
-  const refusal = checkSubmitter(turn, spec.by) ?? checkOwnTask(turn.state, appOfOwner(spec.by), spec);
+  const refusal =
+    checkSubmitter(turn, spec.by) ?? checkOwnTask(turn.state, appOfOwner(spec.by), spec);
   return refusal ?? submit(turn, request);
 }
 

@@ -40,7 +40,10 @@ export interface SessionsPorts extends OrderSecrets {
   /** Without it, no worker keeps blobs. */
   readonly blobs?: Blobs;
   /** What a worker needs to serve blobs on its port. */
-  forPort?(hello: WorkerHello, appToken?: string): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
+  forPort?(
+    hello: WorkerHello,
+    appToken?: string,
+  ): Pick<MasterWelcome, "key" | "wall" | "listens" | "pin">;
   /** Checks a worker's port. Without it, replicas can be reached only from their own machines. */
   readonly probe?: BlobPorts["probe"];
   /** Takes a `replicaId`. Without it, every replica whose checks get no answer is sick. */

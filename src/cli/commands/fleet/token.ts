@@ -63,8 +63,10 @@ function defineCreate(create: Command, cli: Cli): void {
     .argument("<name>", "shown on its jobs and in events", tokenName)
     .option("--role <role>", roles.join(", "), oneOf(...roles), "submitter")
     .option("--app <app>", "with --role app: the app that it is limited to (default: the name)")
-    .option("--queues <names>", "with --role app: the queues that it may pause and change", (text) =>
-      text.split(",").map((pattern) => pattern.trim()),
+    .option(
+      "--queues <names>",
+      "with --role app: the queues that it may pause and change",
+      (text) => text.split(",").map((pattern) => pattern.trim()),
     )
     .option("--for <time>", "how long the token is valid (default: until it is revoked)", lifetime)
     .option("--shared", "allow use by any number of workers or gateways, such as containers")

@@ -34,7 +34,8 @@ export async function handlePayload(
 ): Promise<typeof answered> {
   const { master } = context;
   const { hash } = call.params;
-  if (!isKnownTo(master, call.bearer, hash)) throw missing(master, `Payload ${hash} is not stored.`);
+  if (!isKnownTo(master, call.bearer, hash))
+    throw missing(master, `Payload ${hash} is not stored.`);
   return sendPayload(context, call, { hash, headers: byHash });
 }
 

@@ -36,7 +36,9 @@ export async function handleSmallPayloads(
 ): Promise<RouteResponse<"smallPayloads">> {
   const { payloads, relay } = master;
   const isSmall = (hash: string) => (payloads.size(hash) ?? Infinity) <= limits.blobBytesAbove;
-  const hashes = [...new Set(query.hashes.split(","))].filter((hash) => isSmall(hash) && isKnownTo(master, bearer, hash));
+  const hashes = [...new Set(query.hashes.split(","))].filter(
+    (hash) => isSmall(hash) && isKnownTo(master, bearer, hash),
+  );
   const read = await Promise.all(hashes.map((hash) => payloads.bytes(hash)));
   const found = read.filter((bytes) => bytes !== undefined);
   relay.traffic.sentBytes += found.reduce((sum, { length }) => sum + length, 0);

@@ -18,7 +18,13 @@ export function isProxied(request: Marked): boolean {
 }
 
 /** These have no pin either if the cluster does not listen. */
-const ofMachines: ReadonlySet<Party> = new Set(["master", "worker", "invitation", "pass", "scopedPass"]);
+const ofMachines: ReadonlySet<Party> = new Set([
+  "master",
+  "worker",
+  "invitation",
+  "pass",
+  "scopedPass",
+]);
 
 /** Returns the refusal that the proxy port has for this bearer, if any. */
 export function checkForProxy(request: IncomingMessage, bearer: Bearer): SkeinError | undefined {

@@ -91,10 +91,16 @@ async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | unde
 }
 
 /** Returns the numbers of all jobs, or of none if one has ended or is not in the state. */
-function ifNoneHasEnded({ loop }: Master, { scope }: Bearer, callers: readonly CallerRef[]): number[] {
+function ifNoneHasEnded(
+  { loop }: Master,
+  { scope }: Bearer,
+  callers: readonly CallerRef[],
+): number[] {
   if (loop.rebuilding) return [];
   const jobs = loop.peek((state) => callers.map(({ task, id }) => jobOfCaller(state, task, id)));
-  const live = jobs.flatMap((job) => (job?.ended === "" && !checkTaskScope(scope, job.spec) ? [job.number] : []));
+  const live = jobs.flatMap((job) =>
+    job?.ended === "" && !checkTaskScope(scope, job.spec) ? [job.number] : [],
+  );
   return live.length === jobs.length ? live : [];
 }
 

@@ -73,7 +73,9 @@ describe("the token", () => {
     expect((await world.get("/v1/jobs?filter=app:bank", token)).json["total"]).toBe(0);
     expect((await world.get("/v1/jobs:counts", token)).json["total"]).toBe(2);
     const named = { task: "pay", id: "7" };
-    expect((await world.post("/v1/results", { jobs: [named] }, token)).json["items"]).toEqual([null]);
+    expect((await world.post("/v1/results", { jobs: [named] }, token)).json["items"]).toEqual([
+      null,
+    ]);
     const { text } = await world.post("/v1/jobs:wait", { jobs: [...others, named] }, token);
     expect(text.match(/"dropped"/g)).toHaveLength(2);
     expect(text).not.toContain("cancelled");
@@ -150,7 +152,10 @@ describe("a stored payload of another job", () => {
       });
       expect((await world.post("/v1/payloads:check", stored, who)).json).toEqual({ stored: null });
     }
-    await report(shop.job, { code: storedBit, value: encodeStored({ ...stored, encoding: "json" }) });
+    await report(shop.job, {
+      code: storedBit,
+      value: encodeStored({ ...stored, encoding: "json" }),
+    });
     expect((await viewOf(world, shop.job)).state).not.toBe("succeeded");
     expect((await world.get(path, token)).status).toBe(404);
   });
@@ -171,10 +176,14 @@ describe("a session", () => {
       refusalOf(await hostedOf(world, shop.token, id, more));
     await world.register("shop@plain");
     for (const id of ["w1", "bank@a", "bank@b", "shop", "shop@plain"])
-      expect(await refusal(id)).toMatch(/^forbidden: The token of app shop is not valid for worker/);
+      expect(await refusal(id)).toMatch(
+        /^forbidden: The token of app shop is not valid for worker/,
+      );
     expect(await refusal("shop@b", { info: {} })).toMatch(/^forbidden: .* only a worker inside/);
     expect(refusalOf(await sessionOf(world, shop.token, "shop@b"))).toMatch(/only a worker inside/);
-    expect(await refusal("shop@b", { manifest: bankManifest })).toMatch(/for app shop, not for bank/);
+    expect(await refusal("shop@b", { manifest: bankManifest })).toMatch(
+      /for app shop, not for bank/,
+    );
     expect(await refusal("shop@b")).toBeUndefined();
   });
 
@@ -185,15 +194,21 @@ describe("a session", () => {
     const waiting = await enqueue(world, { task: "pay", id: "7" });
     expect(await register()).toMatch(/^forbidden: Task "pay" belongs to app bank/);
     // The waiting jobs of bank would run this worker's code.
-    await expect(world.register("w1", {}, manifestOf(["pay"], "v1", "ops"))).rejects.toThrow("bank");
+    await expect(world.register("w1", {}, manifestOf(["pay"], "v1", "ops"))).rejects.toThrow(
+      "bank",
+    );
     expect(said(await world.call("DELETE", "/v1/apps/shop"))).toMatch(/^409 Every version/);
     expect((await world.call("DELETE", "/v1/apps/bank")).json["removed"]).toEqual(["v1"]);
-    expect(await register()).toMatch(/^forbidden: Task "pay" still has unfinished jobs of app bank/);
+    expect(await register()).toMatch(
+      /^forbidden: Task "pay" still has unfinished jobs of app bank/,
+    );
     await world.post(`/v1/jobs/${waiting}/cancel`);
     expect(await register()).toBeUndefined();
     const retried = await world.post(`/v1/jobs/${waiting}/retry`, {}, shop.bank);
     expect(said(retried)).toMatch(/^403 .* no longer belongs to app bank/);
-    expect(said(await world.post("/v1/schedules/wages/run", {}))).toMatch(/no longer belongs to app bank/);
+    expect(said(await world.post("/v1/schedules/wages/run", {}))).toMatch(
+      /no longer belongs to app bank/,
+    );
     expect((await world.get("/v1/tasks/pay/jobs/7", shop.token)).status).toBe(404);
   });
 
@@ -204,7 +219,9 @@ describe("a session", () => {
       [...workers.values()].map((one) => one.info.appToken),
     );
     expect(stamps).toEqual([shop.bank.hash, shop.token.hash, shop.token.hash]);
-    expect((await world.get("/v1/whoami", signedBy(shop.session, appPassOf("shop@a")))).status).toBe(401);
+    expect(
+      (await world.get("/v1/whoami", signedBy(shop.session, appPassOf("shop@a")))).status,
+    ).toBe(401);
     // It claims the same id and incarnation, but never registers.
     const second = await holder(world, "app", "shop-2", { app: "shop" });
     const twin = await hostedOf(world, second, "shop@a", { manifest: bankManifest });
@@ -253,7 +270,9 @@ describe("schedules and revocation", () => {
     expect((await endName(world, "shop")).json["schedules"]).toBeUndefined();
     expect((await world.post("/v1/schedules/nightly/run", {})).status).toBe(201);
     expect((await endName(world, "shop-2")).json["schedules"]).toEqual(["nightly"]);
-    expect((await world.post("/v1/schedules/nightly/run", {})).text).toContain("--role app --app shop");
+    expect((await world.post("/v1/schedules/nightly/run", {})).text).toContain(
+      "--role app --app shop",
+    );
   });
 
   test("revoking the token ends its session and its passes, and frees its jobs", async () => {

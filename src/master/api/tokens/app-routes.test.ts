@@ -82,7 +82,9 @@ test.each(rows)("%s admits %s", async (name, who) => {
   for (const [kind, caller] of Object.entries({ token, pass })) {
     const isAdmitted = who === "both" || who === kind;
     const { path } = routes[name];
-    const others = foreign.filter(({ id }) => path.includes(":job") || (id && path.includes(":id")));
+    const others = foreign.filter(
+      ({ id }) => path.includes(":job") || (id && path.includes(":id")),
+    );
     const before = stateOf(world);
     for (const target of isAdmitted ? others : [{ job: shop.job }]) {
       expect((await call(name, caller, target)).json["code"], kind).toBe("forbidden");
@@ -130,7 +132,10 @@ test("neither reads a past state, nor submits code in any form", async () => {
   const { world, token, pass, job } = shop;
   const bundle = { task: "order", code: { kind: "function", bundle: hash("sha256", "") } };
   for (const who of [token, pass]) {
-    for (const path of ["/v1/jobs?at=2020-01-01T00:00:00Z", `/v1/jobs/${job}/tasks/0/why?waited=true`])
+    for (const path of [
+      "/v1/jobs?at=2020-01-01T00:00:00Z",
+      `/v1/jobs/${job}/tasks/0/why?waited=true`,
+    ])
       expect((await world.get(path, who)).status).toBe(403);
   }
   const passText = pass.headers["authorization"]?.split(" ")[1];
@@ -140,7 +145,11 @@ test("neither reads a past state, nor submits code in any form", async () => {
     const answers = [
       await world.post("/v1/jobs", { spec, inputs: [1] }, pass),
       await world.post("/v1/jobs", { spec, inputs: [1], outlive: true }, pass),
-      await world.post("/v1/jobs:submit", { submits: [{ body: `${json({ spec }).body}\n1\n` }] }, pass),
+      await world.post(
+        "/v1/jobs:submit",
+        { submits: [{ body: `${json({ spec }).body}\n1\n` }] },
+        pass,
+      ),
       // The pass of a member keeps its scope in a stronger token's request.
       await world.post("/v1/jobs:submit", { specs: [spec], members: [member] }),
       await world.call("PUT", "/v1/schedules/own", {
@@ -157,7 +166,12 @@ function call(name: RouteName, who: Holder, target: Record<string, string>): Pro
   const { method, path }: Route = routes[name];
   const empty = hash("sha256", "");
   const task = path.includes(":id") ? target["name"] : "0";
-  const params: Record<string, string | undefined> = { ...target, task, hash: empty, queue: "mail" };
+  const params: Record<string, string | undefined> = {
+    ...target,
+    task,
+    hash: empty,
+    queue: "mail",
+  };
   const filled = path.replace(/\/:([a-z]+)/g, (_, key: string) => `/${params[key] ?? 0}`);
   const query = name === "smallPayloads" ? `?hashes=${empty}` : "";
   return shop.world.call(method, filled + query, { ...who, ...bodies[name] });

@@ -1,6 +1,11 @@
 // The routes that list, make and end tokens and invitations.
 
-import { actingName, tokensNamed, tokenStatus, vouchesFor } from "../../../core/tokens/token-table.ts";
+import {
+  actingName,
+  tokensNamed,
+  tokenStatus,
+  vouchesFor,
+} from "../../../core/tokens/token-table.ts";
 import type { State, Token } from "../../../core/state.ts";
 import { iso } from "../../../lib/clock.ts";
 import { may } from "../../../protocol/access/may.ts";

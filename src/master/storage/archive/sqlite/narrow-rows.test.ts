@@ -244,7 +244,12 @@ function sliceOf(count: number) {
 }
 
 test("jobs are found by their app, also in the groups that 0.7.0 stored without it", async () => {
-  const jobs = [{ app: "shop" }, { app: "bank", task: "pay" }, { by: "ana" }, { app: "shop", by: "bo" }];
+  const jobs = [
+    { app: "shop" },
+    { app: "bank", task: "pay" },
+    { by: "ana" },
+    { app: "shop", by: "bo" },
+  ];
   add(...[...jobs, { by: "bo" }].flatMap((job, at) => wholeLife(at + 1, job)));
   expect(await listed("app:shop")).toEqual([1, 4]);
   expect(await listed("!app:shop label.order=A-2,A-3,A-4")).toEqual([2, 3]);

@@ -30,7 +30,11 @@ const actions = {
 export function askedWords({ by, what, on }: Pick<Asked, "by" | "what" | "on">) {
   const [did, field] = actions[what];
   // A task's row belongs to its job.
-  return { text: `${subject(by)} ${did} ${on}`, by, ...(field && { [field]: on.replace(/\/\d+$/, "") }) };
+  return {
+    text: `${subject(by)} ${did} ${on}`,
+    by,
+    ...(field && { [field]: on.replace(/\/\d+$/, "") }),
+  };
 }
 
 export function dataWords(note: DataNote) {
@@ -66,7 +70,8 @@ function madeText(token: Token): string {
     return `${name} joined as ${role}${placeOf(token)}, invited by ${whom(by)}`;
   }
   const until = untilWall === 0 ? "" : `, until ${dateOf(untilWall)}`;
-  if (!invitation) return `${subject(by)} created a token for ${name}: ${roleText({ role, ...token.scope })}${until}`;
+  if (!invitation)
+    return `${subject(by)} created a token for ${name}: ${roleText({ role, ...token.scope })}${until}`;
   const uses = invitation.uses === 1 ? "1 use" : `${invitation.uses || "any number of"} uses`;
   return `${subject(by)} ${invitation.named ? "invited" : "created"} ${name}: ${role}, ${uses}${until}`;
 }
