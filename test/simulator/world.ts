@@ -186,10 +186,6 @@ export class World {
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
     if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
-<<<<<<< HEAD
-=======
-    if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
->>>>>>> o-role
     this.objects = hasObjects ? new SimObjects(this) : undefined;
   }
 
