@@ -49,7 +49,7 @@ export class SimProducer {
     const what = random.between(0, 11);
     const fitting = checker.ids.callers(what === 8 || what === 9 ? "ended" : "unended");
     const ref = fitting.length > 0 && random.chance(0.8) ? random.pick(fitting) : this.#drawRef();
-    if (what <= 3) this.#begin(this.#enqueue(this.#drawMembers()));
+    if (what <= 3) this.#enqueueNew();
     else if (what <= 6) this.send(ref, random.pick(eventNames));
     else if (what === 7) this.#begin(this.#change(ref));
     else if (what <= 9) this.#begin(this.#retry(ref));
@@ -84,6 +84,16 @@ export class SimProducer {
       ...(reusesIds &&
         random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),
     }));
+  }
+
+  /** With `reuseId`, it repeats the call later, because a resend seldom comes after the job's end. */
+  #enqueueNew(): void {
+    const { world, random, reusesIds } = this.#apps;
+    const members = this.#drawMembers();
+    const enqueue = () => this.#begin(this.#enqueue(members));
+    enqueue();
+    if (!reusesIds) return;
+    world.timeline.after(random.float() * 12_000, "a repeat", () => void (world.calm || enqueue()));
   }
 
   async #enqueue(jobs: readonly Member[]): Promise<void> {
@@ -178,7 +188,7 @@ export class SimProducer {
   async #delete(params: CallerRef): Promise<void> {
     const { ids } = this.#apps.checker;
     const { id, number } = await this.#byId(params, ({ context }) =>
-      findByCaller(context, { params }),
+      findByCaller(context, { ...callOf("GET"), params }),
     );
     ids.mayDelete(number);
     const call = { ...callOf("DELETE"), params: { job: id }, body: undefined };

@@ -2,7 +2,7 @@
 // Only the state knows whether an unfinished job is open, waiting or running.
 
 import { labelsOf } from "../../../core/jobs/kinds.ts";
-import { phaseOf } from "../../../core/jobs/phases.ts";
+import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
@@ -98,21 +98,12 @@ export async function matchingJobs(
 ): Promise<Match[]> {
   const { master } = context;
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
+  const asked = { terms, limit, order: "newest", beyond: upTo + 1 } as const;
   const live = await readState(master, (state) =>
-    fittingIn(state, terms, states)
-      .filter(({ number }) => number <= upTo)
-      .slice(-limit)
-      .map((job) => {
-        const { id, number, tasks, spec } = job;
-        return {
-          id,
-          number,
-          task: spec.task,
-          tasks: tasks.count,
-          by: spec.by,
-          stage: phaseOf(job),
-        };
-      }),
+    livePage(state, asked, states).map((job) => {
+      const { id, number, tasks, spec } = job;
+      return { id, number, task: spec.task, tasks: tasks.count, by: spec.by, stage: phaseOf(job) };
+    }),
   );
   // A job that ends meanwhile is in the archive too.
   const found = new Map<number, Match>(live.map((job) => [job.number, job]));
@@ -239,30 +230,57 @@ async function archivedJobs(
 
 function liveJobs(
   { master }: ApiContext,
-  { limit, order, beyond, terms }: StatelessQuery,
+  asked: StatelessQuery,
   states: readonly JobState[],
 ): Promise<JobMatches> {
   return readState(master, (state) => {
-    const fitting = fittingIn(state, terms, states);
-    if (order === "newest") fitting.reverse();
-    const sign = order === "newest" ? -1 : 1;
-    const rest = fitting.filter(({ number }) => {
-      return beyond === undefined || (number - beyond) * sign > 0;
-    });
-    return { items: rest.slice(0, limit).map(jobView), total: fitting.length };
+    const counts = phasesByKind(state, asked.terms, states);
+    if (!counts) {
+      const fitting = fittingIn(state, asked.terms, states);
+      return { items: pageFrom(fitting, asked).map(jobView), total: fitting.length };
+    }
+    const total = jobPhases.reduce((sum, phase) => sum + counts[phase], 0);
+    const page = livePage(state, { ...asked, limit: Math.min(asked.limit, total) }, states);
+    return { items: page.map(jobView), total };
   });
 }
 
+/** Waiting jobs usually have consecutive numbers, so a page of them is found without visiting the others. */
+function livePage(state: State, asked: StatelessQuery, states: readonly JobState[]): Job[] {
+  const { limit, order, beyond, terms } = asked;
+  const { fits, mayWait } = matcherOf(terms, states);
+  const [oldest = state.nextJob] = state.jobs.keys();
+  const isNewest = order === "newest";
+  let number = isNewest
+    ? Math.min(state.nextJob, beyond ?? Infinity) - 1
+    : Math.max(oldest, (beyond ?? 0) + 1);
+  const page: Job[] = [];
+  for (let left = mayWait && limit < Infinity ? state.jobs.size : -1; left >= 0; left--) {
+    if (page.length === limit || number < oldest || number >= state.nextJob) return page;
+    const job = state.jobs.get(number);
+    if (job && fits(job)) page.push(job);
+    number += isNewest ? -1 : 1;
+  }
+  return pageFrom(fittingIn(state, terms, states), asked);
+}
+
+function pageFrom(fitting: readonly Job[], { limit, order, beyond }: StatelessQuery): Job[] {
+  const sign = order === "newest" ? -1 : 1;
+  const rest = fitting.filter(({ number }) => beyond === undefined || (number - beyond) * sign > 0);
+  return (order === "newest" ? rest.toReversed() : rest).slice(0, limit);
+}
+
 /** The unfinished jobs that match, oldest first. */
-export function fittingIn(
-  state: State,
-  terms: readonly Term[],
-  states: readonly JobState[],
-): Job[] {
+export function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
+  const { fits, mayWait } = matcherOf(terms, states);
+  return mayWait ? [...state.jobs.values()].filter(fits) : findUnderway(state, fits);
+}
+
+/** Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind. */
+function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
   const onPhase = terms.filter(({ field }) => field === "phase");
-  const onKind = terms.filter(({ field }) => isOfKind(field));
+  const onKind = terms.filter(({ field }) => kindFields.has(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
-  // Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind.
   const phases = jobPhases.filter((phase) => holds(onPhase, () => phase));
   const kinds = new Map<Kind, boolean>();
   const fits = (job: Job) => {
@@ -272,19 +290,39 @@ export function fittingIn(
     if (!kinds.get(job.kind) || !states.includes(jobStateOf(job))) return false;
     return others.length === 0 || fitsTerms(job, others);
   };
-  return states.includes("waiting") && phases.some((phase) => phase !== "running")
-    ? [...state.jobs.values()].filter(fits)
-    : findUnderway(state, fits);
+  const mayWait = states.includes("waiting") && phases.some((phase) => phase !== "running");
+  return { fits, mayWait };
 }
 
-/** Whether all jobs of a kind have the same value in this field. */
-export function isOfKind(field: string): field is "queue" | "task" | "by" | "app" {
-  return field === "queue" || field === "task" || field === "by" || field === "app";
+/** Counts the unfinished jobs that match without visiting any. Returns undefined if the filter needs more than their kinds. */
+export function phasesByKind(
+  { kinds }: State,
+  terms: readonly Term[],
+  states: readonly JobState[],
+): Record<JobPhase, number> | undefined {
+  const isKnown = ({ field }: Term) => kindFields.has(field) || field === "child" || field === "phase";
+  if (!terms.every(isKnown) || liveStates.some((one) => !states.includes(one))) return undefined;
+  const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
+    for (const phase of jobPhases) {
+      for (const isChild of [false, true]) {
+        const jobs = jobsInPhase(kind, phase, isChild);
+        if (jobs === 0) continue;
+        const own: Record<string, string> = { phase, child: String(isChild) };
+        if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec))) counts[phase] += jobs;
+      }
+    }
+  }
+  return counts;
 }
 
-export function valueOfKind(spec: JobSettings, field: "queue" | "task" | "by" | "app"): FieldValue {
-  return field === "app" ? appOfJob(spec) : spec[field];
-}
+/** The fields that have the same value in all jobs of a kind. */
+const kindFields = new Map<string, (spec: JobSettings) => FieldValue>([
+  ["queue", ({ queue }) => queue],
+  ["task", ({ task }) => task],
+  ["by", ({ by }) => by],
+  ["app", appOfJob],
+]);
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */
 export function fitsTerms(job: Job, terms: readonly Term[]): boolean {
@@ -302,7 +340,8 @@ function lacksLabel({ labels }: Job, term: Term): boolean {
 function valueOf(job: Job, field: string): FieldValue {
   const { spec, createdWall } = job;
   if (field === "child") return String(spec.childOf !== undefined);
-  if (isOfKind(field)) return valueOfKind(spec, field);
+  const ofKind = kindFields.get(field);
+  if (ofKind) return ofKind(spec);
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "phase") return phaseOf(job);

@@ -2,25 +2,19 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { present } from "../../../core/invariants.ts";
-import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
-import { holds, parseFilter, type Term } from "../../../protocol/filter.ts";
-import {
-  endStates,
-  jobPhases,
-  jobStates,
-  type JobPhase,
-  type JobState,
-} from "../../../protocol/model.ts";
+import { parseFilter, type Term } from "../../../protocol/filter.ts";
+import { endStates, jobStates, type JobState } from "../../../protocol/model.ts";
 import type { JobCountsView, JobErrorsView } from "../../../protocol/summary-views.ts";
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { count } from "../../../protocol/text.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { fittingIn, isOfKind, liveStates, ofArchive, resolveTerms } from "./list.ts";
-import { splitStates, valueOfKind } from "./list.ts";
+import { fittingIn, liveStates, ofArchive, phasesByKind, resolveTerms } from "./list.ts";
+import { splitStates } from "./list.ts";
 import { lackingPart } from "./lookup.ts";
 
 /** The failed jobs that one request groups. They take the archive's thread tens of milliseconds. */
@@ -61,22 +55,11 @@ function liveCounts(state: State, terms: readonly Term[], states: readonly JobSt
   return counts;
 }
 
-/** The kinds have these counts, so only a filter on other fields has to visit the jobs. */
 function phaseCounts(state: State, terms: readonly Term[], states: readonly JobState[]) {
-  const counts: Record<JobPhase, number> = { ready: 0, delayed: 0, running: 0, suspended: 0 };
-  const isByKind = terms.every(({ field }) => isOfKind(field) || field === "child");
-  if (!isByKind || liveStates.some((one) => !states.includes(one))) {
-    for (const job of fittingIn(state, terms, states)) counts[present(phaseOf(job), "a phase")]++;
-    return counts;
-  }
-  for (const kind of [...state.kinds.byNumber.values(), ...state.kinds.unnumbered.values()]) {
-    for (const isChild of [false, true]) {
-      const valueOf = (field: string) =>
-        isOfKind(field) ? valueOfKind(kind.spec, field) : String(isChild);
-      if (!holds(terms, valueOf)) continue;
-      for (const phase of jobPhases) counts[phase] += jobsInPhase(kind, phase, isChild);
-    }
-  }
+  const known = phasesByKind(state, terms, states);
+  if (known) return known;
+  const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  for (const job of fittingIn(state, terms, states)) counts[present(phaseOf(job), "a phase")]++;
   return counts;
 }
 

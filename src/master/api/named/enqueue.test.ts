@@ -459,7 +459,7 @@ test("reuseId is refused if it is malformed, or if a master cannot read it", asy
   expect([early?.problem?.code, jobCount()]).toEqual(["not_yet", 0]);
 });
 
-test("the phases of a queue are counted without visiting its waiting jobs", async () => {
+test("the phases of a queue are counted and listed without visiting its waiting jobs", async () => {
   await patch("/v1/queues/mail", { paused: true });
   const delays = [null, null, "1h"].map((delay) => ({ task: "mail", delay }));
   await enqueue(...delays, { task: "mail", delay: "1h", tenant: "a" }, { task: "order" });
@@ -474,7 +474,19 @@ test("the phases of a queue are counted without visiting its waiting jobs", asyn
   const none = { ready: 0, delayed: 0, running: 0, suspended: 0 };
   expect(await phasesOf("app:shop queue:mail child:false")).toEqual({ ...none, ready: 2, delayed: 2 });
   expect(await phasesOf("!task:mail")).toEqual({ ...none, running: 1 });
+  const listed = await world.get("/v1/jobs?limit=1&filter=phase:ready");
+  expect(listed.json).toMatchObject({ total: 2, items: [{ number: 2, phase: "ready" }] });
   expect(visits).not.toHaveBeenCalled();
   expect(await phasesOf("tenant:a")).toEqual({ ...none, delayed: 1 });
   expect(await phasesOf("!phase:delayed")).toEqual({ ...none, ready: 2, running: 1 });
+});
+
+test("a list by phase finds its jobs in both orders, however many have left between them", async () => {
+  const first = await order("first", { delay: "1h" });
+  for (const id of ["a", "b", "c", "d"]) retire((await order(id, { delay: "1h" })).jobId);
+  const last = await order("last", { delay: "1h" });
+  for (const [sort, jobs] of [["created", [first, last]], ["-created", [last, first]]] as const) {
+    const { json } = await world.get(`/v1/jobs?filter=phase:delayed&sort=${sort}`);
+    expect(json["items"]).toMatchObject(jobs.map(({ jobId }) => ({ id: jobId })));
+  }
 });
