@@ -69,6 +69,7 @@ const coreMayUse = [
   "compute/memory-max",
   "compute/mixing",
   "compute/tools",
+  "access/app-scope",
 ];
 
 export const checkLayers: Rule = (sources) =>

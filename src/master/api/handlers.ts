@@ -31,7 +31,7 @@ import { handleReference } from "./http/reference.ts";
 import { handleIncidents, handleReport } from "./incidents/incidents.ts";
 import { handleCancelJobs, handleRetryJobs } from "./jobs/bulk.ts";
 import { handleCancelJob } from "./jobs/cancel.ts";
-import { handleFreeResults } from "./jobs/free-results.ts";
+import { handleFreeResults } from "./data/free-results.ts";
 import { handleJob } from "./jobs/get.ts";
 import { handleJobs } from "./jobs/list.ts";
 import { handleOutcomes } from "./jobs/outcomes.ts";

@@ -9,17 +9,18 @@ import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
 /** Returns why the session may not say hello under this id. Otherwise it notes whether its token is an app's. */
 export function claimId(
-  { loop, onForbidden }: SessionsPorts,
+  ports: SessionsPorts,
   session: WorkerSession,
   id: string,
 ): string | undefined {
+  const { loop } = ports;
   const { token: hash, connection } = session;
   if (hash === undefined) return undefined;
   const token = loop.peek(({ tokens }) => tokens.get(hash));
   if (token?.scope) session.appToken = hash;
   const refusal = loop.peek((state) => checkId(state, hash, id));
   if (!refusal) return undefined;
-  onForbidden?.(refusal.why, { remote: connection.remote, by: token?.name ?? "" });
+  ports.onForbidden?.(refusal.why, { remote: connection.remote, by: token?.name ?? "" });
   return `${refusal.why} ${refusal.todo}`;
 }
 

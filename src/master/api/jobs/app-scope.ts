@@ -25,7 +25,24 @@ export async function requireInScope(context: ApiContext, scope: AppScope, ref: 
   return job;
 }
 
-/** Refuses a new job unless it runs one of the app's own tasks. */
+/**
+ * Checks a new job or schedule. It returns a promise only if that refers to other jobs, so that the members of a group
+ * usually keep their order. @throws SkeinError `forbidden`
+ */
+export function requireNewInScope(
+  context: ApiContext,
+  scope: AppScope | undefined,
+  spec: JobSpec,
+  lines: Uint8Array,
+): Promise<void> | undefined {
+  if (!scope) return undefined;
+  const outside = checkTaskScope(scope, spec);
+  if (outside) throw outside;
+  const refs = [...spec.after.map(({ job }) => job), ...referredJobs(lines)];
+  return refs.length > 0 ? requireUpstreamInScope(context, scope, refs) : undefined;
+}
+
+/** Refuses a job unless it runs one of the app's own tasks. */
 export function checkTaskScope(
   scope: AppScope | undefined,
   spec: Pick<JobSpec, "task" | "code">,
@@ -72,7 +89,7 @@ export function referredJobs(lines: Uint8Array): string[] {
   });
 }
 
-export function outOfScope({ app }: AppScope, what: string): SkeinError {
+function outOfScope({ app }: AppScope, what: string): SkeinError {
   return new SkeinError("forbidden", `${what} does not belong to app ${app}.`, {
     hint: "An app's token and passes can access only that app's tasks and jobs. For anything else, use a token with another role.",
   });

@@ -35,7 +35,7 @@ import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
 import { invokeOf, retryInvoked } from "./retrying/invoked.ts";
 import { resolveHead } from "./named-head.ts";
-import { checkTaskScope, referredJobs, requireUpstreamInScope } from "./app-scope.ts";
+import { requireNewInScope } from "./app-scope.ts";
 
 /** A submit that came alone or in a group. */
 export interface Submission extends SubmitBody {
@@ -100,11 +100,8 @@ async function decide<Answer>(
   const head = resolveHead(master, submission.head);
   const { spec } = head;
   const { code } = spec;
-  const { scope } = bearer;
-  const outside = checkTaskScope(scope, spec);
-  if (outside) throw outside;
-  const refs = scope ? [...spec.after.map(({ job }) => job), ...referredJobs(lines)] : undefined;
-  if (scope && refs?.length) await requireUpstreamInScope(context, scope, refs);
+  const checking = requireNewInScope(context, bearer.scope, spec, lines);
+  if (checking) await checking;
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
   const named = withFiles(listed, lines);
   requireKnown(master, bearer, named);

@@ -17,7 +17,7 @@ import { jobView, viewOfRow } from "../jobs/view.ts";
 import { handleSchedule } from "./get.ts";
 import { toSettings } from "./settings.ts";
 import { resolveHead } from "../jobs/named-head.ts";
-import { checkTaskScope, referredJobs, requireUpstreamInScope } from "../jobs/app-scope.ts";
+import { requireNewInScope } from "../jobs/app-scope.ts";
 
 export async function handleSetSchedule(
   context: ApiContext,
@@ -34,10 +34,7 @@ export async function handleSetSchedule(
   );
   const { code, queue } = settings.spec;
   const { payloads, bytes: lines } = settings.input;
-  const { scope } = call.bearer;
-  const outside = checkTaskScope(scope, settings.spec);
-  if (outside) throw outside;
-  if (scope) await requireUpstreamInScope(context, scope, referredJobs(lines));
+  await requireNewInScope(context, call.bearer.scope, settings.spec, lines);
   requireKnown(master, call.bearer, payloads);
   checkCapacity(master);
   if (

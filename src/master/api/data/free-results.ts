@@ -3,8 +3,8 @@
 import type { FreedView } from "../../../protocol/data/data-views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
-import { seeJob } from "./lookup.ts";
-import { findOwnJob } from "./owner.ts";
+import { seeJob } from "../jobs/lookup.ts";
+import { findOwnJob } from "../jobs/owner.ts";
 
 export async function handleFreeResults(
   context: ApiContext,
