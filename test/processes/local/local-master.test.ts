@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 import { takeFileLock } from "../../../src/lib/files/file-lock.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { endProcess, isAlive, tryKill, until } from "../tools.ts";
-import { Project } from "./project.ts";
+import { jobOf, Project } from "./project.ts";
 
 const ensure = "skein master --ensure --data .skein --app shop --json";
 const ensured = async (project: Project, env = {}) =>
@@ -29,7 +29,7 @@ test("two processes share one master, which they restart after a kill, and which
   await project.terminal.write("open", "");
   await until(() => project.read("var/jobs/master.log").split("master ready").length === 3);
   mkdirSync(join(project.dir, "src"));
-  await project.run("env -C src skein job get o1 --wait");
+  await project.run(`env -C src skein job get ${await jobOf(apps[0])} --wait`);
   expect(project.read("charges")).toBe("o1\n");
   expect(project.read("var/jobs/masters/m1/address")).toBe(address);
 
@@ -56,7 +56,7 @@ test("a job resumes after its step when both the application and its master were
   await project.terminal.write("open", "");
   await (await project.serve()).prints(/shipped o1/);
   expect(project.read("charges")).toBe("o1\n");
-  expect((await project.run("skein why o1")).stdout).toContain("succeeded");
+  expect((await project.run(`skein why ${await jobOf(app)}`)).stdout).toContain("succeeded");
   expect((await project.run("skein ui")).stdout).toContain(
     project.read(".skein/masters/m1/address").trim(),
   );
@@ -78,7 +78,7 @@ test("after SIGTERM to both, the master records the application's last result be
   await until(() => !isAlive(master));
   expect(project.masters()).toEqual([]);
   await project.run("skein master --ensure");
-  expect((await project.run("skein job get o1")).stdout).toContain("succeeded");
+  expect((await project.run(`skein job get ${await jobOf(app)}`)).stdout).toContain("succeeded");
 });
 
 test("`skein up` replaces the application's master until Ctrl-C, and `skein worker` calls a webhook (release only)", async () => {

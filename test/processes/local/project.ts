@@ -31,9 +31,14 @@ for (const signal of ["SIGTERM", "SIGUSR2"]) {
   });
 }
 await worker.start();
-if (id) await worker.jobs.enqueue("order", id, { id });
+if (id) console.log("enqueued", (await worker.jobs.enqueue("order", id, { id })).jobId);
 console.log("listening");
 `;
+
+/** The id by which commands know the job that this process has enqueued. */
+export async function jobOf(app: Typed): Promise<string> {
+  return (await app.prints(/enqueued (\w+)/))[1] ?? "";
+}
 
 export class Project implements AsyncDisposable {
   readonly terminal: Terminal;
