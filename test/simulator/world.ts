@@ -184,6 +184,7 @@ export class World {
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
     const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
+    if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
     this.objects = hasObjects ? new SimObjects(this) : undefined;

@@ -6,7 +6,7 @@ import { phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
-import type { Job, Kind, State } from "../../../core/state.ts";
+import type { Job, JobSettings, Kind, State } from "../../../core/state.ts";
 import {
   holds,
   labelOf,
@@ -104,7 +104,14 @@ export async function matchingJobs(
       .slice(-limit)
       .map((job) => {
         const { id, number, tasks, spec } = job;
-        return { id, number, task: spec.task, tasks: tasks.count, by: spec.by, stage: phaseOf(job) };
+        return {
+          id,
+          number,
+          task: spec.task,
+          tasks: tasks.count,
+          by: spec.by,
+          stage: phaseOf(job),
+        };
       }),
   );
   // A job that ends meanwhile is in the archive too.
@@ -247,7 +254,11 @@ function liveJobs(
 }
 
 /** The unfinished jobs that match, oldest first. */
-export function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
+export function fittingIn(
+  state: State,
+  terms: readonly Term[],
+  states: readonly JobState[],
+): Job[] {
   const onPhase = terms.filter(({ field }) => field === "phase");
   const onKind = terms.filter(({ field }) => isOfKind(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
@@ -267,8 +278,12 @@ export function fittingIn(state: State, terms: readonly Term[], states: readonly
 }
 
 /** Whether all jobs of a kind have the same value in this field. */
-export function isOfKind(field: string): field is "queue" | "task" | "by" {
-  return field === "queue" || field === "task" || field === "by";
+export function isOfKind(field: string): field is "queue" | "task" | "by" | "app" {
+  return field === "queue" || field === "task" || field === "by" || field === "app";
+}
+
+export function valueOfKind(spec: JobSettings, field: "queue" | "task" | "by" | "app"): FieldValue {
+  return field === "app" ? appOfJob(spec) : spec[field];
 }
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */
@@ -287,14 +302,11 @@ function lacksLabel({ labels }: Job, term: Term): boolean {
 function valueOf(job: Job, field: string): FieldValue {
   const { spec, createdWall } = job;
   if (field === "child") return String(spec.childOf !== undefined);
-  if (field === "app") return appOfJob(spec);
+  if (isOfKind(field)) return valueOfKind(spec, field);
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "phase") return phaseOf(job);
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
-  const { queue, task, by } = spec;
-  return { queue, task, by, created: createdWall, ended: job.ended === "" ? null : job.endedWall }[
-    field
-  ];
+  return { created: createdWall, ended: job.ended === "" ? null : job.endedWall }[field];
 }
