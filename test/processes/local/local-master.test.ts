@@ -135,6 +135,17 @@ test("a master whose folder is deleted exits, and does not bring the folder back
   expect(existsSync(join(project.dir, ".skein"))).toBe(false);
 });
 
+test("a running application continues with a new master after its folder is deleted (release only)", async () => {
+  await using project = await Project.open();
+  await project.terminal.write("open", "");
+  const app = await project.serve();
+  const [first = NaN] = project.masters();
+  rmSync(join(project.dir, ".skein"), { recursive: true });
+  await until(() => !isAlive(first));
+  await until(async () => (await project.start(`skein enqueue order '"o1"'`).ended).code === 0);
+  await app.prints(/shipped o1/);
+});
+
 test("`start` rejects with the cause if the folder is held elsewhere, or its journal is damaged (release only)", async () => {
   await using project = await Project.open();
   const own = join(project.dir, ".skein/masters/m1");

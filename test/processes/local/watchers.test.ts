@@ -1,6 +1,6 @@
 // Real watchers and test runners, with an application that uses the option `data`.
 
-import { appendFileSync } from "node:fs";
+import { appendFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { installApp } from "../../tools/frameworks.ts";
@@ -65,4 +65,28 @@ test.each(
   await project.run(line);
   await until(() => project.masters().length === 0);
   expect(project.read(".skein/master.log")).toContain("the test that started it has exited");
+});
+
+test("a Jest suite with a temporary folder for each test leaves no master and no folder behind (release only)", async ({ skip }) => {
+  await using project = await Project.open(async (terminal) => {
+    if (!(await installApp(terminal, "jest"))) skip("needs the npm registry");
+  });
+  await project.terminal.write(
+    "folders.test.js",
+    `const { rmSync } = require("node:fs");
+    const { createWorker, defineTask } = require("skein/worker");
+    test.each(["one", "one", "two"])("a job runs in a new folder %s", async (data) => {
+      const worker = createWorker({ app: "shop", data });
+      worker.handle(defineTask({ name: "double", run: (n) => 2 * n }));
+      await worker.start();
+      expect((await worker.jobs.enqueue("double", 21, { id: "a" })).created).toBe(true);
+      expect(await worker.jobs.job("double", "a").result()).toBe(42);
+      await worker.close();
+      if (data === "one") rmSync(data, { recursive: true });
+    }, 120_000);`,
+  );
+  await project.run("node_modules/.bin/jest --config {} folders.test.js");
+  await until(() => project.masters().length === 0);
+  expect(existsSync(join(project.dir, "one"))).toBe(false);
+  expect(project.read("two/master.log")).toContain("the test that started it has exited");
 });
