@@ -272,7 +272,11 @@ function addressesOfOthers({ loop, identity }: Master): readonly string[] {
 /** Writes this master's addresses into its folder, and writes them again if somebody deletes the folder. */
 function publish(
   { master, dir, halt }: Loaded,
-  { url, hasTls, onDeleted }: Pick<OwnFolderOptions, "onDeleted"> & { readonly url: string; readonly hasTls: boolean },
+  {
+    url,
+    hasTls,
+    onDeleted,
+  }: Pick<OwnFolderOptions, "onDeleted"> & { readonly url: string; readonly hasTls: boolean },
   opening: Closer,
 ): void {
   const { archive, snapshots, log } = master;
@@ -281,7 +285,15 @@ function publish(
     if (hasTls) dir.neighbors.publish(master.identity);
   };
   write();
-  const folder = new OwnFolder({ dir: dir.own, archive, snapshots, log, halt, onDeleted, publish: write });
+  const folder = new OwnFolder({
+    dir: dir.own,
+    archive,
+    snapshots,
+    log,
+    halt,
+    onDeleted,
+    publish: write,
+  });
   master.folder = folder;
   opening.defer(() => folder.stop());
 }
@@ -323,7 +335,9 @@ function unfinishedIn(state: State): Unfinished {
 
 function hasHostedWorkers({ loop, sessions }: Master): boolean {
   return loop.peek((state) =>
-    regularWorkers(state).some(({ info, number }) => info.hosted && sessions.isConnected(state, number)),
+    regularWorkers(state).some(
+      ({ info, number }) => info.hosted && sessions.isConnected(state, number),
+    ),
   );
 }
 

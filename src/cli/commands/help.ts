@@ -54,7 +54,10 @@ function environmentPage(style: Style): string {
       "a token from `skein token create`, or the cluster's own; a file is safer (--token-file)",
     ],
     ["SKEIN_JOIN", '"ADDRESS TOKEN" for `skein join`, hidden from other users'],
-    ["SKEIN_DATA", "data directory (default: the project's, $XDG_STATE_HOME/skein or ~/.local/state/skein)"],
+    [
+      "SKEIN_DATA",
+      "data directory (default: the project's, $XDG_STATE_HOME/skein or ~/.local/state/skein)",
+    ],
     ["SKEIN_JOURNAL", "the URL for --journal, hidden from other users"],
     ["SKEIN_KEY", "the cluster's key, from `skein secrets`"],
     ["SKEIN_WORKER_TOKEN", "shared token for workers"],

@@ -58,7 +58,8 @@ export function defineMasterStop(stop: Command, cli: Cli): void {
   showOptions(stop).action(async (flags: LocalFlags) => {
     const dataDir = folderOf(flags, cli);
     const apps = await stopIn(dataDir, cli);
-    if (flags.json) return cli.json({ data: dataDir, stopped: apps !== undefined, apps: apps ?? [] });
+    if (flags.json)
+      return cli.json({ data: dataDir, stopped: apps !== undefined, apps: apps ?? [] });
     const place = homePath(dataDir, cli.io.env["HOME"]);
     if (apps === undefined) return cli.say(`No master is running in ${place}.`);
     const { ok, warn } = cli.err.symbols;
@@ -91,7 +92,9 @@ async function connectedApps(data: string, cli: Cli): Promise<readonly string[]>
   const client = await cli.client({ data });
   const once = { retryMs: 0, signal: AbortSignal.timeout(askMs) };
   const { items } = await client.workers({ limit: 1_000 }, once);
-  const names = items.flatMap(({ places, connected, app }) => (places && connected && app ? app.name : []));
+  const names = items.flatMap(({ places, connected, app }) =>
+    places && connected && app ? app.name : [],
+  );
   return [...new Set(names)];
 }
 

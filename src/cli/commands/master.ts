@@ -164,7 +164,9 @@ export async function runMaster(
   // A second signal exits without cleanup. The journal is safe at any moment.
   void shutdown.insisted.then(() => process.exit(exitCodes.interrupted));
   const { asked } = shutdown;
-  using lifetime = options.launched ? await lifetimeOf({ ...options, dataDir }, cli, log, asked) : undefined;
+  using lifetime = options.launched
+    ? await lifetimeOf({ ...options, dataDir }, cli, log, asked)
+    : undefined;
   const onFolderDeleted = lifetime && (() => lifetime.abandonFolder());
   const all = { dataDir, ...secretsIn(cli.io.env), log, onFolderDeleted, ...settings };
   await using master = await start(all, options.launched ?? false, asked);

@@ -67,7 +67,9 @@ export async function ensureRunning(options: EnsureOptions): Promise<Ensured> {
     const url = leftAddresses(dataDir).find(({ id }) => id === launchedId)?.url;
     if (url === undefined) continue;
     if (isLaunched) rememberPort(dataDir, url);
-    const result = await admit(url, options).catch((error: unknown) => transient(error, isLaunched));
+    const result = await admit(url, options).catch((error: unknown) =>
+      transient(error, isLaunched),
+    );
     if (!(result instanceof SkeinError)) return result;
     fault = result;
     const isRefused = other && !other.isEnding && refusals.includes(fault.code);

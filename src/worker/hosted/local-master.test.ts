@@ -33,7 +33,7 @@ test("a build that has copied only a part of the package is told what to install
     expect.objectContaining({
       code: "invalid",
       message: expect.stringContaining(dir),
-      hint: expect.stringContaining("npm install skein"),
+      hint: expect.stringContaining("Install the package"),
     }),
   );
 });

@@ -50,7 +50,7 @@ export async function ensureMaster(options: LocalMasterOptions): Promise<LocalMa
       const message = `${cli} could not start a master in ${dataDir}: ${said}`;
       // Without an exit code, it was killed, or the system was out of resources.
       if (typeof failure?.code !== "number") return reject(new SkeinError("unreachable", message));
-      const hint = `Reinstall the package skein. \`npx skein master --ensure --data ${dataDir}\` repeats the attempt.`;
+      const hint = `Reinstall the package skein. \`skein master --ensure --data ${dataDir}\` repeats the attempt.`;
       reject(new SkeinError("invalid", message, { hint }));
     });
   });
@@ -67,7 +67,7 @@ export function findCli(starts: readonly (string | undefined)[]): string {
   }
   const message = `The option \`data\` needs the installed package skein, but there is no complete node_modules/skein in or above ${known.join(" or ")}.`;
   throw new SkeinError("invalid", message, {
-    hint: "Run `npm install skein` where the application runs: a bundle does not contain the master. Or use `url` and `token` instead of `data`.",
+    hint: "Install the package where the application runs, because a bundle does not contain the master. Or use `url` and `token` instead of `data`.",
   });
 }
 

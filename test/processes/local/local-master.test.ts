@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 import { takeFileLock } from "../../../src/lib/files/file-lock.ts";
+import { installRelease } from "../../released/releases.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { endProcess, isAlive, tryKill, until } from "../tools.ts";
 import { jobOf, Project } from "./project.ts";
@@ -33,7 +34,9 @@ test("two processes share one master, which they restart after a kill, and which
   expect(project.read("charges")).toBe("o1\n");
   expect(project.read("var/jobs/masters/m1/address")).toBe(address);
 
-  const hook = await project.run("skein hook set chat --on job.failed --webhook http://127.0.0.1:1");
+  const hook = await project.run(
+    "skein hook set chat --on job.failed --webhook http://127.0.0.1:1",
+  );
   expect(hook.stderr).toMatch(/does not call webhooks.*skein worker/s);
 
   await Promise.all(apps.map(({ child }) => endProcess(child, "SIGKILL")));
@@ -100,7 +103,9 @@ test("`skein up` replaces the application's master until Ctrl-C, and `skein work
   await once(chat.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(chat.address() as AddressInfo).port}`;
   await project.start("skein worker --port 0").prints(/worker ready/);
-  const hook = await project.run(`skein hook set chat --on job.succeeded --for order --webhook ${url}`);
+  const hook = await project.run(
+    `skein hook set chat --on job.succeeded --for order --webhook ${url}`,
+  );
   expect(hook.stderr).not.toContain("does not call webhooks");
   await project.run(`skein enqueue order '"o2"'`);
   await until(() => calls > 0);
@@ -109,7 +114,10 @@ test("`skein up` replaces the application's master until Ctrl-C, and `skein work
 
 test("a launcher replaces a revoked token and an older master, also when its port is taken (release only)", async () => {
   await using project = await Project.open();
-  const first = await ensured(project, { npm_lifecycle_event: "npx", npm_lifecycle_script: "skein" });
+  const first = await ensured(project, {
+    npm_lifecycle_event: "npx",
+    npm_lifecycle_script: "skein",
+  });
   const before = project.masters();
   expect(await ensured(project)).toEqual(first);
   await project.run("skein token revoke shop");
@@ -119,8 +127,14 @@ test("a launcher replaces a revoked token and an older master, also when its por
 
   await using squatter = createServer();
   await once(squatter.listen(0, "127.0.0.1"), "listening");
-  await project.terminal.write(".skein/launcher/port", `${(squatter.address() as AddressInfo).port}`);
-  const record = { ...(JSON.parse(project.read(".skein/launcher/master")) as object), version: "0.7.9" };
+  await project.terminal.write(
+    ".skein/launcher/port",
+    `${(squatter.address() as AddressInfo).port}`,
+  );
+  const record = {
+    ...(JSON.parse(project.read(".skein/launcher/master")) as object),
+    version: "0.7.9",
+  };
   await project.terminal.write(".skein/launcher/master", JSON.stringify(record));
   expect((await ensured(project)).token).toBe(second.token);
   expect(project.masters()).toHaveLength(1);
@@ -163,6 +177,18 @@ test("`start` rejects with the cause if the folder is held elsewhere, or its jou
   expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/did not start.*journal/s);
 });
 
+test("a running master of 0.7.0 is too old and is left alone, but its folder can be used afterward (release only)", async () => {
+  await using project = await Project.open();
+  await project.terminal.write("open", "");
+  using release = installRelease("0.7.0");
+  const old = project.start(`node ${release.cli} master --data .skein --port 0`);
+  await old.prints(/master ready/);
+  expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/version 0.7.0.*not_yet/s);
+  expect(old.child.exitCode).toBeNull();
+  await endProcess(old.child, "SIGTERM");
+  await (await project.serve({ ORDER: "o1" })).prints(/shipped o1/);
+});
+
 test("a bundled application finds the installed package, or says that it is missing (release only)", async () => {
   await using project = await Project.open();
   const contents = `import { ensureMaster } from "./dist/worker/hosted/local-master.js";
@@ -171,12 +197,15 @@ test("a bundled application finds the installed package, or says that it is miss
   const outfile = join(project.dir, "build/chunks/1.cjs");
   await build({ stdin, outfile, bundle: true, minify: true, platform: "node" });
   // Only the bundle's own place leads to the package. The loader would fail in the launcher.
-  await project.terminal.write("loader.cjs", `if (process.argv.includes("master")) process.exit(9);`);
+  await project.terminal.write(
+    "loader.cjs",
+    `if (process.argv.includes("master")) process.exit(9);`,
+  );
   const line = `env -C .. node -e 'require("./project/build/chunks/1.cjs")'`;
   const env = { DATA: "jobs", NODE_OPTIONS: `--require ${project.dir}/loader.cjs` };
   expect((await project.run(line, env)).stdout).toContain("http://127.0.0.1:");
   rmSync(join(project.dir, "node_modules"), { recursive: true });
-  expect((await project.run(line, env, 1)).stderr).toContain("npm install skein");
+  expect((await project.run(line, env, 1)).stderr).toContain("Install the package");
 });
 
 test.skipIf(!hasPostgres())(

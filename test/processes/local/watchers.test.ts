@@ -67,7 +67,9 @@ test.each(
   expect(project.read(".skein/master.log")).toContain("the test that started it has exited");
 });
 
-test("a Jest suite with a temporary folder for each test leaves no master and no folder behind (release only)", async ({ skip }) => {
+test("a Jest suite with a temporary folder for each test leaves no master and no folder behind (release only)", async ({
+  skip,
+}) => {
   await using project = await Project.open(async (terminal) => {
     if (!(await installApp(terminal, "jest"))) skip("needs the npm registry");
   });
