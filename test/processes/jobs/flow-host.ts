@@ -1,9 +1,8 @@
 /** An application that runs the soak's tasks in its own process. */
 import { createWorker } from "skein/worker";
-import { tasks } from "./flow-tasks.ts";
+import { hostLabels, tasks } from "./flow-tasks.ts";
 
-// Few places, so that the workers with `--app` get their share of the jobs.
-const worker = createWorker({ app: "bench" }).setConcurrency({ queue: "default" }, 2);
+const worker = createWorker({ app: "bench", labels: hostLabels });
 for (const task of tasks) worker.handle<never, unknown, string>(task);
 worker.on("problem", ({ kind, message }) => kind === "warning" || console.error(kind, message));
 // The process must then exit without a call of `process.exit`.

@@ -5,7 +5,7 @@ import { SkeinError } from "skein";
 import { createProducer, type Producer } from "skein/producer";
 import type { Random } from "../../simulator/random.ts";
 import type { ProcessCluster } from "../process-cluster.ts";
-import { approvalOf, is, napMs, patienceMs, taskOf } from "./flow-tasks.ts";
+import { approvalOf, hostLabels, is, napMs, patienceMs, taskOf } from "./flow-tasks.ts";
 
 /** What the caller of a job was told. */
 export interface Told {
@@ -73,7 +73,8 @@ export class FlowLoad {
   async #follow(n: number): Promise<void> {
     const [task, id] = [taskOf(n), String(n)];
     const [one, other] = this.#producers;
-    const enqueue = (by: Producer) => by.enqueue(task, n, { id });
+    const needs = is("hosted", n) ? { labels: { required: hostLabels } } : undefined;
+    const enqueue = (by: Producer) => by.enqueue(task, n, { id, needs });
     const [first, second] = await Promise.all([enqueue(one), enqueue(other)]);
     if (first.created && second.created) throw new Error("both enqueues have created it");
     const isPaid = task !== "mail" && !is("unpaid", n) && (await this.#pay(n));

@@ -22,6 +22,8 @@ const traits = {
   unpaid: [7, 0],
   /** It runs in exclusive slots. */
   alone: [7, 1],
+  /** It runs only in hosts. Without this, placement would give them hardly any job. */
+  hosted: [4, 1],
 } as const;
 
 export const is = (trait: keyof typeof traits, n: number): boolean =>
@@ -32,6 +34,8 @@ export const taskOf = (n: number): string =>
 
 /** The file whose existence ends the refusals of a declined job. `notes` is the file of the ledger. */
 export const approvalOf = (notes: string, n: number): string => `${notes}.approved-${n}`;
+
+export const hostLabels = { kind: "host" };
 
 export const [napMs, patienceMs] = [500, 700];
 
