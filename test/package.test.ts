@@ -116,11 +116,14 @@ const commonjs = ["skein", "skein/producer", "skein/testing", "skein/worker"];
 /** With this flag, Node resolves and loads a package as Jest does. */
 const withoutEsm = "--no-experimental-require-module";
 
-test.for(commonjs)("%s has the same exports for a loader that cannot require an ES module", (name) => {
-  const program = `import("${name}").then((imported) =>
+test.for(commonjs)(
+  "%s has the same exports for a loader that cannot require an ES module",
+  (name) => {
+    const program = `import("${name}").then((imported) =>
     assert.deepEqual(Object.keys(require("${name}")).sort(), Object.keys(imported)))`;
-  expect(node(withoutEsm, "-e", program)).toMatchObject({ status: 0, stderr: "" });
-});
+    expect(node(withoutEsm, "-e", program)).toMatchObject({ status: 0, stderr: "" });
+  },
+);
 
 test("in Node, require and import give the same copy of every entry point", () => {
   const names = [...entryPointsOf(installed).keys()].map((name) => join("skein", name));

@@ -131,7 +131,12 @@ async function runWith(
   const port = new MemorySteps({ events: eventsOf(options), runChild });
   const { attempts: attemptsMax = 1, finalErrors = [] } = task.policy.retry ?? {};
   const skein = options.context?.skein ?? memorySkein(flow.enqueued);
-  const base = fakeTaskContext<unknown>({ name: task.name, queue: task.policy.queue ?? "default", ...options.context, skein });
+  const base = fakeTaskContext<unknown>({
+    name: task.name,
+    queue: task.policy.queue ?? "default",
+    ...options.context,
+    skein,
+  });
   // The casts stand for the types that `defineTask` has checked.
   const setup = options.context?.setup ?? (await task.setup?.(base as never));
   const trial: Trial = {

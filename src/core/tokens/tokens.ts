@@ -83,7 +83,11 @@ function checkShape(request: MakeTokenRequest): Refusal | undefined {
   }
   if (invitation && uninvited.has(role)) {
     const hint = `Run \`skein token create NAME --role ${role}\`.`;
-    return refuse("bad_request", `${role === "app" ? "An" : "A"} ${role} cannot join by invitation.`, { hint });
+    return refuse(
+      "bad_request",
+      `${role === "app" ? "An" : "A"} ${role} cannot join by invitation.`,
+      { hint },
+    );
   }
   if (invitation) return undefined;
   if (role === "master") {

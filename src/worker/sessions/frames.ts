@@ -222,9 +222,14 @@ const kindChecks: Readonly<Record<string, Check>> = {
 };
 const createdWall = maybe((value) => typeof value === "number");
 const callerId = maybe(isString);
-const descriptor = fields({ ...kindChecks, number: isCount, id: jobId, labels, createdWall, callerId }) as (
-  value: unknown,
-) => value is JobDescriptor;
+const descriptor = fields({
+  ...kindChecks,
+  number: isCount,
+  id: jobId,
+  labels,
+  createdWall,
+  callerId,
+}) as (value: unknown) => value is JobDescriptor;
 
 /** A kind must not replace what was checked in the record. */
 const isAbsent: Check = (value) => value === undefined;

@@ -113,7 +113,11 @@ async function allAtOnce(target: FlowTarget, cloud: Cloud): Promise<string> {
 }
 
 export function orderlyFaults(cloud: Cloud | undefined): Record<string, Act> {
-  const deploys = { "worker deployed": deployWorker, "host deployed": deployHost, "app reloaded": reloadApp };
+  const deploys = {
+    "worker deployed": deployWorker,
+    "host deployed": deployHost,
+    "app reloaded": reloadApp,
+  };
   if (!cloud) return { ...deploys, "rolling reboot": rebootMasters };
   return {
     ...deploys,

@@ -21,7 +21,11 @@ export class FlowHosts implements AsyncDisposable {
   }
 
   /** Ends a host and starts its successor. Returns the pid of the old one. */
-  async replace(old: ChildProcess, signal: "SIGTERM" | "SIGKILL", boundMs: number): Promise<number> {
+  async replace(
+    old: ChildProcess,
+    signal: "SIGTERM" | "SIGKILL",
+    boundMs: number,
+  ): Promise<number> {
     if (!old.kill(signal)) throw new Error(`the host ${old.pid} is not running`);
     await until(() => hasEnded(old), boundMs);
     if (signal === "SIGTERM" && old.exitCode !== 0)

@@ -94,7 +94,12 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   const jobs = await allJobs(client);
   const accounts = { told: load.told, notes: readNotes(notes), jobs, killed };
   const missed = await summarize(client, accounts, options);
-  return [...auditFlows(accounts), ...cluster.errors, ...auditHosts(hosts, accounts, options), ...missed];
+  return [
+    ...auditFlows(accounts),
+    ...cluster.errors,
+    ...auditHosts(hosts, accounts, options),
+    ...missed,
+  ];
 }
 
 function auditHosts({ pids, errors }: FlowHosts, { notes }: Accounts, { print }: SoakOptions) {

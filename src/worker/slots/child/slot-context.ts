@@ -217,7 +217,8 @@ export class SlotTaskContext {
   /** What a suspended attempt has left behind must not act in the name of the next one. */
   #withFiles<T>(act: (files: AttemptFiles) => Promise<T>): Promise<T> {
     const attempt = this.#attempt;
-    if (!isLeftBehind(this.#runner, attempt)) return handledIfOver(act(this.#runner.filesOf(attempt)));
+    if (!isLeftBehind(this.#runner, attempt))
+      return handledIfOver(act(this.#runner.filesOf(attempt)));
     attempt.abandoned?.acted();
     return never();
   }

@@ -9,7 +9,11 @@ import type { Passes, SlotSupport } from "./slot-support.ts";
 /** Up to this size, a loop copies an input faster than the native calls do. */
 const shortInputBytes = 64;
 
-export function jobMessage(job: JobDescriptor, code: SlotCode, support: Pick<SlotSupport, "workerId" | "environmentOf">): SlotJob {
+export function jobMessage(
+  job: JobDescriptor,
+  code: SlotCode,
+  support: Pick<SlotSupport, "workerId" | "environmentOf">,
+): SlotJob {
   const { workerId: worker, environmentOf } = support;
   const variables = environmentOf(job)?.variables;
   const { id, task: name, labels, finalErrors, traceparent } = job;
