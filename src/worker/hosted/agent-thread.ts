@@ -36,7 +36,8 @@ export class AgentThread {
   constructor(options: AgentThreadOptions) {
     this.#o = options;
     this.#events = new AttemptEvents(options.listeners);
-    const post = (bytes: Uint8Array<ArrayBuffer>) => this.#post({ kind: "frame", bytes }, [bytes.buffer]);
+    const post = (bytes: Uint8Array<ArrayBuffer>) =>
+      this.#post({ kind: "frame", bytes }, [bytes.buffer]);
     this.#runner = new HostedRunner(options.tasks, post, this.#events);
     try {
       this.#thread = startThread({ ...options.start, rows: this.#runner.rows.shared });
@@ -112,6 +113,7 @@ function startThread(workerData: ThreadStart): Worker {
     // Otherwise Node would pipe these into the application's own streams.
     stdout: true,
     stderr: true,
-    resourceLimits: { maxYoungGenerationSizeMb: 6 },
+    // The default would let this thread take another 48 MiB of the application's memory under load.
+    resourceLimits: { maxYoungGenerationSizeMb: 3 },
   });
 }
