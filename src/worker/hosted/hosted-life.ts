@@ -8,7 +8,7 @@ import { Dialer } from "../../lib/tls/dialer.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { hostedProtocol } from "../../protocol/apps/places.ts";
 import { limits } from "../../protocol/limits.ts";
-import { sharingLabel } from "../../protocol/model.ts";
+import { sharingLabel, stepsLabel } from "../../protocol/model.ts";
 import { duration } from "../../protocol/text.ts";
 import type { Agent } from "../agent/agent.ts";
 import { offeredNames } from "../apps/task-policy.ts";
@@ -103,7 +103,11 @@ export class HostedLife {
       ...processInfo({ id, version }, incarnation, address),
       amounts: {},
       hosted: offer.places,
-      labels: { ...start.labels, [sharingLabel.name]: sharingLabel.value },
+      labels: {
+        ...start.labels,
+        [sharingLabel.name]: sharingLabel.value,
+        [stepsLabel.name]: stepsLabel.value,
+      },
     };
     this.#agent = this.#link.createAgent(
       { info, slotsMax: 1, predecessor: [] },
