@@ -78,18 +78,9 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const delayed = [...state.jobs.values()].find(({ wakeTime }) => wakeTime > state.time);
   const moved = { job: delayed?.number ?? 0, of: delayed?.kind.number ?? 0, waitMs: 3_600_000 };
   add(term, { kind: "jobChanged", v: 1, ...moved, key: null });
-  add(term, {
-    kind: "jobRetried",
-    v: 1,
-    job: [...state.finished].at(-1) ?? 0,
-    by: delayed?.id ?? "",
-  });
-  add(term, {
-    kind: "idReused",
-    v: 1,
-    job: [...state.finished].at(-1) ?? 0,
-    by: delayed?.id ?? "",
-  });
+  const takeover = { v: 1, job: [...state.finished].at(-1) ?? 0, by: delayed?.id ?? "" } as const;
+  add(term, { kind: "jobRetried", ...takeover });
+  add(term, { kind: "idReused", ...takeover });
   add(term, { kind: "memoryRaised", v: 1, job: moved.job, amount: 512_000 });
   add(term, { kind: "delayEnded", v: 1, job: delayed?.number ?? 0 });
   const marked = { job: delayed?.number ?? 0, first: 0, count: 1, reason: 0 };

@@ -129,7 +129,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/deciding/feed.ts",
     '    case "idReused":\n',
     "",
-    6_400_001,
+    6_400_004,
   ),
   one(
     "undo: it starts before the attempt is released",

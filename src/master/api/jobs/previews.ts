@@ -34,7 +34,7 @@ export function previewOf(line: Uint8Array): string | undefined {
   return text === "null" ? undefined : text.slice(0, charsMax).replace(/\uFFFD$/, "");
 }
 
-/** This bounds the values that are read in vain when a page ends early. */
+/** This bounds the values that are read and discarded when a page ends early. */
 const valuesAtOnce = 16;
 
 /** Returns as many of the jobs as fit into a page, and at least one. */
