@@ -65,6 +65,7 @@ const coreMayUse = [
   "lines",
   "text",
   "varint",
+  "apps/places",
   "apps/undos",
   "compute/memory-max",
   "compute/mixing",

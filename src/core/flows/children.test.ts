@@ -3,7 +3,8 @@ import { limits } from "../../protocol/limits.ts";
 import { wholeSpec } from "../jobs/kinds.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { lines } from "../cluster.fixture.ts";
-import { isAsleep, sleepersOn } from "./sleep.ts";
+import { isAsleep } from "./families.ts";
+import { sleepersOn } from "./sleep.ts";
 import { attempts, command, FlowCluster, needs } from "./flows.fixture.ts";
 
 const error = endReasons.error.code;

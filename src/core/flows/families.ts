@@ -5,6 +5,10 @@ import type { Job, State } from "../state.ts";
 import { sumKin } from "../sums.ts";
 import type { Child, Family, JobFlow } from "./flow.ts";
 
+export function isAsleep(job: Job, task: number): boolean {
+  return (job.flow?.families.get(task)?.waits.size ?? 0) > 0;
+}
+
 export function flowOf(job: Job): JobFlow {
   job.flow ??= {
     children: 0,

@@ -7,7 +7,7 @@ import { endReasons, taskState, type JobSpec } from "../../protocol/model.ts";
 import { isLendable } from "../accounting.ts";
 import { attemptOf, isHeld, stateOf, workerOf } from "../columns.ts";
 import { digest, renewDigestMemory } from "../digest.ts";
-import { isAsleep } from "./sleep.ts";
+import { isAsleep } from "./families.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job, State } from "../state.ts";
 import { attempts, FlowCluster, needs } from "./flows.fixture.ts";

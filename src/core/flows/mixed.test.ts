@@ -13,7 +13,7 @@ import { GangCluster } from "../gangs/gangs.fixture.ts";
 import { present } from "../invariants.ts";
 import { decide, openTurn, type AnswerOf, type Request } from "../machine.ts";
 import { ownResult } from "./flow.ts";
-import { isAsleep } from "./sleep.ts";
+import { isAsleep } from "./families.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { tasksOn } from "../on-worker.ts";
 import { decodeState, encodeState } from "../snapshot.ts";

@@ -8,7 +8,7 @@ import { checkStoreLevel } from "../store/change.ts";
 import { emit, type Turn } from "../turn.ts";
 import { runningJob } from "./children.ts";
 import { ownResult, type AttemptName } from "./flow.ts";
-import { isAsleep } from "./sleep.ts";
+import { isAsleep } from "./families.ts";
 
 export interface ResultsWaitRequest {
   readonly kind: "resultsWait";

@@ -13,10 +13,6 @@ import { ownResult, type Family } from "./flow.ts";
 import { asleepMaxOn } from "./crowds.ts";
 import { familyAbove, flowOf } from "./families.ts";
 
-export function isAsleep(job: Job, task: number): boolean {
-  return (job.flow?.families.get(task)?.waits.size ?? 0) > 0;
-}
-
 /** Whether a task like the job's sleeps on the worker because its result waits for the store. */
 export function hasResultAsleep(state: State, { parentKey }: Job, worker: Worker): boolean {
   return sleepersOn(state, worker).some(({ job: number, first }) => {

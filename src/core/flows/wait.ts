@@ -1,7 +1,7 @@
 // A task says that it waits for a job. If the job is its child, it sleeps until the child has ended (F5, F7).
 
 import type { JobNumber } from "../../protocol/ids.ts";
-import { isAsleep } from "./sleep.ts";
+import { isAsleep } from "./families.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";

@@ -6,9 +6,8 @@
 
 import { placesFor, type Places } from "../../protocol/apps/places.ts";
 import { isHiddenLabel } from "../../protocol/model.ts";
-import { isLendable } from "../accounting.ts";
 import { workerOf } from "../columns.ts";
-import { isAsleep } from "../flows/sleep.ts";
+import { isAsleep } from "../flows/families.ts";
 import { isOnAny } from "../on-worker.ts";
 import type { HostedUse, Job, State, Worker } from "../state.ts";
 import { isSuspect, waitsAsSuspect } from "./suspects.ts";
@@ -22,7 +21,7 @@ export function notHostedText({ spec, amounts }: Job): string | undefined {
   if (kind === "function") return "cannot run submitted code";
   if (spec.gang) return "cannot run gangs";
   if (spec.environment ?? spec.cache) return "has no environments and no cache";
-  const other = amounts.find(([name]) => !isLendable(name));
+  const other = amounts.find(([name]) => name !== "cpu" && name !== "memory");
   return other && `has no ${other[0]}`;
 }
 

@@ -10,7 +10,7 @@ import { assignedWall, attemptOf, isHeld, stateOf, workerOf } from "../columns.t
 import { noteService, type Effect } from "../effect.ts";
 import type { WorkerLost } from "../entry.ts";
 import { present } from "../invariants.ts";
-import { isAsleep } from "../flows/sleep.ts";
+import { isAsleep } from "../flows/families.ts";
 import { loseMember } from "../gangs/ends.ts";
 import { ownDeaths } from "../lean.ts";
 import { mayWrite } from "../masters/level-table.ts";

@@ -4,7 +4,7 @@
 import { workerOf } from "../../../src/core/columns.ts";
 import type { Effect } from "../../../src/core/effect.ts";
 import type { Assigned, Entry, WorkerLost } from "../../../src/core/entry.ts";
-import { isAsleep } from "../../../src/core/flows/sleep.ts";
+import { isAsleep } from "../../../src/core/flows/families.ts";
 import { tasksOn } from "../../../src/core/on-worker.ts";
 import type { Job, Worker } from "../../../src/core/state.ts";
 import { placesFor } from "../../../src/protocol/apps/places.ts";

@@ -1,6 +1,7 @@
 // What a seed with hosted workers adds to a seed with an app: applications that change their limits, block their event
 // loop and restart for a deploy, and jobs that crash them.
 
+import { hasTask } from "../apps/knobs.ts";
 import { hashText, type Random } from "../random.ts";
 import type { SimApps, World } from "../world.ts";
 import { HostedChecker } from "./checker.ts";
@@ -40,7 +41,8 @@ export class SimHosts {
     const manifest = this.#apps.installed.get(node);
     if (!manifest || node === this.world.workers[0]?.node) return undefined;
     const id = this.#hasNewIds ? `${node}-${life}` : node;
-    return new HostProcess(this, { node, id, manifest, limits: this.#drawLimits() });
+    const offers = (task: string) => hasTask(manifest, task);
+    return new HostProcess(this, { node, id, manifest, offers, limits: this.#drawLimits() });
   }
 
   #drawLimits() {

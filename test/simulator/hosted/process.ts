@@ -7,7 +7,6 @@ import type { Manifest } from "../../../src/protocol/model/apps.ts";
 import type { Hosted } from "../../../src/protocol/model/workers.ts";
 import type { AppOffer, Slot } from "../../../src/worker/slots/executor.ts";
 import type { SlotAttempt } from "../../../src/worker/slots/executor.ts";
-import { hasTask } from "../apps/knobs.ts";
 import type { InnerSlot, SharedSlotOptions } from "../sharing/slot.ts";
 import type { SimHosts } from "../world.ts";
 
@@ -16,11 +15,13 @@ interface HostOptions {
   readonly id: string;
   readonly manifest: Manifest;
   readonly limits: Hosted;
+  readonly offers: AppOffer["offers"];
 }
 
 export class HostProcess implements AppOffer {
   readonly id: string;
   readonly manifest: Manifest;
+  readonly offers: AppOffer["offers"];
   limits: Hosted;
   /** Set while its event loop is blocked. */
   ailing: string | undefined;
@@ -28,16 +29,13 @@ export class HostProcess implements AppOffer {
   readonly #node: string;
   readonly #awake = new Set<SlotAttempt>();
 
-  constructor(hosts: SimHosts, { node, id, manifest, limits }: HostOptions) {
+  constructor(hosts: SimHosts, { node, id, manifest, limits, offers }: HostOptions) {
     this.#hosts = hosts;
     this.#node = node;
     this.id = id;
     this.manifest = manifest;
     this.limits = limits;
-  }
-
-  offers(task: string): boolean {
-    return hasTask(this.manifest, task);
+    this.offers = offers;
   }
 
   startSlot(options: SharedSlotOptions): Slot {

@@ -2,7 +2,7 @@
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
 import { isAsking } from "../../../core/flows/asks.ts";
-import { isAsleep } from "../../../core/flows/sleep.ts";
+import { isAsleep } from "../../../core/flows/families.ts";
 import { inputsOf } from "../../../core/parts.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
