@@ -5,6 +5,7 @@ import { workerOf } from "../../../src/core/columns.ts";
 import type { Effect } from "../../../src/core/effect.ts";
 import type { Assigned, Entry, WorkerLost } from "../../../src/core/entry.ts";
 import { isAsleep } from "../../../src/core/flows/families.ts";
+import { hostLosses } from "../../../src/core/hosted/suspects.ts";
 import { tasksOn } from "../../../src/core/on-worker.ts";
 import type { Job, Worker } from "../../../src/core/state.ts";
 import { placesFor } from "../../../src/protocol/apps/places.ts";
@@ -79,6 +80,8 @@ export class HostedChecker {
     const { jobs, workers } = world.checker.shadow;
     const [job, worker] = [jobs.get(entry.job), workers.get(entry.worker)];
     if (!job || !worker) return;
+    const [own, counted] = [this.#losses.get(job.number) ?? 0, hostLosses(job, 0)];
+    world.check(own === counted, `H7: job ${job.number} has had ${own} losses, not ${counted}`);
     const isRested = !this.#notBefore.has(job.number);
     world.check(isRested, `H7: the suspect ${job.number} starts before its delay is over`);
     const { hosted } = worker.info;

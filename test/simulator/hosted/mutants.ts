@@ -29,6 +29,6 @@ export const hostedMutants: readonly Mutant[] = [
     "src/worker/agent/agent.ts",
     "    this.#attempts.setPlaces(hosted);\n",
     "",
-    8_000_007,
+    8_000_005,
   ),
 ];
