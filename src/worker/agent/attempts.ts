@@ -332,6 +332,7 @@ export class WorkerAttempts {
   }
 }
 
-function withoutSuspicion({ suspectPerSlot: _, ...range }: StartRange): StartRange {
+function withoutSuspicion(sent: StartRange): StartRange {
+  const { suspectPerSlot: _, ...range } = sent;
   return range;
 }
