@@ -8,9 +8,10 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 import { takeFileLock } from "../../../src/lib/files/file-lock.ts";
+import { installRelease } from "../../released/releases.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { endProcess, isAlive, tryKill, until } from "../tools.ts";
-import { Project } from "./project.ts";
+import { jobOf, Project } from "./project.ts";
 
 const ensure = "skein master --ensure --data .skein --app shop --json";
 const ensured = async (project: Project, env = {}) =>
@@ -29,11 +30,13 @@ test("two processes share one master, which they restart after a kill, and which
   await project.terminal.write("open", "");
   await until(() => project.read("var/jobs/master.log").split("master ready").length === 3);
   mkdirSync(join(project.dir, "src"));
-  await project.run("env -C src skein job get o1 --wait");
+  await project.run(`env -C src skein job get ${await jobOf(apps[0])} --wait`);
   expect(project.read("charges")).toBe("o1\n");
   expect(project.read("var/jobs/masters/m1/address")).toBe(address);
 
-  const hook = await project.run("skein hook set chat --on job.failed --webhook http://127.0.0.1:1");
+  const hook = await project.run(
+    "skein hook set chat --on job.failed --webhook http://127.0.0.1:1",
+  );
   expect(hook.stderr).toMatch(/does not call webhooks.*skein worker/s);
 
   await Promise.all(apps.map(({ child }) => endProcess(child, "SIGKILL")));
@@ -56,7 +59,7 @@ test("a job resumes after its step when both the application and its master were
   await project.terminal.write("open", "");
   await (await project.serve()).prints(/shipped o1/);
   expect(project.read("charges")).toBe("o1\n");
-  expect((await project.run("skein why o1")).stdout).toContain("succeeded");
+  expect((await project.run(`skein why ${await jobOf(app)}`)).stdout).toContain("succeeded");
   expect((await project.run("skein ui")).stdout).toContain(
     project.read(".skein/masters/m1/address").trim(),
   );
@@ -78,7 +81,7 @@ test("after SIGTERM to both, the master records the application's last result be
   await until(() => !isAlive(master));
   expect(project.masters()).toEqual([]);
   await project.run("skein master --ensure");
-  expect((await project.run("skein job get o1")).stdout).toContain("succeeded");
+  expect((await project.run(`skein job get ${await jobOf(app)}`)).stdout).toContain("succeeded");
 });
 
 test("`skein up` replaces the application's master until Ctrl-C, and `skein worker` calls a webhook (release only)", async () => {
@@ -100,7 +103,9 @@ test("`skein up` replaces the application's master until Ctrl-C, and `skein work
   await once(chat.listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${(chat.address() as AddressInfo).port}`;
   await project.start("skein worker --port 0").prints(/worker ready/);
-  const hook = await project.run(`skein hook set chat --on job.succeeded --for order --webhook ${url}`);
+  const hook = await project.run(
+    `skein hook set chat --on job.succeeded --for order --webhook ${url}`,
+  );
   expect(hook.stderr).not.toContain("does not call webhooks");
   await project.run(`skein enqueue order '"o2"'`);
   await until(() => calls > 0);
@@ -109,7 +114,10 @@ test("`skein up` replaces the application's master until Ctrl-C, and `skein work
 
 test("a launcher replaces a revoked token and an older master, also when its port is taken (release only)", async () => {
   await using project = await Project.open();
-  const first = await ensured(project, { npm_lifecycle_event: "npx", npm_lifecycle_script: "skein" });
+  const first = await ensured(project, {
+    npm_lifecycle_event: "npx",
+    npm_lifecycle_script: "skein",
+  });
   const before = project.masters();
   expect(await ensured(project)).toEqual(first);
   await project.run("skein token revoke shop");
@@ -119,8 +127,14 @@ test("a launcher replaces a revoked token and an older master, also when its por
 
   await using squatter = createServer();
   await once(squatter.listen(0, "127.0.0.1"), "listening");
-  await project.terminal.write(".skein/launcher/port", `${(squatter.address() as AddressInfo).port}`);
-  const record = { ...(JSON.parse(project.read(".skein/launcher/master")) as object), version: "0.7.9" };
+  await project.terminal.write(
+    ".skein/launcher/port",
+    `${(squatter.address() as AddressInfo).port}`,
+  );
+  const record = {
+    ...(JSON.parse(project.read(".skein/launcher/master")) as object),
+    version: "0.7.9",
+  };
   await project.terminal.write(".skein/launcher/master", JSON.stringify(record));
   expect((await ensured(project)).token).toBe(second.token);
   expect(project.masters()).toHaveLength(1);
@@ -133,6 +147,17 @@ test("a master whose folder is deleted exits, and does not bring the folder back
   rmSync(join(project.dir, ".skein"), { recursive: true });
   await until(() => project.masters().length === 0);
   expect(existsSync(join(project.dir, ".skein"))).toBe(false);
+});
+
+test("a running application continues with a new master after its folder is deleted (release only)", async () => {
+  await using project = await Project.open();
+  await project.terminal.write("open", "");
+  const app = await project.serve();
+  const [first = NaN] = project.masters();
+  rmSync(join(project.dir, ".skein"), { recursive: true });
+  await until(() => !isAlive(first));
+  await until(async () => (await project.start(`skein enqueue order '"o1"'`).ended).code === 0);
+  await app.prints(/shipped o1/);
 });
 
 test("`start` rejects with the cause if the folder is held elsewhere, or its journal is damaged (release only)", async () => {
@@ -152,6 +177,18 @@ test("`start` rejects with the cause if the folder is held elsewhere, or its jou
   expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/did not start.*journal/s);
 });
 
+test("a running master of 0.7.0 is too old and is left alone, but its folder can be used afterward (release only)", async () => {
+  await using project = await Project.open();
+  await project.terminal.write("open", "");
+  using release = installRelease("0.7.0");
+  const old = project.start(`node ${release.cli} master --data .skein --port 0`);
+  await old.prints(/master ready/);
+  expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/version 0.7.0.*not_yet/s);
+  expect(old.child.exitCode).toBeNull();
+  await endProcess(old.child, "SIGTERM");
+  await (await project.serve({ ORDER: "o1" })).prints(/shipped o1/);
+});
+
 test("a bundled application finds the installed package, or says that it is missing (release only)", async () => {
   await using project = await Project.open();
   const contents = `import { ensureMaster } from "./dist/worker/hosted/local-master.js";
@@ -160,12 +197,15 @@ test("a bundled application finds the installed package, or says that it is miss
   const outfile = join(project.dir, "build/chunks/1.cjs");
   await build({ stdin, outfile, bundle: true, minify: true, platform: "node" });
   // Only the bundle's own place leads to the package. The loader would fail in the launcher.
-  await project.terminal.write("loader.cjs", `if (process.argv.includes("master")) process.exit(9);`);
+  await project.terminal.write(
+    "loader.cjs",
+    `if (process.argv.includes("master")) process.exit(9);`,
+  );
   const line = `env -C .. node -e 'require("./project/build/chunks/1.cjs")'`;
   const env = { DATA: "jobs", NODE_OPTIONS: `--require ${project.dir}/loader.cjs` };
   expect((await project.run(line, env)).stdout).toContain("http://127.0.0.1:");
   rmSync(join(project.dir, "node_modules"), { recursive: true });
-  expect((await project.run(line, env, 1)).stderr).toContain("npm install skein");
+  expect((await project.run(line, env, 1)).stderr).toContain("Install the package");
 });
 
 test.skipIf(!hasPostgres())(
