@@ -28,10 +28,10 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
   const changeAll = async (to: string, json: object, options: NamedCallOptions | undefined) => {
     const ask = (more: object) => change<BulkView>("POST", to, { ...json, ...more }, options);
     // The dry run finds the newest job, so that no later request takes a job that was created after it.
-    let { upTo, note } = await ask({ dryRun: true, limit: 1 });
+    const { upTo: newest, note } = await ask({ dryRun: true, limit: 1 });
     let done = 0;
     const refused: QueueBulkResult["refused"] = [];
-    while (upTo) {
+    for (let upTo = newest; upTo;) {
       const part = await ask({ upTo, limit: jobsAtOnce });
       done += part.done;
       for (const { id: jobId, code, message = "" } of part.items)

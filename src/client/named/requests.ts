@@ -15,11 +15,11 @@ export interface Page<Item> {
 export function callsOf(send: SendNamed, subject: string) {
   return {
     /** A standby that lags would not show what the caller has just changed. */
-    read<T>(to: string, query: Values, options?: NamedCallOptions) {
+    read: <T>(to: string, query: Values, options?: NamedCallOptions) => {
       const path = to + queryText({ strong: true, ...query });
       return send({ method: "GET", path }, subject, options) as Promise<T>;
     },
-    change<T>(method: string, path: string, json?: object, options?: NamedCallOptions) {
+    change: <T>(method: string, path: string, json?: object, options?: NamedCallOptions) => {
       checkPlain(json, `A setting of ${subject}`);
       const request = { method, path, body: JSON.stringify(json), key: randomId() };
       return send(request, subject, options) as Promise<T>;

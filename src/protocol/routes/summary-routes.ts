@@ -12,7 +12,8 @@ export const summaryRoutes = {
     method: "GET",
     path: "/v1/jobs:counts",
     may: may.viewOwn,
-    summary: "The number of jobs that match a filter, by state; phases=true also counts them by phase",
+    summary:
+      "The number of jobs that match a filter, by state; phases=true also counts them by phase",
     query: listQuery({ filter: pageQuery.filter, phases: flag }),
     answer: jobCountsSchema,
   },

@@ -154,7 +154,9 @@ export async function fittingJobs(
   const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
   const ofOthers = [byName, inServices].map((term) => ({ ...term, not: true }));
   const others =
-    own.length === 0 || scope ? 0 : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
+    own.length === 0 || scope
+      ? 0
+      : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
   return { ...range, note: joined(leftAlone(versions), leftToOwners(others)) };
 }
 

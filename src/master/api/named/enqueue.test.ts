@@ -472,7 +472,11 @@ test("the phases of a queue are counted and listed without visiting its waiting 
     "values",
   );
   const none = { ready: 0, delayed: 0, running: 0, suspended: 0 };
-  expect(await phasesOf("app:shop queue:mail child:false")).toEqual({ ...none, ready: 2, delayed: 2 });
+  expect(await phasesOf("app:shop queue:mail child:false")).toEqual({
+    ...none,
+    ready: 2,
+    delayed: 2,
+  });
   expect(await phasesOf("!task:mail")).toEqual({ ...none, running: 1 });
   const listed = await world.get("/v1/jobs?limit=1&filter=phase:ready");
   expect(listed.json).toMatchObject({ total: 2, items: [{ number: 2, phase: "ready" }] });
@@ -485,7 +489,10 @@ test("a list by phase finds its jobs in both orders, however many have left betw
   const first = await order("first", { delay: "1h" });
   for (const id of ["a", "b", "c", "d"]) retire((await order(id, { delay: "1h" })).jobId);
   const last = await order("last", { delay: "1h" });
-  for (const [sort, jobs] of [["created", [first, last]], ["-created", [last, first]]] as const) {
+  for (const [sort, jobs] of [
+    ["created", [first, last]],
+    ["-created", [last, first]],
+  ] as const) {
     const { json } = await world.get(`/v1/jobs?filter=phase:delayed&sort=${sort}`);
     expect(json["items"]).toMatchObject(jobs.map(({ jobId }) => ({ id: jobId })));
   }

@@ -6,7 +6,6 @@
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
-import type { NamedJobOptions } from "../../../client/named/types.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
@@ -20,6 +19,7 @@ interface ProducerHost extends AttemptHost {
 
 type Token = string | undefined;
 type Act<T> = (jobs: NamedCalls) => T;
+type JobOptions = NonNullable<Parameters<NamedCalls["enqueue"]>[2]>;
 type Enqueued = Awaited<ReturnType<NamedCalls["enqueue"]>>;
 
 const holdMs = 60_000;
@@ -132,7 +132,7 @@ export class AppProducer {
   }
 }
 
-function withId<Job extends NamedJobOptions>(job: Job): Job {
+function withId<Job extends JobOptions>(job: Job): Job {
   const random = randomUUID().replaceAll("-", "");
   return {
     ...job,

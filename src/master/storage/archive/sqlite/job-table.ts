@@ -30,7 +30,13 @@ export interface JobTablePorts {
 }
 
 /** The text of a group is the JSON of this. */
-type Group = readonly [queue: string, task: string, by: string, child: "true" | null, app?: string | null];
+type Group = readonly [
+  queue: string,
+  task: string,
+  by: string,
+  child: "true" | null,
+  app?: string | null,
+];
 
 /** The texts of the groups that the jobs of a kind are in. */
 type GroupsOfKind = Readonly<Record<"child" | "other", string>>;
@@ -445,7 +451,8 @@ export class JobTable implements JobsKnown {
 function groupsOfKind(spec: string): GroupsOfKind {
   // The feed wrote this JSON.
   const { queue, task, by, code } = JSON.parse(spec) as JobSpec;
-  const textOf = (child: Group[3]) => JSON.stringify([queue, task, by, child, appOfJob({ code }) ?? null] satisfies Group);
+  const textOf = (child: Group[3]) =>
+    JSON.stringify([queue, task, by, child, appOfJob({ code }) ?? null] satisfies Group);
   return { child: textOf("true"), other: textOf(null) };
 }
 
