@@ -5,7 +5,9 @@ import { failureText, runAnySeed } from "../run.ts";
 import { firstHostedSeed } from "./knobs.ts";
 
 /** The first two meet them all. */
-const seeds = [6, 1, ...Array.from({ length: 40 }, (_, i) => 7 + i)].map((n) => firstHostedSeed + n);
+const seeds = [6, 1, ...Array.from({ length: 40 }, (_, i) => 7 + i)].map(
+  (n) => firstHostedSeed + n,
+);
 
 describe("the simulator with hosted workers", () => {
   it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
