@@ -122,6 +122,7 @@ function workerCallsOf(client: Client) {
 
 function namedCallsOf(client: Client) {
   return {
+    removeApp: () => client.removeApp("shop"),
     enqueue: () => client.enqueue({ jobs: [] }),
     namedJob: () => client.namedJob("order", "7"),
     namedResult: () => client.namedResult("order", "7"),
@@ -142,6 +143,7 @@ function tokenCallsOf(client: Client) {
     makeToken: () => client.makeToken({ hash, name: "ci", role: "submitter" }),
     endTokens: () => client.endTokens("ci"),
     revokeTokens: () => client.revokeTokens("ci"),
+    createToken: () => client.createToken({ name: "ci", role: "submitter" }),
   };
 }
 

@@ -74,6 +74,8 @@ type LaterCall =
   | keyof NamedClient
   | keyof HookClient
   | "apps"
+  | "removeApp"
+  | "createToken"
   | "demand"
   | "jobCounts"
   | "jobErrors"

@@ -15,8 +15,24 @@ export const producerPaths: { readonly [Name in ProducerRoute]: Routes[Name]["pa
   namedJob: "/v1/tasks/:task/jobs/:id",
   waitJobs: "/v1/jobs:wait",
   deleteJob: "/v1/jobs/:job",
+  jobs: "/v1/jobs",
+  jobCounts: "/v1/jobs:counts",
+  retryJobs: "/v1/jobs:retry",
+  deleteJobs: "/v1/jobs:delete",
+  queue: "/v1/queues/:queue",
+  schedules: "/v1/schedules",
 };
-type ProducerRoute = "enqueue" | "namedJob" | "waitJobs" | "deleteJob";
+type ProducerRoute =
+  | "enqueue"
+  | "namedJob"
+  | "waitJobs"
+  | "deleteJob"
+  | "jobs"
+  | "jobCounts"
+  | "retryJobs"
+  | "deleteJobs"
+  | "queue"
+  | "schedules";
 
 /** The method and the path of every route of the HTTP API, by name. */
 export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
@@ -92,6 +108,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   removeService: ["DELETE", "/v1/services/:service"],
   whatIf: ["POST", "/v1/what-if"],
   apps: ["GET", "/v1/apps"],
+  removeApp: ["DELETE", "/v1/apps/:app"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],
   setSchedule: ["PUT", "/v1/schedules/:schedule"],
@@ -158,12 +175,15 @@ export function pathOf(name: RouteName, params: Values = {}, query: Values = {})
       (_, key: string) => `/${encodeURIComponent(String((params[key] as Value) ?? ""))}`,
     );
   }
-  let separator = "?";
+  return path + queryText(query);
+}
+
+export function queryText(query: Values): string {
+  let text = "";
   for (const key of Object.keys(query)) {
     const value = query[key] as Value;
-    if (value === undefined) continue;
-    path += `${separator}${key}=${encodeURIComponent(String(value))}`;
-    separator = "&";
+    if (value !== undefined)
+      text += `${text ? "&" : "?"}${key}=${encodeURIComponent(String(value))}`;
   }
-  return path;
+  return text;
 }

@@ -225,8 +225,8 @@ function describeJob(job: Job): string {
   ]);
 }
 
-function describeEnqueued({ callerId, wakeTime, retriedBy = "" }: Job): string {
-  return `${callerId} ${wakeTime} ${retriedBy}`;
+function describeEnqueued({ callerId, wakeTime, retriedBy = "", idReusedBy }: Job): string {
+  return `${callerId} ${wakeTime} ${retriedBy}${idReusedBy === undefined ? "" : ` ${idReusedBy}`}`;
 }
 
 function describeWorker(worker: Worker): string {
@@ -251,7 +251,7 @@ function describeWorker(worker: Worker): string {
 function describeToken(token: Token): string {
   const { hash, name, role, untilWall, by, from, invitation, ended } = token;
   const terms = invitation && [invitation.uses, invitation.used, invitation.named];
-  const kind = token.shared ? "shared token" : "token";
+  const kind = token.scope ?? (token.shared ? "shared token" : "token");
   return JSON.stringify([kind, hash, name, role, untilWall, by, from, terms, ended?.wall]);
 }
 

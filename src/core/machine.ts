@@ -69,6 +69,7 @@ import type { State } from "./state.ts";
 import { setTrouble, type SetTroubleRequest } from "./troubles/set-trouble.ts";
 import type { Turn } from "./turn.ts";
 import { changeJob, type ChangeJobRequest } from "./ids/change.ts";
+import { pinKey, type PinKeyRequest } from "./ids/pin.ts";
 import { deleteJobs, expireJobs } from "./deletion/delete.ts";
 import type { DeleteJobsRequest, ExpireJobsRequest } from "./deletion/delete.ts";
 import { changeHook, type ChangeHookRequest } from "./hooks/change.ts";
@@ -76,6 +77,7 @@ import { withHookOfSender } from "./hooks/fire.ts";
 import { sendEvent, type SendEventRequest } from "./steps/events.ts";
 import { recordSteps, type RecordStepsRequest } from "./steps/record.ts";
 import { changeStore, type ChangeStoreRequest } from "./store/change.ts";
+import { removeApp, type RemoveAppRequest } from "./apps/remove.ts";
 
 /** `actor` identifies the sender of a request that came through the API. */
 export type Request = Command & { readonly actor?: Actor | undefined };
@@ -89,6 +91,7 @@ type Command =
   | SubmitRequest
   | AwaitLeadRequest
   | ChangeJobRequest
+  | PinKeyRequest
   | PartRequest
   | CloseRequest
   | WaitRequest
@@ -107,6 +110,7 @@ type Command =
   | ReleaseBrakeRequest
   | DrainRequest
   | ForgetWorkerRequest
+  | RemoveAppRequest
   | SettleHeldRequest
   | JoinMasterRequest
   | ForgetMasterRequest
@@ -162,6 +166,7 @@ export interface Answers {
   readonly submit: ReturnType<typeof submit>;
   readonly awaitLead: Answer;
   readonly changeJob: Answer;
+  readonly pinKey: ReturnType<typeof pinKey>;
   readonly part: ReturnType<typeof part>;
   readonly close: Answer;
   readonly wait: ReturnType<typeof wait>;
@@ -182,6 +187,7 @@ export interface Answers {
   readonly releaseBrake: Answer;
   readonly drain: Answer;
   readonly forgetWorker: Answer;
+  readonly removeApp: ReturnType<typeof removeApp>;
   readonly freePayloads: ReturnType<typeof freePayloads>;
   readonly keepLonger: Answer;
   readonly forgetPruned: Answer;
@@ -233,6 +239,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return { ok: true };
     case "changeJob":
       return audited(turn, request, changeJob);
+    case "pinKey":
+      return pinKey(turn, request);
     case "part":
       return compared(turn, request, () => part(turn, request));
     case "close":
@@ -267,6 +275,8 @@ export function decide(turn: Turn, request: Request): Answers[Request["kind"]] {
       return audited(turn, request, drain);
     case "forgetWorker":
       return audited(turn, request, forgetWorker);
+    case "removeApp":
+      return removeApp(turn, request);
     case "settleHeld":
       return settleHeld(turn, request);
     case "joinMaster":

@@ -1,6 +1,6 @@
 // The fields that each list in the API can be filtered by, the values they accept, and how a term names them.
 
-import { attemptStates, jobStates, shownTaskStates } from "./model.ts";
+import { attemptStates, jobPhases, jobStates, shownTaskStates } from "./model.ts";
 import { workerStates } from "./model/workers.ts";
 
 export const labelPrefix = "label.";
@@ -31,6 +31,8 @@ export const filterFields = {
     state: words(...jobStateWords),
     queue: text,
     task: text,
+    /** Only a named job has one. */
+    app: text,
     label: labels,
     by: text,
     created: time,
@@ -41,6 +43,8 @@ export const filterFields = {
     /** The job of the task that this one undoes. */
     undoOf: text,
     asks: flag,
+    /** A job that has ended has none. */
+    phase: words(...jobPhases),
     unique: text,
     callerId: text,
     tenant: text,

@@ -265,6 +265,8 @@ export interface JobSpec {
   readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
   /** The leader sets this for a retry and for an invoked child. Any other job's seed is its id. */
   readonly origin?: Origin | undefined;
+  /** For a job that was enqueued with `reuseId`: the key by which a resend of that call recognizes it. */
+  readonly callKey?: string | undefined;
 }
 
 /** What a job's `ctx.stepKey` is derived from (Q13). */
@@ -481,3 +483,10 @@ export interface StoredPayload {
 
 export const jobStates = ["open", "waiting", "running", ...endStates] as const;
 export type JobState = (typeof jobStates)[number];
+
+/**
+ * What an unfinished job is doing now. A job's `state` stays "running" between its attempts, and its phase does not.
+ * A delayed job waits for its time, a backoff, another job, more inputs or a manual retry.
+ */
+export const jobPhases = ["ready", "delayed", "running", "suspended"] as const;
+export type JobPhase = (typeof jobPhases)[number];

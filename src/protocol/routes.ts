@@ -8,7 +8,7 @@ import { tokenRoutes } from "./access/token-routes.ts";
 import { enqueueRoutes, namedRetryFields } from "./routes/enqueue-routes.ts";
 import { dataRoutes } from "./data/data-routes.ts";
 import { jobRef, listQuery, milliseconds, name, page, pageQuery, uncountedPage } from "./fields.ts";
-import { workerId } from "./fields.ts";
+import { flag, workerId } from "./fields.ts";
 import { rateSchema } from "./job-spec.ts";
 import { limits } from "./limits.ts";
 import { incidentRoutes } from "./past/incident-routes.ts";
@@ -54,10 +54,14 @@ const bulkBody = {
   expectedCount: z.int().min(0).optional(),
   dryRun: z.boolean().default(false),
 };
-const flag = z
-  .enum(["true", "false"])
-  .transform((word) => word === "true")
-  .optional();
+/** With the `upTo` of a dry run, a request that is late or repeated spares the jobs that were created after that run. */
+const bulkRange = {
+  upTo: z.int().min(0).optional(),
+  limit: z.int().min(1).max(1_000).optional().meta({
+    description:
+      "Examines only this many jobs, newest first. To continue, pass the response's next as upTo.",
+  }),
+};
 const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);
 const workerPath = z.object({ worker: workerId });
@@ -81,7 +85,7 @@ export const routes = {
   version: {
     method: "GET",
     path: "/v1/version",
-    may: [...may.view, "worker", "gateway", "producer"],
+    may: [...may.viewOwn, "worker", "gateway", "producer"],
     summary: "Versions",
     answer: versionSchema,
   },
@@ -111,7 +115,7 @@ export const routes = {
   part: {
     method: "PUT",
     path: "/v1/jobs/:job/parts/:part",
-    may: may.submit,
+    may: may.createJobs,
     only: ownJobs,
     status: 200,
     summary:
@@ -129,7 +133,7 @@ export const routes = {
   close: {
     method: "POST",
     path: "/v1/jobs/:job/close",
-    may: may.submit,
+    may: may.createJobs,
     only: ownJobs,
     summary: "Close an open job to further parts",
     params: jobPath,
@@ -139,20 +143,22 @@ export const routes = {
   jobs: {
     method: "GET",
     path: "/v1/jobs",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Jobs, newest first unless sort=created",
     query: listQuery({
       ...pageQuery,
       sort: z.enum(["-created", "created"]).default("-created"),
       /** Adds `inputText` and `error` to the jobs. */
       preview: flag,
+      /** Adds `values` and `progress` to the jobs, which also makes a page smaller. */
+      values: flag,
     }),
     answer: page(jobSchema),
   },
   job: {
     method: "GET",
     path: "/v1/jobs/:job",
-    may: may.view,
+    may: may.viewOwn,
     summary: "One job; ?wait=MS waits up to that long for it to finish",
     params: jobPath,
     query: z.object({ wait: waitQuery.optional() }),
@@ -161,7 +167,7 @@ export const routes = {
   cancelJob: {
     method: "POST",
     path: "/v1/jobs/:job/cancel",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Cancel a job's unfinished tasks",
     params: jobPath,
@@ -171,7 +177,7 @@ export const routes = {
   retryJob: {
     method: "POST",
     path: "/v1/jobs/:job/retry",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     status: 201,
     summary:
@@ -192,16 +198,11 @@ export const routes = {
   retryJobs: {
     method: "POST",
     path: "/v1/jobs:retry",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary:
       "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
-    // With the `upTo` of a dry run, a request that is sent twice does not retry its own retries.
-    body: z.strictObject({
-      ...bulkBody,
-      fromStart: namedRetryFields.fromStart,
-      upTo: z.int().min(0).optional(),
-    }),
+    body: z.strictObject({ ...bulkBody, fromStart: namedRetryFields.fromStart, ...bulkRange }),
     answer: bulkSchema,
   },
   deleteJob: {
@@ -216,17 +217,23 @@ export const routes = {
   deleteJobs: {
     method: "POST",
     path: "/v1/jobs:delete",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Delete all jobs that match a filter, with their children and retries",
-    // With the `upTo` of a dry run, a request that comes late spares the jobs that came after that run.
-    body: z.strictObject({ ...bulkBody, upTo: z.int().min(0).optional() }),
+    body: z.strictObject({
+      ...bulkBody,
+      ...bulkRange,
+      onlyUnchanged: z.boolean().optional().meta({
+        description:
+          "Skips a job that has been retried, or whose state or phase changes during the request.",
+      }),
+    }),
     answer: bulkSchema,
   },
   jobAttempts: {
     method: "GET",
     path: "/v1/jobs/:job/attempts",
-    may: may.view,
+    may: may.viewOwn,
     summary: "A job's attempts: active ones, then finished ones, newest first",
     params: jobPath,
     query: listQuery(pageQuery),
@@ -236,7 +243,7 @@ export const routes = {
   outcomes: {
     method: "GET",
     path: "/v1/jobs/:job/outcomes",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Outcomes in the order recorded, starting at a given position",
     params: jobPath,
     query: z.object({ after: z.string().optional(), follow: z.enum(["0", "1"]).default("0") }),
@@ -245,7 +252,7 @@ export const routes = {
   results: {
     method: "GET",
     path: "/v1/jobs/:job/results",
-    may: [...may.view, "worker"],
+    may: [...may.viewOwn, "worker"],
     only: "A worker may read only the results that its tasks take as inputs.",
     params: jobPath,
     summary: "Results in task order, one per line; follow=1 waits for each in turn",
@@ -260,7 +267,7 @@ export const routes = {
   tasks: {
     method: "GET",
     path: "/v1/jobs/:job/tasks",
-    may: may.view,
+    may: may.viewOwn,
     summary: "A job's tasks; from=N starts at task N",
     params: jobPath,
     query: listQuery({
@@ -280,7 +287,7 @@ export const routes = {
   task: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task",
-    may: may.view,
+    may: may.viewOwn,
     summary: "One task with its attempts",
     params: taskPath,
     answer: taskDetailSchema,
@@ -296,7 +303,7 @@ export const routes = {
   cancelTask: {
     method: "POST",
     path: "/v1/jobs/:job/tasks/:task/cancel",
-    may: may.submit,
+    may: may.changeOwn,
     only: ownJobs,
     summary: "Cancel one task",
     params: taskPath,
@@ -306,7 +313,7 @@ export const routes = {
   why: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/why",
-    may: may.view,
+    may: may.viewOwn,
     summary: "Explain a task's current state; ?waited=true adds what it waited for",
     params: taskPath,
     query: z.object({ waited: flag }),
@@ -315,7 +322,7 @@ export const routes = {
   logs: {
     method: "GET",
     path: "/v1/jobs/:job/tasks/:task/logs",
-    may: may.view,
+    may: may.viewOwn,
     summary: "An attempt's output",
     params: taskPath,
     query: z.object({
@@ -336,7 +343,7 @@ export const routes = {
   jobLogs: {
     method: "GET",
     path: "/v1/jobs/:job/logs",
-    may: may.view,
+    may: may.viewOwn,
     summary: "The output lines of a job's attempts, merged by time",
     params: jobPath,
     query: z.object({
@@ -350,7 +357,7 @@ export const routes = {
   pushLogs: {
     method: "POST",
     path: "/v1/worker-logs",
-    may: may.work,
+    may: [...may.work, "app"],
     only: "A worker may send output only for its own attempts.",
     summary: "Upload attempt output (used by workers; see log-push.ts)",
     takes: ["application/octet-stream"],
@@ -493,7 +500,7 @@ export const routes = {
   queue: {
     method: "GET",
     path: "/v1/queues/:queue",
-    may: may.view,
+    may: may.viewOwn,
     summary: "One queue",
     params: z.object({ queue: name }),
     answer: queueDetailSchema,
@@ -501,15 +508,19 @@ export const routes = {
   setQueue: {
     method: "PATCH",
     path: "/v1/queues/:queue",
-    may: may.operate,
+    may: [...may.operate, "app"],
+    only: "An app may change only the queues that its token lists.",
     summary: "Change a queue: weight, limits, rate, retention, pause",
     params: z.object({ queue: name }),
     body: z.strictObject({
       weight: z.int().min(1).max(1_000_000).optional(),
       runningMax: z.int().min(0).optional(),
       queuedMax: z.int().min(0).optional(),
-      /** Null removes the rate. */
-      rate: rateSchema.nullable().optional(),
+      /** It can also be a string such as "100/1m". Null removes the rate. */
+      rate: z
+        .union([rateSchema, z.string().max(64)])
+        .nullable()
+        .optional(),
       /** Ended jobs are deleted after this long. Null leaves that to the archive's limits. */
       keepMs: keep.nullable().optional(),
       /** The same for failed jobs. With null they follow `keepMs`. */
@@ -538,7 +549,5 @@ export const routes = {
 } as const satisfies Record<string, Route>;
 
 export type RouteName = keyof typeof routes;
-/** The WebSocket for workers. */
-export const sessionPath = "/v1/session";
 /** The WebSocket between masters. */
 export const peerPath = "/v1/peer";

@@ -5,7 +5,7 @@ import { measuredSchema } from "./compute/slot-samples.ts";
 import { eventKinds, eventLevels } from "./event.ts";
 import { devicesSchema } from "./fields.ts";
 import { archiveGapsSchema } from "./masters/master-views.ts";
-import { attemptStates, jobStates, shownTaskStates } from "./model.ts";
+import { attemptStates, jobPhases, jobStates, shownTaskStates } from "./model.ts";
 import { workerStates } from "./model/workers.ts";
 import { serviceStates } from "./services/service-views.ts";
 import { jobFailureSchema } from "./summary-views.ts";
@@ -15,6 +15,7 @@ import { databaseSchema, storeSchema } from "./data/store-views.ts";
 import { historySchema, memorySchema } from "./data/usage-views.ts";
 import { attemptUseSchema } from "./compute/use-view.ts";
 import type { jobLogsSchema, logLineSchema } from "./data/log-views.ts";
+import { placeCountsSchema, placesSchema } from "./apps/place-views.ts";
 
 export const counts = z.object({
   waiting: z.int(),
@@ -30,6 +31,8 @@ export const jobSchema = z.object({
   id: z.string(),
   number: z.int(),
   state: z.enum(jobStates),
+  /** What an unfinished job is doing now. */
+  phase: z.enum(jobPhases).optional(),
   /** The reason that the job was stopped early, or null. */
   reason: z.string().nullable(),
   task: z.string(),
@@ -57,6 +60,8 @@ export const jobSchema = z.object({
    * The only retry of a named job, an invoked child, or a job with unfinished invokes. It takes over the caller-assigned id.
    */
   retriedBy: z.string().optional(),
+  /** The job that was enqueued with `reuseId` after this one had finished, and took over the caller-assigned id. */
+  idReusedBy: z.string().optional(),
   /** In the response to a retry: ways in which the new job may behave unexpectedly. */
   warnings: z.array(z.string()).optional(),
   after: z.array(
@@ -96,7 +101,7 @@ export const jobSchema = z.object({
   due: z.string().optional(),
   unique: z.string().optional(),
   tenant: z.string().optional(),
-  /** The latest progress of a running single-task job. Omitted in lists. */
+  /** The latest progress of a running single-task job. Lists include it only with `values`. */
   progress: z.object({ percent: z.number(), message: z.string().optional() }).optional(),
   /** The maximum number of attempts that share one process. Absent if each has its own. */
   perSlot: z.int().optional(),
@@ -118,6 +123,17 @@ export const jobSchema = z.object({
   inputText: z.string().optional(),
   /** In a list with `preview`: the first task that failed, or else the first failed attempt of an unfinished job. */
   error: jobFailureSchema.optional(),
+  /** In a list with `values`, for a single-task job. `error` is that of its outcome, or else of its latest failed attempt. */
+  values: z
+    .object({
+      input: z.unknown(),
+      result: z.unknown(),
+      error: z.unknown(),
+      /** The values that exist but are not included, because they are stored separately or are not JSON. */
+      omitted: z.array(z.enum(["input", "result"])),
+    })
+    .partial()
+    .optional(),
 });
 export type JobView = z.infer<typeof jobSchema>;
 
@@ -244,6 +260,8 @@ export const workerSchema = z.object({
   /** Absent if it accepts jobs of every queue and priority. */
   takes: takesSchema.optional(),
   labels: z.record(z.string(), z.string()),
+  /** Only a hosted worker has these, in place of amounts: its concurrency for each queue or task, and its use. */
+  places: z.array(placesSchema).optional(),
   amounts: z.record(z.string(), z.number()),
   /** The names of the amounts that it assigns as devices. */
   devices: devicesSchema.optional(),
@@ -318,8 +336,10 @@ export const bulkSchema = z.object({
   dryRun: z.boolean(),
   /** Describes the matching jobs that are skipped: service versions, and jobs created in the meantime. */
   note: z.string().optional(),
-  /** For the dry run of a retry: the number of the newest job that matches. */
+  /** For the dry run of a retry or a deletion: the number of the newest job that matches. */
   upTo: z.int().optional(),
+  /** With `limit`: the `upTo` of the next request. Absent after the last one. */
+  next: z.int().optional(),
   items: z.array(
     z.object({
       id: z.string(),
@@ -367,6 +387,8 @@ export const statusSchema = z.object({
   survives: z.string(),
   workers: z.object({ active: z.int(), suspect: z.int(), draining: z.int(), lost: z.int() }),
   slots: z.object({ cpu: z.number(), used: z.number() }),
+  /** The places of all hosted workers that are neither lost nor gone. Absent if there is no such worker. */
+  places: placeCountsSchema.optional(),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
   /** The number of services in each state. Absent if there are none. `jobs` and `tasks` exclude services. */

@@ -44,12 +44,15 @@ export function checkWorkers(
   const of = (...states: string[]) => workers.filter(({ state }) => states.includes(state));
   const active = of("active").length;
   const waiting = tasks.ready + tasks.waiting + tasks.backoff;
-  const start = "skein worker, or skein up --workers 2";
+  const start = "skein worker, skein up --workers 2, or your application if it hosts a worker";
   if (active === 0 && noWorkerLevel(waiting) === "bad") {
     const why = `${plural(waiting, "task")} waiting, with no worker to run on.`;
     return bad("workers", "none is active", why, start);
   }
-  const gone = of("lost", "suspect").map(({ id, state }) => `${id} (${state})`);
+  // A hosted worker returns under another id. The masters report it if its app has not returned.
+  const gone = of("lost", "suspect")
+    .filter(({ state, places }) => state !== "lost" || !places)
+    .map(({ id, state }) => `${id} (${state})`);
   if (gone.length > 0) {
     const what = `${listed(gone)}; ${count(active)} active`;
     const why = "They stopped unexpectedly or cannot be reached; their tasks restart elsewhere.";

@@ -36,6 +36,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   jobChanged: { 1: 7 },
   memoryRaised: { 1: 7 },
   jobRetried: { 1: 7 },
+  idReused: { 1: 8 },
   partAdded: { 1: 1, 2: 3 },
   jobClosed: { 1: 1 },
   jobStopping: { 1: 1 },
@@ -64,7 +65,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   undosWaived: { 1: 8 },
 
   // Workers
-  workerRegistered: { 1: 1 },
+  workerRegistered: { 1: 1, 2: 8 },
   workerChanged: { 1: 1 },
   workerLost: { 1: 1, 2: 7 },
   workerHolds: { 1: 7 },
@@ -76,7 +77,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   reserved: { 1: 1 },
 
   // Access
-  tokenMade: { 1: 2, 2: 7 },
+  tokenMade: { 1: 2, 2: 7, 3: 8 },
   tokenEnded: { 1: 2 },
   keyed: { 1: 2 },
   asked: { 1: 2 },
@@ -172,6 +173,7 @@ export function scheduleLevel({ spec, bounds }: ScheduleSettings): number {
 
 /** The level that a state with a token of this role needs. */
 export function roleLevel(role: TokenRole): number {
+  if (role === "app") return levelOf("tokenMade", 3);
   return levelOf(role === "producer" ? "appSet" : "tokenMade");
 }
 

@@ -264,6 +264,18 @@ export const jobLimits = {
    */
   namedResultsMax: 100,
   /**
+   * Maximum number of jobs per page of a list that includes inputs and results.
+   * @reached The page ends, and has a cursor for the next.
+   * @user
+   */
+  valuesPageJobsMax: 100,
+  /**
+   * Maximum size of the inputs, results and errors in such a page.
+   * @reached The page ends, and has a cursor for the next.
+   * @user
+   */
+  valuesPageBytesMax: 4 * mib,
+  /**
    * Maximum body size of an enqueue request.
    * @reached `too_large`. The producer sends another request.
    * @user

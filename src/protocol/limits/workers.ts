@@ -172,6 +172,63 @@ export const workerLimits = {
    */
   pausedKeysMax: 100_000,
 
+  // Hosted workers
+
+  /**
+   * Default number of attempts per queue that a hosted worker runs concurrently. `setConcurrency` overrides it.
+   * Leaders and workers must agree on this value.
+   * @reached Further jobs of the queue wait, or run on another worker.
+   * @user
+   */
+  placesPerQueue: 10,
+  /**
+   * Maximum concurrency of one queue or task on a hosted worker.
+   * @reached `invalid`.
+   * @user
+   */
+  placesMax: 10_000,
+  /**
+   * Maximum number of queues, and of tasks, for which a hosted worker sets a concurrency. Every registration is
+   * journaled with all of them.
+   * @reached `invalid`.
+   */
+  placeLimitsMax: 1_000,
+  /**
+   * How long a task that is suspected of crashing its hosted worker waits after each crash, and how long a new worker
+   * runs only other tasks. Journal replay depends on this value.
+   * @reached The task can start again.
+   * @user
+   */
+  suspectDelayMs: 10_000,
+  /**
+   * How long a hosted worker that is lost or gone remains listed, in cluster time. Each start of an application has a
+   * new worker id.
+   * @reached The worker is removed.
+   */
+  lostHostedWorkerMs: 60_000,
+  /**
+   * Maximum size of a result, a checkpoint, a step's value or a stored file on a hosted worker, which keeps them in memory.
+   * @reached `too_large`, without a retry.
+   * @user
+   */
+  hostedValueBytesMax: 16 * mib,
+  /**
+   * Maximum size of the outcomes that a hosted worker keeps in memory while no leader records them.
+   * @reached It starts no more attempts.
+   */
+  hostedSpoolBytesMax: 32 * mib,
+  /**
+   * Maximum size of the output of `ctx.log` that a hosted worker keeps in memory.
+   * @reached The oldest lines are dropped. If no master has them yet, the log reports the gap.
+   */
+  hostedLogBytesMax: 4 * mib,
+  /**
+   * How long the event loop of a hosted worker's application may be blocked.
+   * @reached The worker disconnects until the loop responds, so its jobs move to other workers.
+   * @user
+   */
+  hostedBlockMs: 300_000,
+
   // Transfers between workers
 
   /**

@@ -23,6 +23,7 @@ const tasks = ["order", "order", "order", "mail", "mail", "legacy", "fresh"];
 /** The refusals that a correct cluster has for a producer. */
 const expected = new Set(["not_found", "conflict", "key_expired", "archive_gone", "not_yet"]);
 
+type Member = CallerRef & { readonly callKey?: string };
 type Item = EnqueuedView | { readonly problem: { readonly code: string } };
 
 export class SimProducer {
@@ -48,7 +49,7 @@ export class SimProducer {
     const what = random.between(0, 11);
     const fitting = checker.ids.callers(what === 8 || what === 9 ? "ended" : "unended");
     const ref = fitting.length > 0 && random.chance(0.8) ? random.pick(fitting) : this.#drawRef();
-    if (what <= 3) this.#begin(this.#enqueue(this.#drawMembers()));
+    if (what <= 3) this.#enqueueNew();
     else if (what <= 6) this.send(ref, random.pick(eventNames));
     else if (what === 7) this.#begin(this.#change(ref));
     else if (what <= 9) this.#begin(this.#retry(ref));
@@ -73,17 +74,29 @@ export class SimProducer {
   }
 
   #drawMembers() {
-    const { random, tenants } = this.#apps;
+    const { random, tenants, reusesIds } = this.#apps;
     return Array.from({ length: random.pick([1, 1, 4]) }, () => ({
       ...this.#drawRef(),
       input: { n: ++this.#n, run: 0, flow: random.hex(8) },
       tenant: random.pick(tenants) || null,
       delay: random.pick([null, null, 3_000]),
       priority: random.pick([null, null, 1]),
+      ...(reusesIds &&
+        random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),
     }));
   }
 
-  async #enqueue(jobs: readonly CallerRef[]): Promise<void> {
+  /** With `reuseId`, it repeats the call later, because a resend seldom comes after the job's end. */
+  #enqueueNew(): void {
+    const { world, random, reusesIds } = this.#apps;
+    const members = this.#drawMembers();
+    const enqueue = () => this.#begin(this.#enqueue(members));
+    enqueue();
+    if (!reusesIds) return;
+    world.timeline.after(random.float() * 12_000, "a repeat", () => void (world.calm || enqueue()));
+  }
+
+  async #enqueue(jobs: readonly Member[]): Promise<void> {
     const { world, checker } = this.#apps;
     const bytes = Buffer.from(JSON.stringify({ jobs }));
     const call = { ...callOf("POST"), params: undefined, body: undefined, bytes };
@@ -92,7 +105,9 @@ export class SimProducer {
       const answer = (await handleEnqueue(context, call)) as { items: Item[] };
       for (const [i, ref] of jobs.entries()) {
         const item = answer.items[i] ?? world.fail("a member of an enqueue has no answer");
-        if ("jobId" in item) checker.ids.found(ref, since, item.jobId, item.created);
+        if (!("jobId" in item)) continue;
+        checker.ids.found(ref, since, item.jobId, item.created);
+        if (ref.callKey !== undefined) checker.ids.foundForReuse(ref.callKey, item);
       }
       return answer.items;
     });
@@ -117,16 +132,29 @@ export class SimProducer {
     );
   }
 
-  send(ref: CallerRef, name: string): void {
+  /** The retry of a job whose id was reused has only its own id. */
+  send(to: CallerRef | { readonly job: string }, name: string): void {
+    const { checker, reusesIds } = this.#apps;
     const value = `${this.#name} ${++this.#n}`;
-    const call = { ...callOf("POST"), params: { ...ref, name }, body: { value } };
+    const key = reusesIds ? this.#key() : undefined;
+    // Both routes have the same handler.
+    const params = { ...to, name } as CallerRef & { name: string };
+    const call = { ...callOf("POST", key), params, body: { value } };
+    let job = 0;
     const route: Route<void> = async ({ context, asked }) => {
-      // It never sends its response by itself.
-      const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
-      const job = asked.find((one) => one.kind === "sendEvent")?.job ?? 0;
-      this.#apps.checker.steps.told(job, { name, value: JSON.stringify(value) }, outcome);
+      const target = () => asked.find((one) => one.kind === "sendEvent")?.job ?? 0;
+      try {
+        // It never sends its response by itself.
+        const { outcome } = (await handleSendEvent(context, call)) as { outcome: EventOutcome };
+        checker.steps.told(target(), { name, value: JSON.stringify(value) }, outcome);
+        if (outcome === "accepted") checker.ids.accepted(value, target());
+      } finally {
+        job = target();
+      }
     };
-    this.#begin(this.#byId(ref, route));
+    // A repeat means the job that the first request found, even if a newer job has the id.
+    const isGone = () => reusesIds && checker.ids.deleted.has(job);
+    this.#begin("job" in to ? this.#caller.call(route) : this.#byId(to, route, isGone));
   }
 
   #change(params: CallerRef): Promise<unknown> {
@@ -160,7 +188,7 @@ export class SimProducer {
   async #delete(params: CallerRef): Promise<void> {
     const { ids } = this.#apps.checker;
     const { id, number } = await this.#byId(params, ({ context }) =>
-      findByCaller(context, { params }),
+      findByCaller(context, { ...callOf("GET"), params }),
     );
     ids.mayDelete(number);
     const call = { ...callOf("DELETE"), params: { job: id }, body: undefined };

@@ -58,7 +58,7 @@ export function Worker() {
 }
 
 function Shown({ worker }: { readonly worker: WorkerDetailView }) {
-  const { id, state, amounts, used, connected } = worker;
+  const { id, state, connected } = worker;
   return (
     <div className="page">
       <header className="job-head">
@@ -82,28 +82,7 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
         <Fault text={worker.fault ?? null} />
       </header>
       <div className="columns">
-        <Card title="Reserved by its tasks">
-          <dl className="meters">
-            {Object.entries(amounts).map(([name, total]) => (
-              <div key={name}>
-                <dt>
-                  <Name text={name} />
-                </dt>
-                <dd>
-                  <Meter name={name} used={used[name] ?? 0} total={total} />
-                  <span className="num dim">
-                    {amount(name, used[name] ?? 0)} of {amount(name, total)}
-                  </span>
-                </dd>
-              </div>
-            ))}
-          </dl>
-          {worker.asOf ? null : <p>Used: {measuredText(worker.measured, used)}.</p>}
-          <p className="dim">
-            {plural(worker.running, "task")} running, {count(worker.ahead)} sent ahead of a free
-            slot.
-          </p>
-        </Card>
+        {worker.places ? <Places places={worker.places} /> : <Reserved worker={worker} />}
         <Details worker={worker} />
       </div>
       {worker.asOf ? (
@@ -112,6 +91,48 @@ function Shown({ worker }: { readonly worker: WorkerDetailView }) {
         <WorkerAttempts worker={id} />
       )}
     </div>
+  );
+}
+
+function Reserved({ worker }: { readonly worker: WorkerDetailView }) {
+  const { amounts, used } = worker;
+  return (
+    <Card title="Reserved by its tasks">
+      <dl className="meters">
+        {Object.entries(amounts).map(([name, total]) => (
+          <div key={name}>
+            <dt>
+              <Name text={name} />
+            </dt>
+            <dd>
+              <Meter name={name} used={used[name] ?? 0} total={total} />
+              <span className="num dim">
+                {amount(name, used[name] ?? 0)} of {amount(name, total)}
+              </span>
+            </dd>
+          </div>
+        ))}
+      </dl>
+      {worker.asOf ? null : <p>Used: {measuredText(worker.measured, used)}.</p>}
+      <p className="dim">
+        {plural(worker.running, "task")} running, {count(worker.ahead)} sent ahead of a free slot.
+      </p>
+    </Card>
+  );
+}
+
+function Places({ places }: { readonly places: NonNullable<WorkerDetailView["places"]> }) {
+  return (
+    <Card title="Places in use">
+      <dl className="facts tall">
+        {places.map(({ of, name, used, limit }) => (
+          <Fact key={`${of} ${name}`} name={`${of === "task" ? "Task" : "Queue"} ${name}`}>
+            {count(used)} of {count(limit)}
+          </Fact>
+        ))}
+      </dl>
+      <p className="dim">It runs inside the process of its app, and reserves no CPU or memory.</p>
+    </Card>
   );
 }
 
@@ -129,9 +150,16 @@ function Details({ worker }: { readonly worker: WorkerDetailView }) {
           </Fact>
         )}
         {worker.devices ? <Fact name="Devices">{devicesText(worker.devices)}</Fact> : null}
-        <Fact name="Pool">
-          <Name text={worker.pool} />
-        </Fact>
+        {worker.app ? (
+          <Fact name="App">
+            <Name text={worker.app.name} />, version <Name text={worker.app.version} />
+          </Fact>
+        ) : null}
+        {worker.places ? null : (
+          <Fact name="Pool">
+            <Name text={worker.pool} />
+          </Fact>
+        )}
         <Fact name="Version">
           {worker.version}, node {worker.node}
         </Fact>

@@ -9,7 +9,6 @@ import type { PutSource, Source, SourceOptions } from "../../../files/source.ts"
 import type { FileRef } from "../../../protocol/data/values.ts";
 import type { Answers, Question } from "../common/file-questions.ts";
 import { whenRoom } from "./disk-room.ts";
-import { slotFolder } from "./own-folder.ts";
 
 export interface Asker {
   ask<Q extends Question>(question: Q): Promise<Answers[Q["kind"]]>;
@@ -40,6 +39,7 @@ export async function* readStored(
 /** The worker gets a copy, because the task may keep writing to its file. */
 export async function putSource(
   asker: Asker,
+  slotFolder: string,
   given: PutSource,
   options: SourceOptions = {},
 ): Promise<FileRef> {

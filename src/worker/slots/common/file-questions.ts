@@ -10,6 +10,8 @@ import type { UnstoredReason } from "../../../protocol/compute/cache.ts";
 export interface Questions {
   /** Bytes for the slot's own code to read. The answer's file exists until the slot sends `read`. */
   readonly need: { readonly file: FileRef; readonly from: number; readonly to: number };
+  /** The same, for a slot without a disk. */
+  readonly bytes: Questions["need"];
   /** A file or an unpacked folder for the task's code. It exists until the attempt or the slot ends. */
   readonly path: {
     readonly file: FileRef;
@@ -47,6 +49,7 @@ export const stallNoticeMs = 200;
 export interface Answers {
   /** `offset` is the position in the stored file of the first byte at `path`. */
   readonly need: { readonly path: string; readonly offset: number };
+  readonly bytes: Uint8Array;
   readonly path: string;
   readonly put: { readonly hash: string; readonly size: number };
   /** JSON with tags, or null if nothing has that name. */
@@ -90,6 +93,7 @@ export interface Refusal {
   readonly message: string;
   readonly hint?: string;
   readonly code?: string;
+  readonly final?: true;
 }
 
 export type SlotAnswer = { readonly kind: "answer"; readonly id: number } & (

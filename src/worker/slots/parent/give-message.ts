@@ -9,7 +9,11 @@ import type { Passes, SlotSupport } from "./slot-support.ts";
 /** Up to this size, a loop copies an input faster than the native calls do. */
 const shortInputBytes = 64;
 
-export function jobMessage(job: JobDescriptor, code: SlotCode, support: SlotSupport): SlotJob {
+export function jobMessage(
+  job: JobDescriptor,
+  code: SlotCode,
+  support: Pick<SlotSupport, "workerId" | "environmentOf">,
+): SlotJob {
   const { workerId: worker, environmentOf } = support;
   const variables = environmentOf(job)?.variables;
   const { id, task: name, labels, finalErrors, traceparent } = job;
@@ -102,7 +106,8 @@ function jobsAmong(sent: readonly SentAttempt[]): GivenJob[] {
     const { id, task, labels, finalErrors, traceparent = null, attemptsMax, isHook = null } = job;
     const from = at;
     while (sent[at]?.job.id === id) at++;
-    const later = [attemptsMax, isHook, job.stepsVersion ?? 1] as const;
+    const { stepsVersion = 1, queue = null, createdWall = null, callerId = null } = job;
+    const later = [attemptsMax, isHook, stepsVersion, queue, createdWall, callerId] as const;
     jobs.push([at - from, id, task, labels, finalErrors, traceparent, ...later]);
   }
   return jobs;
