@@ -28,7 +28,7 @@ test("two processes share one master, which they restart after a kill, and which
 
   project.masters().forEach(tryKill);
   await project.terminal.write("open", "");
-  await until(() => project.read("var/jobs/master.log").split("master ready").length === 3);
+  await until(() => project.read("var/jobs/master.log").split("master ready url=").length === 3);
   mkdirSync(join(project.dir, "src"));
   await project.run(`env -C src skein job get ${await jobOf(apps[0])} --wait`);
   expect(project.read("charges")).toBe("o1\n");
