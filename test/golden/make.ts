@@ -68,7 +68,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   add(term, { kind: "masterJoined", v: 1, id: "m3", incarnation: "1", addresses: [] });
   add(term, { kind: "masterLeft", v: 1, id: "m3" });
   add(term, { kind: "renewed", v: 1 });
-  add(term, sharedToken());
+  for (const entry of laterTokens()) add(term, entry);
   for (const key of ["stripe", "mail"])
     add(term, { kind: "keyPaused", v: 1, key, until: state.time + 60_000, by: "4f2a" });
   add(term, { kind: "keyResumed", v: 1, key: "mail" });
@@ -143,10 +143,15 @@ function encodeTurn(
   });
 }
 
-function sharedToken(): Entry {
+function laterTokens(): Entry[] {
   const token = { hash: "5".repeat(64), name: "workers", role: "worker", shared: true } as const;
   const origin = { invitation: null, untilWall: 0, on: "", by: "token", from: null };
-  return { kind: "tokenMade", v: 2, ...token, ...origin, forgets: null };
+  const ofApp = { hash: "6".repeat(64), name: "shop", role: "app" } as const;
+  const scope = { app: "shop", queues: ["mail", "search-*"] };
+  return [
+    { kind: "tokenMade", v: 2, ...token, ...origin, forgets: null },
+    { kind: "tokenMade", v: 3, ...ofApp, scope, ...origin, forgets: null },
+  ];
 }
 
 function tellOfStore(add: (entry: Entry) => void): void {

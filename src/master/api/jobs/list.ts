@@ -271,7 +271,11 @@ function pageFrom(fitting: readonly Job[], { limit, order, beyond }: StatelessQu
 }
 
 /** The unfinished jobs that match, oldest first. */
-export function fittingIn(state: State, terms: readonly Term[], states: readonly JobState[]): Job[] {
+export function fittingIn(
+  state: State,
+  terms: readonly Term[],
+  states: readonly JobState[],
+): Job[] {
   const { fits, mayWait } = matcherOf(terms, states);
   return mayWait ? [...state.jobs.values()].filter(fits) : findUnderway(state, fits);
 }
@@ -300,7 +304,8 @@ export function phasesByKind(
   terms: readonly Term[],
   states: readonly JobState[],
 ): Record<JobPhase, number> | undefined {
-  const isKnown = ({ field }: Term) => kindFields.has(field) || field === "child" || field === "phase";
+  const isKnown = ({ field }: Term) =>
+    kindFields.has(field) || field === "child" || field === "phase";
   if (!terms.every(isKnown) || liveStates.some((one) => !states.includes(one))) return undefined;
   const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
   for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
@@ -309,7 +314,8 @@ export function phasesByKind(
         const jobs = jobsInPhase(kind, phase, isChild);
         if (jobs === 0) continue;
         const own: Record<string, string> = { phase, child: String(isChild) };
-        if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec))) counts[phase] += jobs;
+        if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec)))
+          counts[phase] += jobs;
       }
     }
   }
