@@ -93,7 +93,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/ids/caller-ids.ts",
     "if (ofTask?.get(job.callerId) !== job.number) return;",
     "if (!ofTask || job.retriedBy !== undefined) return;",
-    6_000_005,
+    6_000_002,
   ),
   {
     // The producer sends the job's own id. Here its request keeps the caller's id, and each copy goes by that.
