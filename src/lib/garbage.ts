@@ -56,20 +56,14 @@ export function collectNear(
   thread: Measurable = ownThread,
   clock: Clock = systemClock,
 ): Disposable {
-  let least = 0;
-  let isCollecting = false;
-  const collected = () => {
-    isCollecting = false;
-    least = thread.sizes().own;
-  };
-  const look = () => {
-    const { rss, own } = thread.sizes();
-    least = Math.min(least, own);
+  const check = growthCheck(thread, {
+    least: 0,
+    bytesOf: ({ own }) => own,
     // A thread that has not grown has little garbage, however near the limit is.
-    if (!isCollecting && rss > 0.6 * bytesMax && own - least > bytesMax / 16) {
-      isCollecting = true;
-      thread.collect().then(collected, collected);
-    }
+    isDue: (growth, { rss }) => rss > 0.6 * bytesMax && growth > bytesMax / 16,
+  });
+  const look = () => {
+    check();
     cancel = clock.after(nearLookMs, look);
   };
   let cancel = clock.after(nearLookMs, look);
@@ -88,18 +82,36 @@ const deadBufferBytesMin = 8 * 2 ** 20;
  * objects, so V8 lets its dead buffers pile up, and the C library then keeps that peak for the thread.
  */
 export function bufferCollector(thread: Buffering = ownBuffers): () => void {
-  let least = Infinity;
+  return growthCheck(thread, {
+    least: Infinity,
+    bytesOf: ({ buffers }) => buffers,
+    // The cost of a collection grows with the heap.
+    isDue: (growth, { heap }) => growth >= Math.max(deadBufferBytesMin, heap),
+  });
+}
+
+interface GrowthRule<Sizes> {
+  /** The baseline before the first collection. */
+  readonly least: number;
+  readonly bytesOf: (sizes: Sizes) => number;
+  readonly isDue: (growth: number, sizes: Sizes) => boolean;
+}
+
+/** Returns a function that starts a collection if one is due. Growth counts from the lowest size since the last one. */
+function growthCheck<Sizes>(
+  thread: { sizes(): Sizes; collect(): Promise<unknown> },
+  { least, bytesOf, isDue }: GrowthRule<Sizes>,
+): () => void {
   let isCollecting = false;
   const collected = () => {
     isCollecting = false;
-    least = thread.sizes().buffers;
+    least = bytesOf(thread.sizes());
   };
   return () => {
     if (isCollecting) return;
-    const { heap, buffers } = thread.sizes();
-    least = Math.min(least, buffers);
-    // The cost of a collection grows with the heap.
-    if (buffers - least < Math.max(deadBufferBytesMin, heap)) return;
+    const sizes = thread.sizes();
+    least = Math.min(least, bytesOf(sizes));
+    if (!isDue(bytesOf(sizes) - least, sizes)) return;
     isCollecting = true;
     thread.collect().then(collected, collected);
   };
