@@ -106,7 +106,7 @@ async function listSources(
       starts.push({ index: kept.index, load: async () => loadKept(await get(), options) });
     }
   }
-  // Of the starts with the same index, the last is tried first.
+  // Local snapshots come after the peers' because the list is tried in reverse. That avoids needless downloads.
   for (const { index, file } of await listKept(join(dir, "history"))) {
     starts.push({ index, load: () => loadKept(file, options) });
   }
