@@ -7,13 +7,14 @@
 // - `slotsUsed` counts the slots of the active attempts that are awake. Replicas do not count toward `slotsMax`.
 // - No attempt starts unless it fits. Only one that wakes can exceed `total` or `slotsMax` (F5).
 // - An attempt is promoted only when it is the first of those ahead and it fits.
-// - A hosted worker counts places instead (hosted/places.ts). Its attempts still count toward their queues' shares.
+// - A hosted worker counts places instead (hosted/places.ts), and keeps the order only among attempts that compete for
+//   the same places. Its attempts still count toward their queues' shares.
 
 import { timesReserved } from "../protocol/compute/mixing.ts";
-import { roomOnHosted, usePlaces } from "./hosted/places.ts";
-import { broken, present } from "./invariants.ts";
+import { freePlaces, placesOf, roomOnHosted, usePlaces } from "./hosted/places.ts";
+import { broken, jobNumbered, present } from "./invariants.ts";
 import { amountEach, isShared, openPlaces, perSlotOf, placesByMemory, share } from "./sharing.ts";
-import type { Amount, Job, State, Worker } from "./state.ts";
+import type { Amount, HostedUse, Job, State, Worker } from "./state.ts";
 
 /** How many more of the job's attempts fit into what is free; at least 0. */
 export function fitCount(worker: Worker, job: Job, most: number): number {
@@ -54,13 +55,16 @@ export function slotCount(worker: Worker, amounts: readonly Amount[], most: numb
 export function roomNow(worker: Worker, job: Job, most: number): number {
   // Replicas have a line of their own on the worker, and it goes first.
   if (worker.aheadCount === 0 || job.spec.serves) return fitCount(worker, job, most);
+  // Nothing waits for a place that is free.
+  if (worker.hosted) return fitCount(worker, job, most);
   // An open place takes nothing from what waits ahead, so the worker lets its attempt pass.
   return Math.min(most, openPlaces(worker, job));
 }
 
 /** Books `count` new attempts. Those that fit become active, unless others are already waiting ahead. */
 export function book(state: State, worker: Worker, job: Job, count: number): void {
-  const fit = worker.hosted ? count : roomNow(worker, job, count);
+  const { hosted } = worker;
+  const fit = hosted ? Math.min(count, freePlaces(hosted, job)) : roomNow(worker, job, count);
   if (fit > 0) activate(state, worker, job, fit);
   if (fit === count) return;
   const last = worker.ahead[worker.ahead.length - 1];
@@ -70,10 +74,16 @@ export function book(state: State, worker: Worker, job: Job, count: number): voi
   countAhead(worker, job, count - fit);
 }
 
-export function countAhead({ aheadIn }: Worker, { spec: { queue } }: Job, change: number): void {
-  const count = (aheadIn.get(queue) ?? 0) + change;
-  if (count === 0) aheadIn.delete(queue);
-  else aheadIn.set(queue, count);
+/** The key of the job's attempts in `aheadIn`. */
+function aheadKey({ hosted }: Worker, job: Job): string {
+  return hosted ? placesOf(hosted, job).key : job.spec.queue;
+}
+
+function countAhead(worker: Worker, job: Job, change: number): void {
+  const key = aheadKey(worker, job);
+  const count = (worker.aheadIn.get(key) ?? 0) + change;
+  if (count === 0) worker.aheadIn.delete(key);
+  else worker.aheadIn.set(key, count);
 }
 
 /** Frees the amounts of `count` finished attempts and promotes attempts that were sent ahead. */
@@ -81,14 +91,14 @@ export function unbook(state: State, worker: Worker, job: Job, count: number): v
   const fromActive = Math.min(awakeOn(worker, job), count);
   if (fromActive > 0) deactivate(state, worker, job, fromActive);
   if (fromActive < count) takeAhead(worker, job, count - fromActive, "front");
-  promote(state, worker);
+  promote(state, worker, job);
 }
 
 /** Removes `count` attempts that were given back unstarted: the last ones ahead first, then active ones. */
 export function unbookUnstarted(state: State, worker: Worker, job: Job, count: number): void {
   const taken = takeAhead(worker, job, count, "back");
   if (taken < count) deactivate(state, worker, job, count - taken);
-  promote(state, worker);
+  promote(state, worker, job);
 }
 
 /** The job's active attempts on the worker that do not sleep. */
@@ -105,7 +115,7 @@ export function lend(state: State, worker: Worker, job: Job): void {
   // The worker has started it, although the reports that made room for it have not arrived yet.
   if (awakeOn(worker, job) === 0) activate(state, worker, job, takeAhead(worker, job, 1, "front"));
   useLendable(state, worker, job, -1);
-  promote(state, worker);
+  promote(state, worker, job);
 }
 
 /** One of the job's sleeping attempts wakes, whether it fits or not. */
@@ -146,8 +156,8 @@ function useSlots(worker: Worker, job: Job, change: number): number {
   return slots;
 }
 
-/** Derives what the active attempts take. The worker must have counted no slots yet, unless it is hosted. */
-export function countActive(state: State, worker: Worker): void {
+/** Derives what the attempts take and wait for. The worker must have counted no slots yet, unless it is hosted. */
+export function countAttempts(state: State, worker: Worker): void {
   const limits = worker.info.hosted;
   worker.hosted = limits ? { limits, taken: new Map(), suspected: new Set() } : null;
   for (const number of worker.active.keys()) {
@@ -155,6 +165,19 @@ export function countActive(state: State, worker: Worker): void {
     if (!job) continue;
     useSlots(worker, job, awakeOn(worker, job));
     noteActive(worker, job);
+  }
+  worker.aheadIn.clear();
+  for (const { job: number, count } of worker.ahead) {
+    const job = state.jobs.get(number);
+    if (job) countAhead(worker, job, count);
+  }
+}
+
+/** Applies the limits of a hosted worker's new registration. They may give the attempts other places, or more. */
+export function changePlaces(state: State, worker: Worker): void {
+  countAttempts(state, worker);
+  for (const job of worker.ahead.map((run) => jobNumbered(state, run.job))) {
+    promote(state, worker, job);
   }
 }
 
@@ -212,7 +235,9 @@ function takeAhead(worker: Worker, job: Job, count: number, end: "front" | "back
   return count - left;
 }
 
-function promote(state: State, worker: Worker): void {
+/** `freed` is the job whose attempts have made room. */
+function promote(state: State, worker: Worker, freed: Job): void {
+  if (worker.hosted) return promoteToPlaces(state, worker, worker.hosted, freed);
   for (let run = worker.ahead[0]; run; run = worker.ahead[0]) {
     const job = state.jobs.get(run.job) ?? broken(`job ${run.job} is missing`);
     const fit = fitCount(worker, job, run.count);
@@ -223,5 +248,14 @@ function promote(state: State, worker: Worker): void {
     countAhead(worker, job, -fit);
     if (run.count > 0) return;
     worker.ahead.shift();
+  }
+}
+
+function promoteToPlaces(state: State, worker: Worker, hosted: HostedUse, freed: Job): void {
+  const key = aheadKey(worker, freed);
+  while (worker.aheadIn.has(key) && freePlaces(hosted, freed) > 0) {
+    const run = worker.ahead.find(({ job }) => aheadKey(worker, jobNumbered(state, job)) === key);
+    const job = jobNumbered(state, present(run, `attempts ahead in ${key}`).job);
+    activate(state, worker, job, takeAhead(worker, job, 1, "front"));
   }
 }

@@ -3,7 +3,7 @@
 
 import { taskState } from "../protocol/model.ts";
 import { servicesQueue } from "../protocol/model/services.ts";
-import { countActive, countAhead } from "./accounting.ts";
+import { countAttempts } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
@@ -346,11 +346,7 @@ function restoreJob(state: State, job: Job): void {
 
 function deriveSlots(state: State, worker: Worker): void {
   worker.slotsMax = slotsMaxOf(state, worker.info);
-  countActive(state, worker);
-  for (const { job: number, count } of worker.ahead) {
-    const job = state.jobs.get(number);
-    if (job) countAhead(worker, job, count);
-  }
+  countAttempts(state, worker);
 }
 
 type StoredClass = readonly [key: string, headSince: number, reserved: number];

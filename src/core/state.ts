@@ -530,7 +530,7 @@ export interface Worker {
   activeCount: number;
   /** Derived: the jobs in `active` that share no slots. Thousands of others may wait or sleep beside them. */
   readonly alone: Set<JobNumber>;
-  /** Derived: queue → its attempts among those ahead. */
+  /** Derived: queue → its attempts among those ahead. A hosted worker counts them by their places instead. */
   readonly aheadIn: Map<string, number>;
   /** Derived: the most slots that may have awake attempts here (S8), and how many have. */
   slotsMax: number;

@@ -44,7 +44,18 @@ function checkPlaces(state: State, worker: Worker, limits: Hosted): void {
   for (const [key, count] of taken)
     same(worker.hosted?.taken.get(key) ?? 0, count, `${name} ${key}`);
   same(worker.hosted?.taken.size ?? -1, taken.size, `${name} kinds of places`);
-  same(worker.used.size + worker.slotsUsed + worker.aheadCount, 0, `${name} amounts and slots`);
+  same(worker.used.size + worker.slotsUsed, 0, `${name} amounts and slots`);
+  const ahead = new Map<string, number>();
+  for (const { job: number, count } of worker.ahead) {
+    const job = state.jobs.get(number);
+    if (!job) continue;
+    const { key, limit } = placesFor(limits, job.spec);
+    holds((taken.get(key) ?? 0) >= limit, `${name} has attempts ahead of free places in ${key}`);
+    ahead.set(key, (ahead.get(key) ?? 0) + count);
+  }
+  for (const [key, count] of ahead)
+    same(worker.aheadIn.get(key) ?? 0, count, `${name} ahead in ${key}`);
+  same(worker.aheadIn.size, ahead.size, `${name} kinds of places with attempts ahead`);
 }
 
 function checkAmounts(state: State, worker: Worker, name: string): void {

@@ -62,7 +62,7 @@ function workerPage(worker: AnyView<"worker">, cli: Cli, tasks = ""): string {
   );
   const places = worker.places?.map((one) => `${one.of} ${one.name} ${one.used}/${one.limit}`);
   const failed = lastHour && `${count(lastHour.failed)} of ${plural(lastHour.ended, "attempt")}`;
-  const ahead = places ? "" : `, ${count(worker.ahead)} sent ahead`;
+  const ahead = places && worker.ahead === 0 ? "" : `, ${count(worker.ahead)} sent ahead`;
   const address = worker.address === undefined ? "" : `, at ${worker.address}`;
   return fieldList(
     [

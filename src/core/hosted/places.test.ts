@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { appWorker, enqueue, manifestOf } from "../apps/apps.fixture.ts";
@@ -10,6 +10,7 @@ import { command } from "../flows/flows.fixture.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { HostedCluster, hostedInfo, shop } from "./hosted.fixture.ts";
+import { hostLosses } from "./suspects.ts";
 
 const outlookOf = ({ state, time }: HostedCluster, job: Job) => outlook(state, job, 0, time);
 
@@ -87,14 +88,68 @@ test("a parent that needs memory does not keep other parents off the worker", ()
   expect(cluster.all(parents)).toBe("aaa");
 });
 
-test("nothing is sent ahead, however short the tasks are, and the worker is never reserved", () => {
+test("a job of 20 ms is not sent ahead, and the worker is never reserved", () => {
   const cluster = new HostedCluster();
   const worker = cluster.host({ queues: { mail: 2 } });
   const job = enqueue(cluster, "send", {}, { tasks: 40 });
-  for (let task = 0; task < 30; task++) cluster.report(worker, job, [{ task, micros: 5 }]);
+  for (let task = 0; task < 30; task++) cluster.report(worker, job, [{ task, micros: 20_000 }]);
   cluster.wait(2 * limits.reserveAfterMs);
   expect(cluster.letters(job)).toBe(`${"S".repeat(30)}aa${"r".repeat(8)}`);
   expect([cluster.workerOf(worker).aheadCount, cluster.state.reserved.size]).toEqual([0, 0]);
+});
+
+describe("very short jobs", () => {
+  /** Two jobs of the task `send` run, and `ahead` more wait on the worker. */
+  function withBacklog(ahead: number) {
+    const cluster = new HostedCluster();
+    const worker = cluster.host({ queues: { mail: 2, default: 1 } });
+    for (let run = 0; run < 64; run++)
+      cluster.report(worker, enqueue(cluster, "send"), [{ task: 0, micros: 100 }]);
+    const jobs = cluster.enqueue("send", 2 + ahead);
+    const counts = () => {
+      const { activeCount, aheadCount } = cluster.workerOf(worker);
+      return [activeCount, aheadCount];
+    };
+    return { cluster, worker, jobs, counts };
+  }
+
+  test("are sent ahead, and take the places in order", () => {
+    const { cluster, worker, jobs, counts } = withBacklog(3);
+    expect([cluster.all(jobs), counts()]).toEqual(["aaaaa", [2, 3]]);
+    cluster.report(worker, jobs[1]!, [{ task: 0, micros: 100 }]);
+    expect([...cluster.workerOf(worker).active.keys()]).toEqual([jobs[0]!.number, jobs[2]!.number]);
+  });
+
+  test("hold up no job of other places", () => {
+    const { cluster, counts } = withBacklog(3);
+    expect([cluster.all(cluster.enqueue("resize", 2)), counts()]).toEqual(["ar", [3, 3]]);
+  });
+
+  test("let a job of unknown length in the same places go next", () => {
+    const { cluster } = withBacklog(3);
+    const jobs = [...cluster.enqueue("digest"), ...cluster.enqueue("send")];
+    expect(cluster.all(jobs)).toBe("rr");
+  });
+
+  test("take the places that a raised limit adds", () => {
+    const { cluster, counts } = withBacklog(3);
+    cluster.host({ queues: { mail: 4 } }, shop, "shop-1");
+    expect(counts()).toEqual([4, 1]);
+  });
+
+  test("are recalled when those before them turn out long", () => {
+    const { cluster, jobs } = withBacklog(2);
+    cluster.wait(limits.aheadAgeMs);
+    expect(cluster.recalls.map(({ job }) => job)).toEqual(jobs.slice(2).map((job) => job.number));
+  });
+
+  test("all count a loss of the worker, since any may have caused it, and are not sent ahead again", () => {
+    const { cluster, worker, jobs } = withBacklog(2);
+    cluster.lose(worker);
+    expect(jobs.map((job) => hostLosses(job, 0))).toEqual([1, 1, 1, 1]);
+    cluster.host({ queues: { mail: 2 } });
+    expect(cluster.all(jobs)).toBe("aarr");
+  });
 });
 
 test("hosted workers and one with --app share the jobs of one app", () => {

@@ -1,7 +1,7 @@
 // Counts the attempts of a hosted worker, which has places instead of amounts (S15).
 //
 // - Each attempt that is awake takes one place. One that sleeps lends it, and may exceed the limit when it wakes (F5).
-// - Nothing is sent ahead, so every assigned attempt is active.
+// - Very short attempts are sent ahead, and wait for the next of their places that is free.
 // - The counts are derived. A registration may change the limits, and with them the place that an attempt takes.
 
 import { placesFor, type Places } from "../../protocol/apps/places.ts";

@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { fitCount } from "../accounting.ts";
 import { keyOfClass } from "../classes.ts";
+import { competeOn } from "../hosted/places.ts";
 import { present } from "../invariants.ts";
 import { firstOf } from "../job-line.ts";
 import { needsWhatSleepersKeep } from "../flows/sleep.ts";
@@ -58,6 +59,7 @@ export function mayAssignAhead(state: State, job: Job): boolean {
 
 /** Whether a short attempt runs on the worker whose end makes room for the job. A wait behind long ones is pointless. */
 export function hasShortBefore(state: State, job: Job, worker: Worker): boolean {
+  if (worker.hosted) return hasShortInPlaces(state, job, worker);
   if (hasShortAmong(state, job, worker, worker.alone)) return true;
   return worker.sharing.size > 0 && hasShortAmong(state, job, worker, worker.active.keys());
 }
@@ -69,6 +71,14 @@ function hasShortAmong(state: State, job: Job, worker: Worker, active: Iterable<
     const isAlike = other.classKey === job.classKey;
     if (isShort(other) && (isAlike || wouldFit(other, job, worker))) return true;
     if (--looks === 0) break;
+  }
+  return false;
+}
+
+function hasShortInPlaces(state: State, job: Job, worker: Worker): boolean {
+  for (const number of worker.active.keys()) {
+    const other = present(state.jobs.get(number), "job of an active attempt");
+    if (isShort(other) && competeOn(worker, job, other)) return true;
   }
   return false;
 }
@@ -180,6 +190,7 @@ export function givesWay(
   if (stuck.length === 0) return false;
   return stuck.slice(0, stuckClassesMax).some((other) => {
     const first = waitingFor(state, other, worker);
+    if (first && worker.hosted) return competeOn(worker, job, first);
     if (!first || areSideBySide(worker, job, first)) return false;
     if (isMoreUrgent(other, job)) return true;
     return !hasAlternative(state, job, first, worker) && wouldFit(job, first, worker);

@@ -14,8 +14,8 @@ import { attemptOf } from "../columns.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
 import { freePlaces, placesOf } from "../hosted/places.ts";
 import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
-import { freesRoomSoon, isShared, openPlaces } from "../sharing.ts";
-import type { Job, State, TaskClass, Worker } from "../state.ts";
+import { freesRoomSoon, isShared, openPlaces, perSlotOf } from "../sharing.ts";
+import type { HostedUse, Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import {
   aheadDepth,
@@ -401,8 +401,9 @@ export function roomAhead(
   job: Job,
   window: AheadWindow,
 ): number {
-  if (worker.hosted || hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
+  if (hasRoom(worker, job) || !freesRoomSoon(worker, job)) return 0;
   if (worker.ahead.length >= limits.aheadRunsMax) return 0;
+  if (worker.hosted) return roomAheadOfPlaces(room, worker, worker.hosted, job, window);
   const slots = slotCount(worker, job.amounts, 1_000_000);
   const countMax = Math.max(slots * (limits.aheadPerSlotMax - 1), limits.aheadPerWorker);
   const isSmall = goesByKind(job);
@@ -416,6 +417,23 @@ export function roomAhead(
   const part = Math.floor((whole * weight) / room.weights);
   const has = worker.aheadIn.get(job.spec.queue) ?? 0;
   return refill(has, part > 0 || worker.aheadCount >= whole ? part : 1);
+}
+
+/** The same on a hosted worker, where each limit has a window of its own (S15). */
+function roomAheadOfPlaces(
+  room: PlacementCapacity,
+  worker: Worker,
+  hosted: HostedUse,
+  job: Job,
+  window: AheadWindow,
+): number {
+  // A loss counts against attempts that are ahead too, so only a task's first loss may find it there (H7).
+  if (job.suspects || job.data !== null || !hasShortBefore(room.state, job, worker)) return 0;
+  const { key, limit } = placesOf(hosted, job);
+  const byTime = (window.perSlot * limits.hostedAheadMs) / limits.aheadMs / perSlotOf(job);
+  const perPlace = Math.min(Math.floor(byTime), limits.hostedAheadPerPlaceMax);
+  const whole = Math.min(limit * perPlace, window.perWorker, smallWindow(worker, room.time));
+  return refill(worker.aheadIn.get(key) ?? 0, whole);
 }
 
 /** A window is refilled only once it is half empty, which produces a few large orders instead of many small ones. */

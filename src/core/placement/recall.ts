@@ -200,7 +200,7 @@ function helpAnother(
   return others.length;
 }
 
-/** A helper takes half of a backlog. A hosted one gets nothing ahead, so it takes no more than it can start. */
+/** A helper takes half of a backlog. A hosted one gets little ahead, so it takes no more than it can start. */
 function takenBy(helper: Worker, job: Job, backlog: number): number {
   const half = Math.ceil(backlog / 2);
   return helper.hosted ? fitCount(helper, job, half) : half;

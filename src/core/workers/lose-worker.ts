@@ -124,7 +124,7 @@ function chargedDeaths(
   const left = new Map<number, number>();
   for (const { job: number, first, count } of tasksOn(state, worker)) {
     const job = present(state.jobs.get(number), `job ${number}`);
-    let more = left.get(number) ?? awakeOn(worker, job) - (counted.get(number)?.size ?? 0);
+    let more = left.get(number) ?? mayHaveStarted(worker, job) - (counted.get(number)?.size ?? 0);
     for (let task = first; task < first + count && more > 0; task++) {
       if (isHeld(job.tasks, task) || isAsleep(job, task) || counted.get(number)?.has(task))
         continue;
@@ -134,6 +134,11 @@ function chargedDeaths(
     left.set(number, more);
   }
   return charged;
+}
+
+/** A hosted worker's last reports die with its application, so any of its attempts may have started. */
+function mayHaveStarted(worker: Worker, job: Job): number {
+  return worker.hosted ? job.tasks.count : awakeOn(worker, job);
 }
 
 function isAssignedTo(job: Job, task: number, worker: Worker): boolean {

@@ -4,7 +4,7 @@ import { limits } from "../../protocol/limits.ts";
 import { drillOf, drillQueue, isDrillWorker } from "../../protocol/model/drills.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
-import { countActive } from "../accounting.ts";
+import { changePlaces, countAttempts } from "../accounting.ts";
 import { markHosted } from "../apps/records.ts";
 import { byText, setApart } from "../classes.ts";
 import { hasEnoughAsleep } from "../flows/crowds.ts";
@@ -173,7 +173,7 @@ export function applyWorkerRegistered(
     slotsMax: slotsMaxOf(state, info),
     ...idleWorker(),
   };
-  countActive(state, made);
+  countAttempts(state, made);
   armProbation(state, made);
   state.away.delete(entry.worker);
   state.workers.set(entry.worker, made);
@@ -183,7 +183,7 @@ export function applyWorkerRegistered(
 
 /** Other limits may give the attempts other places, and may leave too many parents asleep (F8). */
 function changeLimits(state: State, worker: Worker): void {
-  countActive(state, worker);
+  changePlaces(state, worker);
   for (const number of worker.active.keys()) {
     const job = state.jobs.get(number);
     if (job && hasEnoughAsleep(state, job, worker)) setApart(state, job.parentKey);

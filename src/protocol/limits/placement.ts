@@ -74,6 +74,16 @@ export const placementLimits = {
    */
   aheadMs: 100,
   /**
+   * Maximum work sent ahead per place of a hosted worker, in measured run time. It keeps the place busy during a commit.
+   * @reached Further jobs wait in their queue. Longer jobs always do.
+   */
+  hostedAheadMs: 10,
+  /**
+   * Maximum number of attempts sent ahead per place of a hosted worker.
+   * @reached Further jobs wait in their queue.
+   */
+  hostedAheadPerPlaceMax: 64,
+  /**
    * Maximum number of jobs with attempts sent ahead to one worker.
    * @reached Further jobs wait on the master.
    */

@@ -231,7 +231,7 @@ export class WorkerAttempts {
     const job = this.#jobs.get(number);
     if (!job) return;
     const left = count - this.#orders.takeBack(job, count, this.#o.reports.returned);
-    if (left > 0) this.#lanes.recall(job, left);
+    if (left > 0) (this.#o.hosted ? this.#shared : this.#lanes).recall(job, left);
     this.#o.onChange();
   }
 

@@ -45,6 +45,15 @@ describe("a hosted worker's agent", () => {
     expect([host.jobs, host.alive.length]).toEqual([[[1, 2, 3]], 1]);
   });
 
+  test("gives back a recalled attempt that waits for a place, but not one that runs", () => {
+    const host = new Host({ queues: { mail: 1 } });
+    for (const number of [1, 2, 3]) host.send(number, mail);
+    for (const job of [1, 2]) host.tell(1, { kind: "recall", term: 1, job, count: 1 });
+    host.turn();
+    host.finish();
+    expect([host.jobs, host.returned.length]).toEqual([[[3]], 1]);
+  });
+
   test("starts an order once if it arrives twice", () => {
     const host = new Host({});
     host.send(1, mail);

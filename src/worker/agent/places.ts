@@ -1,6 +1,6 @@
-// The places of a hosted worker's attempts (protocol/apps/places.ts). The leader counts them in the same way, so an
-// attempt waits here only if its order has crossed a lowered limit, or if an attempt that the leader has given up
-// still runs. It then holds up no attempt of other places.
+// The places of a hosted worker's attempts (protocol/apps/places.ts). The leader counts them in the same way. An
+// attempt waits here if it was sent ahead, if its order has crossed a lowered limit, or if an attempt that the leader
+// has given up still runs. It then holds up no attempt of other places.
 
 import { placesFor } from "../../protocol/apps/places.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -18,7 +18,8 @@ export function asHosted(job: JobDescriptor, app: string): JobDescriptor {
 
 export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
   #limits: Hosted;
-  #waiting = new Set<Attempt>();
+  /** By the key of their places, in the order sent. */
+  readonly #waiting = new Map<string, Set<Attempt>>();
   /** The attempts that are awake, each with the key of its place. */
   readonly #awake = new Map<Attempt, string>();
   readonly #taken = new Map<string, number>();
@@ -30,29 +31,38 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
   /** Running attempts continue, and count toward the new limits. */
   setLimits(limits: Hosted): void {
     const awake = [...this.#awake.keys()];
-    for (const attempt of awake) this.free(attempt);
+    const waiting = this.waiting();
+    for (const attempt of [...awake, ...waiting]) this.free(attempt);
     this.#limits = limits;
     for (const attempt of awake) this.take(attempt);
+    for (const attempt of waiting) this.add(attempt);
   }
 
   /** The attempt gets a place from one of the next calls of `admit`. */
   add(attempt: Attempt): void {
-    this.#waiting.add(attempt);
+    const { key } = this.#placesOf(attempt);
+    this.#waiting.set(key, (this.#waiting.get(key) ?? new Set<Attempt>()).add(attempt));
+  }
+
+  /** The attempts that have no place yet. */
+  waiting(): Attempt[] {
+    return [...this.#waiting.values()].flatMap((line) => Array.from(line));
   }
 
   /** Hands out free places in order. `onClosed` gets the attempts whose limit is 0, which could wait forever. */
   admit(onPlaced: (attempt: Attempt) => void, onClosed: (attempt: Attempt) => void): void {
-    if (this.#waiting.size === 0) return;
-    const waiting = this.#waiting;
-    this.#waiting = new Set();
-    for (const attempt of waiting) {
-      const { key, limit } = this.#placesOf(attempt);
-      if (limit === 0) onClosed(attempt);
-      else if ((this.#taken.get(key) ?? 0) >= limit) this.#waiting.add(attempt);
-      else {
-        this.take(attempt, key);
-        onPlaced(attempt);
+    for (const [key, line] of this.#waiting) {
+      for (const attempt of line) {
+        const { limit } = this.#placesOf(attempt);
+        if (limit > 0 && (this.#taken.get(key) ?? 0) >= limit) break;
+        line.delete(attempt);
+        if (limit === 0) onClosed(attempt);
+        else {
+          this.take(attempt, key);
+          onPlaced(attempt);
+        }
       }
+      if (line.size === 0) this.#waiting.delete(key);
     }
   }
 
@@ -65,7 +75,8 @@ export class PlaceBookings<Attempt extends { readonly job: JobDescriptor }> {
   /** Call this when an attempt ends or falls asleep. */
   free(attempt: Attempt): void {
     const key = this.#awake.get(attempt);
-    if (key === undefined) return void this.#waiting.delete(attempt);
+    if (key === undefined)
+      return void this.#waiting.get(this.#placesOf(attempt).key)?.delete(attempt);
     this.#awake.delete(attempt);
     const left = (this.#taken.get(key) ?? 0) - 1;
     if (left > 0) this.#taken.set(key, left);

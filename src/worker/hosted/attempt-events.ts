@@ -22,9 +22,9 @@ const { error, finalError, retryLater } = endReasons;
 /** With these reasons, the failure is what the function has thrown. */
 const thrownCodes = [error.code, finalError.code, retryLater.code];
 /** With these, the job continues in another attempt, and nothing has failed. */
-const silentCodes = (["suspended", "drained", "givenBack", "superseded", "startsOver"] as const).map(
-  (name) => endReasons[name].code,
-);
+const silentCodes = (
+  ["suspended", "drained", "givenBack", "superseded", "startsOver"] as const
+).map((name) => endReasons[name].code);
 
 export class AttemptEvents implements RunnerWatcher {
   readonly #listeners: Listeners;
@@ -46,7 +46,12 @@ export class AttemptEvents implements RunnerWatcher {
       this.#listeners.emit("progress", { ...this.#eventOf(attempt), percent, message });
   }
 
-  logged(attempt: RunnerAttempt | undefined, level: LogLevel, message: string, fields?: LogFields): void {
+  logged(
+    attempt: RunnerAttempt | undefined,
+    level: LogLevel,
+    message: string,
+    fields?: LogFields,
+  ): void {
     if (!this.#listeners.has("log")) return;
     this.#listeners.emit("log", { ...(attempt && this.#eventOf(attempt)), level, message, fields });
   }
@@ -75,7 +80,11 @@ export class AttemptEvents implements RunnerWatcher {
       if (!ended || silentCodes.includes(code)) continue;
       const { event, end } = ended;
       if (code !== endReasons.succeeded.code) this.#failed(ended, code, json);
-      else this.#listeners.emit("succeeded", { ...event, result: end && "value" in end ? end.value : undefined });
+      else
+        this.#listeners.emit("succeeded", {
+          ...event,
+          result: end && "value" in end ? end.value : undefined,
+        });
     }
   }
 

@@ -49,7 +49,10 @@ describe("handle", () => {
     ["is a gang", defineTask({ name: "train", gang: true, run })],
     ["needs gpu", defineTask({ name: "render", needs: { gpu: 1 }, run })],
     ["needs licence", defineTask({ name: "solve", needs: { custom: { licence: 1 } }, run })],
-    ["memoryMax", defineTask({ name: "big", needs: { memory: 64 }, retry: { memoryMax: 512 }, run })],
+    [
+      "memoryMax",
+      defineTask({ name: "big", needs: { memory: 64 }, retry: { memoryMax: 512 }, run }),
+    ],
     ["valid queue name", defineTask({ name: "mail", queue: "{email-queue}", run })],
     ["Unknown option attempts", defineTask({ name: "typo", run, ...{ attempts: 3 } })],
     ["not a task", { name: "plain", run }],
@@ -73,14 +76,18 @@ describe("handle", () => {
 });
 
 test.each([-1, 1.5, 10_001, Number.NaN, "5"])("a concurrency of %j is invalid", (limit) => {
-  const set = () => createWorker({ app: "shop" }).setConcurrency({ queue: "mail" }, limit as number);
+  const set = () =>
+    createWorker({ app: "shop" }).setConcurrency({ queue: "mail" }, limit as number);
   expect(set).toThrow(invalid("the concurrency of queue mail"));
 });
 
-test.each(["mail", {}, { queue: "mail", task: "send" }])("a concurrency for %j is invalid", (of) => {
-  const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
-  expect(set).toThrow(invalid("either a queue or a task"));
-});
+test.each(["mail", {}, { queue: "mail", task: "send" }])(
+  "a concurrency for %j is invalid",
+  (of) => {
+    const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
+    expect(set).toThrow(invalid("either a queue or a task"));
+  },
+);
 
 test("a listener for an event that does not exist is invalid", () => {
   const on = () => createWorker({ app: "shop" }).on("completed" as "succeeded", run);

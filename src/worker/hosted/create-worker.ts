@@ -42,7 +42,17 @@ export function createWorker<App = unknown>(options: HostedWorkerOptions): Hoste
   return new Host(options) as unknown as HostedWorker<App>;
 }
 
-const optionNames = ["app", "data", "url", "token", "version", "labels", "wrap", "callTimeout", "schema"];
+const optionNames = [
+  "app",
+  "data",
+  "url",
+  "token",
+  "version",
+  "labels",
+  "wrap",
+  "callTimeout",
+  "schema",
+];
 const restartBackoff = { firstMs: 200, maxMs: 30_000 };
 /** An incarnation that has lived this long resets the backoff. */
 const steadyMs = 60_000;
@@ -59,7 +69,8 @@ function checkOptions(options: HostedWorkerOptions | undefined): void {
   if (typeof data !== "string" || data === "")
     throw refuse("The option data is not a path.", 'Pass a directory, such as ".skein".');
   for (const [name, value] of Object.entries(options?.labels ?? {})) {
-    if (typeof value !== "string") throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
+    if (typeof value !== "string")
+      throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
     checkName("label", name);
   }
   if (typeof wrap !== "function")
@@ -86,13 +97,17 @@ class Host implements AsyncDisposable {
 
   constructor(options: HostedWorkerOptions) {
     const { app, callTimeout, schema } = options;
-    const host = hostname().replace(/[^\w.-]/g, "-").slice(0, 63);
+    const host = hostname()
+      .replace(/[^\w.-]/g, "-")
+      .slice(0, 63);
     this.#o = options;
     this.#id = `${workerIdPrefix(app)}${host}-${randomBytes(4).toString("hex")}`;
     this.#finder = new ClusterFinder(options);
     this.#offers = new Offers(app, options.version);
     this.#tasks = hostedTasks(options, (name) => this.#offers.find(name));
-    const skein = hostedJobs(this.#finder, () => (this.#isStarted ? this.#offers.pending : undefined));
+    const skein = hostedJobs(this.#finder, () =>
+      this.#isStarted ? this.#offers.pending : undefined,
+    );
     this.jobs = createProducer({ skein, callTimeout, schema });
   }
 
@@ -233,7 +248,8 @@ class Host implements AsyncDisposable {
       this.#stop(error);
       const message = `The worker has stopped: ${error.message}`;
       // A listener may call `start`, which needs this run to be over.
-      if (isNews) setImmediate(() => this.#listeners.emit("problem", { kind: "stopped", message, error }));
+      if (isNews)
+        setImmediate(() => this.#listeners.emit("problem", { kind: "stopped", message, error }));
     } finally {
       this.#running = undefined;
     }
@@ -265,7 +281,9 @@ class Host implements AsyncDisposable {
   /** @throws the reason for which the worker stops */
   #restartsAfter(exit: AgentExit): boolean {
     if (exit.kind === "left")
-      throw new SkeinError("conflict", "An operator has drained it.", { hint: "Call start again." });
+      throw new SkeinError("conflict", "An operator has drained it.", {
+        hint: "Call start again.",
+      });
     if (exit.kind === "refused") {
       const error = errorOf(exit.refusal);
       // The first task of a started worker is as late a change as any other.

@@ -21,7 +21,12 @@ import type { ToRunner } from "./thread-wire.ts";
 export type HostedTasks = Pick<SlotScope, "app" | "end" | "load" | "codeOf">;
 
 export interface RunnerWatcher extends AttemptWatcher {
-  logged(attempt: RunnerAttempt | undefined, level: LogLevel, message: string, fields?: LogFields): void;
+  logged(
+    attempt: RunnerAttempt | undefined,
+    level: LogLevel,
+    message: string,
+    fields?: LogFields,
+  ): void;
 }
 
 export class HostedRunner {

@@ -26,7 +26,10 @@ function shop(env: Record<string, string> = {}) {
     for (const pid of pids) tryKill(pid);
     await until(() => !pids.some((pid) => isAlive(pid)));
   };
-  const count = (line: string) => readFileSync(trail, "utf8").split("\n").filter((one) => one === line).length;
+  const count = (line: string) =>
+    readFileSync(trail, "utf8")
+      .split("\n")
+      .filter((one) => one === line).length;
   return {
     trail,
     killMaster,
@@ -34,8 +37,16 @@ function shop(env: Record<string, string> = {}) {
     reaches: (line: string, times = 1) => expect.poll(() => count(line)).toBe(times),
     open: (gate: string) => writeFileSync(`${trail}.${gate}`, ""),
     start(...args: string[]): ChildProcess {
-      const own = { PATH: process.env["PATH"], TRAIL: trail, ...(env["SKEIN_URL"] ? env : { VITEST: "1" }) };
-      const child = fork(join(import.meta.dirname, "shop.mjs"), args, { env: own, execArgv: [], silent: true });
+      const own = {
+        PATH: process.env["PATH"],
+        TRAIL: trail,
+        ...(env["SKEIN_URL"] ? env : { VITEST: "1" }),
+      };
+      const child = fork(join(import.meta.dirname, "shop.mjs"), args, {
+        env: own,
+        execArgv: [],
+        silent: true,
+      });
       started.push(child);
       return child;
     },
@@ -48,7 +59,11 @@ test("the worker leaves the application's output, signals, handlers, files and g
   // With this variable, a slot's own process would register a tracer.
   const app = shop({ SKEIN_URL: stage.url, SKEIN_TOKEN: token, OTEL_TRACES_EXPORTER: "otlp" });
   const child = app.start("inspect");
-  const [stdout, stderr, [code]] = await Promise.all([text(child.stdout as never), text(child.stderr as never), once(child, "exit")]);
+  const [stdout, stderr, [code]] = await Promise.all([
+    text(child.stdout as never),
+    text(child.stderr as never),
+    once(child, "exit"),
+  ]);
   expect({ stdout, stderr, code }).toEqual({ stdout: "", stderr: "", code: 0 });
   expect(JSON.parse(readFileSync(`${app.trail}.report`, "utf8"))).toEqual({
     // The enqueue of a handler that then blocks beyond the call's timeout succeeds, in the first attempt.

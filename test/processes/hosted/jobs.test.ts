@@ -54,12 +54,20 @@ describe("a hosted worker", () => {
     const { jobId } = await jobs.enqueue("greet", "ada", { id: "7" });
     const result = await jobs.job("greet", "7").result();
     const { created } = await jobs.job("greet", "7").view();
-    expect(result).toEqual({ id: "7", queue: "mail", failures: 1, maxAttempts: 3, enqueuedAt: created });
+    expect(result).toEqual({
+      id: "7",
+      queue: "mail",
+      failures: 1,
+      maxAttempts: 3,
+      enqueuedAt: created,
+    });
     await worker.close();
     const job = { id: "7", jobId, task: "greet", queue: "mail", input: "ada" };
     expect(seen).toEqual({
       started: [1, 2].map((attempt) => ({ ...job, attempt })),
-      failed: [{ ...job, attempt: 1, error: new RangeError("not yet"), reason: "error", isLast: false }],
+      failed: [
+        { ...job, attempt: 1, error: new RangeError("not yet"), reason: "error", isLast: false },
+      ],
       progress: [{ ...job, attempt: 2, percent: 50, message: "half" }],
       log: [{ ...job, attempt: 2, level: "warn", message: "sent", fields: { to: "ada" } }],
       succeeded: [{ ...job, attempt: 2, result }],
@@ -85,7 +93,10 @@ describe("a hosted worker", () => {
       },
     });
     await Promise.all([parent.worker.handle(flow).start(), other.worker.handle(double).start()]);
-    const job = parent.jobs.job("flow", (await parent.jobs.enqueue("flow", "y".repeat(100_000))).id);
+    const job = parent.jobs.job(
+      "flow",
+      (await parent.jobs.enqueue("flow", "y".repeat(100_000))).id,
+    );
     await expect.poll(async () => (await parent.jobs.queue("default").counts()).suspended).toBe(1);
     await job.send("paid", 2);
     expect(await job.result()).toBe(`8${"x".repeat(200_000)}`);
@@ -128,7 +139,9 @@ describe("a hosted worker", () => {
     worker.handle(defineTask({ name: "index", queue: "search", run: () => gate.promise }));
     await worker.setConcurrency({ queue: "search" }, 0).start();
     const tenants = ["a", "a", "a", "a", "a", "b"];
-    const all = await jobs.enqueueMany(tenants.map((tenant) => ({ task: "index", input: tenant, tenant })));
+    const all = await jobs.enqueueMany(
+      tenants.map((tenant) => ({ task: "index", input: tenant, tenant })),
+    );
     const why = async () => JSON.stringify(await stage.admin.why(all[4]?.jobId ?? "", 0));
     expect(await why()).toContain("queue search");
     worker.setConcurrency({ queue: "search" }, 2);
@@ -155,9 +168,12 @@ describe("a hosted worker", () => {
 
   test("reports a timeout, a cancel and bad input as the cluster records them", async () => {
     const { worker, jobs, seen } = watched(await stage.newApp());
-    const swallows = (_: unknown, { signal }: { signal: AbortSignal }) => untilAborted(signal).catch(() => "fine");
+    const swallows = (_: unknown, { signal }: { signal: AbortSignal }) =>
+      untilAborted(signal).catch(() => "fine");
     worker.handle(defineTask({ name: "slow", timeouts: { run: 20 }, run: swallows }));
-    worker.handle(defineTask({ name: "waits", run: (_: unknown, ctx) => untilAborted(ctx.signal) }));
+    worker.handle(
+      defineTask({ name: "waits", run: (_: unknown, ctx) => untilAborted(ctx.signal) }),
+    );
     await worker.handle(defineTask({ name: "strict", input: z.number(), run: (n) => n })).start();
     await expect(run(jobs, "slow")).rejects.toThrow("run timeout");
     await expect(run(jobs, "strict", "seven")).rejects.toThrow("BadInput");
@@ -166,7 +182,11 @@ describe("a hosted worker", () => {
     await jobs.job("waits", id).cancel();
     await expect
       .poll(() => seen.failed.map(({ reason, isLast, input }) => [reason, isLast, input]))
-      .toEqual([["run_timeout", true, null], ["bad_input", true, "seven"], ["cancelled", true, null]]);
+      .toEqual([
+        ["run_timeout", true, null],
+        ["bad_input", true, "seven"],
+        ["cancelled", true, null],
+      ]);
     expect(seen.succeeded).toEqual([]);
   });
 
@@ -175,7 +195,11 @@ describe("a hosted worker", () => {
     const gate = defer<void>();
     const talk = defineTask({
       name: "talk",
-      run: async (_: unknown, { log }) => (log.info("before"), await gate.promise, log.info("after")),
+      run: async (_: unknown, { log }) => (
+        log.info("before"),
+        await gate.promise,
+        log.info("after")
+      ),
     });
     await worker.handle(talk).start();
     const { jobId } = await jobs.enqueue("talk");
@@ -193,7 +217,10 @@ describe("a hosted worker", () => {
     const fail = () => {
       throw new Error("in a listener");
     };
-    worker.on("started", fail).on("succeeded", async () => fail()).on("problem", fail);
+    worker
+      .on("started", fail)
+      .on("succeeded", async () => fail())
+      .on("problem", fail);
     await worker.handle(defineTask({ name: "calm", run: () => 1 })).start();
     expect(await run(jobs, "calm")).toBe(1);
     await expect.poll(() => seen.problem.map(({ kind }) => kind)).toEqual(["listener", "listener"]);
@@ -210,7 +237,9 @@ describe("without a disk", () => {
         if (act === "put") return ctx.put(new Uint8Array(1));
         if (act === "step") return (await ctx.step("huge", huge)).length;
         if (act === "checkpoint") return ctx.checkpoint(1, huge());
-        const file = (await ctx.kept<StoredFile>(act === "large" ? "large" : "small")) as StoredFile;
+        const file = (await ctx.kept<StoredFile>(
+          act === "large" ? "large" : "small",
+        )) as StoredFile;
         return act === "path" ? file.path() : [await file.slice(1, 3).text(), file];
       },
     });
@@ -222,10 +251,14 @@ describe("without a disk", () => {
     await skein.keep("large", await skein.put(Buffer.alloc(limits.hostedValueBytesMax + 1)));
     expect(await run(operator.jobs, "files", "read")).toMatchObject(["el", { size: 5 }]);
     for (const act of ["put", "path", "large"]) {
-      await expect(run(operator.jobs, "files", act)).rejects.toMatchObject({ hint: expect.stringContaining("--app") });
+      await expect(run(operator.jobs, "files", act)).rejects.toMatchObject({
+        hint: expect.stringContaining("--app"),
+      });
     }
     for (const act of ["step", "checkpoint"])
-      await expect(run(operator.jobs, "files", act)).rejects.toThrow(`${limits.hostedValueBytesMax} bytes`);
+      await expect(run(operator.jobs, "files", act)).rejects.toThrow(
+        `${limits.hostedValueBytesMax} bytes`,
+      );
     expect(operator.seen.started).toHaveLength(6);
   });
 });
@@ -235,9 +268,13 @@ describe("a refusal", () => {
 
   test("rejects start", async () => {
     const app = await stage.newApp();
-    await watched(await stage.newApp()).worker.handle(noop("taken")).start();
+    await watched(await stage.newApp())
+      .worker.handle(noop("taken"))
+      .start();
     const start = (options: object, task = noop("free")) =>
-      watched({ ...app, ...options }).worker.handle(task).start();
+      watched({ ...app, ...options })
+        .worker.handle(task)
+        .start();
     await expect(start({ token: "wrong" })).rejects.toMatchObject({ code: "unauthorized" });
     await expect(start({ app: "other" })).rejects.toMatchObject({ code: "forbidden" });
     await expect(start({}, noop("taken"))).rejects.toMatchObject({ code: "forbidden" });
@@ -248,7 +285,9 @@ describe("a refusal", () => {
   });
 
   test("undoes a late handle, and the worker keeps its other tasks and its running jobs", async () => {
-    await watched(await stage.newApp()).worker.handle(noop("owned")).start();
+    await watched(await stage.newApp())
+      .worker.handle(noop("owned"))
+      .start();
     const { worker, jobs, seen } = watched(await stage.newApp());
     const gate = defer<string>();
     await worker.start();
@@ -263,7 +302,11 @@ describe("a refusal", () => {
     expect(await run(jobs, "next")).toBe("next");
     gate.resolve("done");
     expect([await running, seen.started.length]).toEqual(["done", 2]);
-    const refused = { kind: "refused", message: expect.stringContaining("the task owned"), error: { code: "forbidden" } };
+    const refused = {
+      kind: "refused",
+      message: expect.stringContaining("the task owned"),
+      error: { code: "forbidden" },
+    };
     expect(seen.problem).toMatchObject([refused, refused]);
     await expect(jobs.enqueue("owned")).rejects.toMatchObject({ code: "forbidden" });
   });

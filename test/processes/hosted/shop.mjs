@@ -16,7 +16,13 @@ for (const file of files) writeSync(openSync(file, "w"), "the application's");
 function ownState() {
   const events = process.eventNames().map((name) => [String(name), process.listenerCount(name)]);
   const globals = Reflect.ownKeys(globalThis).map(String);
-  const functions = [process.emit, process.stdout.write, process.stderr.write, console.log, console.error];
+  const functions = [
+    process.emit,
+    process.stdout.write,
+    process.stderr.write,
+    console.log,
+    console.error,
+  ];
   return { events, globals, functions, env: { ...process.env }, prepare: Error.prepareStackTrace };
 }
 

@@ -93,7 +93,10 @@ export class HostedChecker {
     const { world, counts } = this.#hosts;
     const where = `job ${job.number} on ${worker.info.id}`;
     world.check(job.spec.code.kind === "app", `S15: ${where} is not a named job`);
-    world.check(worker.aheadCount === 0, `S15: ${where} is sent ahead`);
+    if (!worker.active.has(job.number)) {
+      world.check(!this.#losses.has(job.number), `H7: ${where} is sent ahead after a loss`);
+      return void counts.sentAhead++;
+    }
     const awake = this.#awakeOn(worker);
     const { key, limit } = placesFor(hosted, job.spec);
     const taken = awake.filter(({ spec }) => placesFor(hosted, spec).key === key).length;
@@ -112,6 +115,7 @@ export class HostedChecker {
     const { shadow } = this.#hosts.world.checker;
     return tasksOn(shadow, worker)
       .flatMap(({ job }) => shadow.jobs.get(job) ?? [])
+      .filter((job) => worker.active.has(job.number))
       .filter((job) => workerOf(job.tasks, 0) === worker.number && !isAsleep(job, 0));
   }
 

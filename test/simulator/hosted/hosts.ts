@@ -15,6 +15,7 @@ export class SimHosts {
   /** How often each situation arose. A test fails if one never does. */
   readonly counts = {
     ...{ fullPlaces: 0, lentPlaces: 0, changedLimits: 0, besideAppWorkers: 0, hookStarts: 0 },
+    sentAhead: 0,
     ...{ suspectStarts: 0, besideSuspects: 0, clearedSuspects: 0, poisoned: 0, forgotten: 0 },
   };
   readonly #apps: SimApps;

@@ -14,6 +14,8 @@ export function withHosted(knobs: Knobs, random: Random): Knobs {
     suspectDelayMs: random.pick([500, 10_000]),
     lostHostedWorkerMs: random.pick([2_000, 60_000]),
     asleepMax: random.pick([1, 32]),
+    // The simulated jobs are slower than real ones.
+    hostedAheadMs: 400,
   };
   return { ...knobs, workers: random.between(2, 4), limits };
 }

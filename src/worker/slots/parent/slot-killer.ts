@@ -34,7 +34,11 @@ export class SlotKiller {
   #foundGroup: number | undefined;
 
   constructor(
-    { child, services: { stalls }, stopper }: { child: SlotChild; services: { stalls: SlotStalls }; stopper: SlotStopper },
+    {
+      child,
+      services: { stalls },
+      stopper,
+    }: { child: SlotChild; services: { stalls: SlotStalls }; stopper: SlotStopper },
     queue: AttemptQueue,
     job: JobDescriptor,
     support: SlotSupport,
