@@ -1,5 +1,6 @@
 // The calls about the cluster itself: its masters, its events and incidents, and its workers and queues.
 
+import type { Added } from "../protocol/added.ts";
 import type { BegunDrill } from "../protocol/past/drill-routes.ts";
 import type { IncidentView, ReportView } from "../protocol/past/incident-routes.ts";
 import type { WhatIfInput, WhatIfView } from "../protocol/past/what-if-routes.ts";
@@ -22,7 +23,12 @@ export type VersionView = Answer<"version">;
 export type LoginCode = Answer<"loginCode">;
 export type SteppedDown = Answer<"stepDown">;
 
-export interface ClusterClient {
+interface AddedClusterCalls {
+  /** Removes an app's versions that have no workers, so that another app can take their task names. */
+  readonly removeApp: (app: string, options?: CallOptions) => Promise<Answer<"removeApp">>;
+}
+
+export interface ClusterClient extends Added<AddedClusterCalls> {
   version(options?: CallOptions): Promise<VersionView>;
   /** Sends and receives padding, to test the network. */
   probe(body: RouteBody<"probe">, options?: CallOptions): Promise<{ readonly padding: string }>;
@@ -57,8 +63,6 @@ export interface ClusterClient {
   endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
   /** The apps that workers have loaded, with their versions and tasks. */
   apps(options?: CallOptions): Promise<{ readonly items: readonly AppView[] }>;
-  /** Removes an app's versions that have no workers, so that another app can take their task names. */
-  removeApp(app: string, options?: CallOptions): Promise<Answer<"removeApp">>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
   worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
   workerAttempts(
