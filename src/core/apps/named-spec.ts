@@ -3,6 +3,7 @@
 import type { AppCode, JobSpec } from "../../protocol/model.ts";
 import type { GivenOptions, ManifestTask } from "../../protocol/model/apps.ts";
 import type { Needs, Retry } from "../../protocol/model.ts";
+import { appOfOwner } from "../../protocol/model/cluster.ts";
 import { listed, nearest } from "../../protocol/text.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
@@ -27,7 +28,7 @@ export function namedSpec(
   by: string,
 ): Answer<{ spec: JobSpec }> {
   const definition = state.definitions.get(name);
-  if (!definition?.isOffered) return unknownTask(state, name);
+  if (!definition?.isOffered) return unknownTask(state, name, appOfOwner(by));
   const { task } = definition;
   const { needs, timeouts, retry, scratch, gang, perSlot, ...plain } = given;
   const queuedMs = timeouts?.queuedMs;
@@ -85,7 +86,8 @@ export function namedSpec(
   return refuse("invalid", `A task with perSlot cannot ${obstacle}.`, { hint });
 }
 
-export function unknownTask(state: State, name: string): Refusal {
+/** If an app asks, only its own tasks are suggested. */
+function unknownTask(state: State, name: string, app: string | undefined): Refusal {
   const early = checkLevel(state, levelOf("appSet"), "named jobs");
   if (early) return early;
   const asked = JSON.stringify(name.slice(0, 128));
@@ -97,9 +99,11 @@ export function unknownTask(state: State, name: string): Refusal {
   }
   const names = [...state.definitions]
     .filter(([known, one]) => one.isOffered && undoneName(known) === undefined)
+    .filter(([, one]) => app === undefined || one.app.name === app)
     .map(([known]) => known);
   if (names.length === 0) {
-    return refuse("unknown_task", `There is no task ${asked}, because no worker has run an app.`, {
+    const what = app === undefined ? "an app" : `app ${app}`;
+    return refuse("unknown_task", `There is no task ${asked}, because no worker has run ${what}.`, {
       hint: "Start one first: `worker.start()` or `skein worker --app ./jobs.js`.",
     });
   }

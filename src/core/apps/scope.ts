@@ -3,6 +3,7 @@
 import { workerIdPrefix, type AppScope } from "../../protocol/access/app-scope.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
+import { appOfOwner } from "../../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
@@ -51,7 +52,7 @@ export function checkScope(
  * other's inputs, nor away from one, whose waiting jobs would then run the other's code.
  */
 function checkNames(state: State, manifest: Manifest, isScoped: boolean): Refusal | undefined {
-  const withToken = new Set([...state.tokens.values()].flatMap(({ scope }) => scope?.app ?? []));
+  const withToken = appsWithToken(state);
   const isGuarded = (owner: string | undefined) =>
     owner !== undefined && owner !== manifest.app && (isScoped || withToken.has(owner));
   const undefinedNames = new Set<string>();
@@ -70,6 +71,29 @@ function checkNames(state: State, manifest: Manifest, isScoped: boolean): Refusa
     if (ended !== "" || !undefinedNames.has(spec.task) || !isGuarded(owner)) continue;
     return refuse("forbidden", `Task "${spec.task}" still has unfinished jobs of app ${owner}.`, {
       hint: `Rename the task, or run \`skein job cancel --filter 'app:${owner} task:${spec.task}'\`.`,
+    });
+  }
+  return undefined;
+}
+
+function appsWithToken({ tokens }: State): Set<string> {
+  return new Set([...tokens.values()].flatMap(({ scope }) => scope?.app ?? []));
+}
+
+/** The newest job with a concurrency key sets its limit and rate. An app must not change them for the jobs of others. */
+export function checkKeyChange(state: State, { by, concurrency }: JobSpec): Refusal | undefined {
+  const app = appOfOwner(by);
+  const use = concurrency && state.concurrency.get(concurrency.key);
+  if (app === undefined || !concurrency || !use) return undefined;
+  const { key, limit, rate } = concurrency;
+  const before = state.keyPaces.get(key)?.rate;
+  const keepsRate = !rate || (rate.count === before?.count && rate.perMs === before.perMs);
+  if ((limit === use.limit && keepsRate) || !appsWithToken(state).has(app)) return undefined;
+  for (const { spec, ended } of state.jobs.values()) {
+    if (ended !== "" || spec.concurrency?.key !== key || appOfJob(spec) === app) continue;
+    const message = `Jobs outside app ${app} use the concurrency key "${key}" with another limit or rate.`;
+    return refuse("forbidden", message, {
+      hint: `Keys are shared by the entire cluster. Use another key, or the same limit (${use.limit}) and no rate.`,
     });
   }
   return undefined;

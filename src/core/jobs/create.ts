@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { drillQueue } from "../../protocol/model/drills.ts";
+import { checkKeyChange } from "../apps/scope.ts";
 import { bytesOfPart, runBytesPerTask, stateBytesPerTask } from "../columns.ts";
 import { dataOf } from "../data/job-data.ts";
 import type { Effect } from "../effect.ts";
@@ -158,6 +159,7 @@ function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
   }
   const { spec, parts, due } = request;
   return (
+    checkKeyChange(state, spec) ??
     checkKeyRate(state, spec) ??
     memoryForJob(turn, request) ??
     (spec.childOf || due ? undefined : roomInQueue(state, spec, parts))

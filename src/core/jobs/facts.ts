@@ -21,12 +21,14 @@ export function withFacts(
 ): Outcomes {
   if (!mayWrite(state, "outcomes", 3)) return entry;
   const byAttempt = new Map(reported.map((one) => [`${one.task}.${one.attempt}`, one]));
+  // A named job has no cache. Otherwise an app's worker could plant results for the other jobs of its sender (D18).
+  const isNamed = state.jobs.get(entry.job)?.spec.code.kind === "app";
   const facts = [...tasks].flatMap((task, i) => {
     const found = byAttempt.get(`${task}.${attempts[i]}`);
     if (!found) return [];
     // The leader may have turned a success into a failure, which must not be reused.
     const { cache: _, ...others } = found;
-    return ((codes[i] ?? 0) & ~storedBit) === 0 ? found : others;
+    return !isNamed && ((codes[i] ?? 0) & ~storedBit) === 0 ? found : others;
   });
   return facts.length > 0 ? { ...entry, v: 3, facts } : entry;
 }

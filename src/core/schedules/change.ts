@@ -12,6 +12,7 @@ import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import type { Schedule, ScheduleChange, ScheduleSettings } from "./schedule.ts";
+import { storedName } from "./app-names.ts";
 import { hasEnded, isSamePlan, plannedAfter } from "./bounds.ts";
 import type { Calendar } from "./calendar.ts";
 import { checkMemory } from "../memory-limits.ts";
@@ -45,8 +46,9 @@ export interface RemoveScheduleRequest extends ScheduleRequest {
 export type Changed = Answer<{ changed: boolean }>;
 
 /** A pause outlasts this, or a program that starts against a restored copy would set its schedules going. */
-export function setSchedule(turn: Turn, request: SetScheduleRequest): Changed {
+export function setSchedule(turn: Turn, sent: SetScheduleRequest): Changed {
   const { state } = turn;
+  const request = { ...sent, name: storedName(state, sent.by, sent.name) };
   const { name, settings } = request;
   const before = state.schedules.get(name);
   const early =
@@ -110,7 +112,8 @@ export function hasSteppedBack(seenWall: number, wall: number): boolean {
 }
 
 /** Jobs that have been submitted continue. */
-export function removeSchedule(turn: Turn, request: RemoveScheduleRequest): Changed {
+export function removeSchedule(turn: Turn, sent: RemoveScheduleRequest): Changed {
+  const request = { ...sent, name: storedName(turn.state, sent.by, sent.name) };
   const repeated = checkRepeated(turn.state, request);
   if (repeated) return repeated;
   const found = findOwn(turn.state, request);

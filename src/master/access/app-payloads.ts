@@ -11,6 +11,12 @@ import { namedByBlock } from "../deciding/loop/admission.ts";
 /** A note matters only until a job uses its payload. Afterwards it saves a search. */
 const notesMax = 50_000;
 
+/**
+ * For this long after an election, a result may name an unused payload, whose upload the previous leader may have seen.
+ * A submit or a step uploads its payloads again, but a task whose result is refused must run again.
+ */
+const handoverMs = 60_000;
+
 /** Without a scope, every payload is known. */
 export class AppPayloads {
   /** Oldest first. */
@@ -39,12 +45,6 @@ export class AppPayloads {
     return false;
   }
 
-  /** A payload that nothing has used yet is not foreign, because a previous leader may have seen its upload. */
-  foreign(state: State, scope: AppScope | undefined, hashes: readonly string[]): string[] {
-    if (!scope) return [];
-    return hashes.filter((hash) => state.payloads.has(hash) && !this.knows(state, scope, hash));
-  }
-
   /** Marks the foreign payloads in a worker's results as gone, so that those results are not recorded. */
   screen(state: State, request: Request): Request {
     if (request.kind !== "report" && request.kind !== "register") return request;
@@ -52,7 +52,12 @@ export class AppPayloads {
     if (info?.appToken === undefined) return request;
     const blocks = request.kind === "report" ? request.blocks : (request.ends ?? []);
     const scope = state.tokens.get(info.appToken)?.scope;
-    const foreign = this.foreign(state, scope, blocks.flatMap(namedByBlock));
+    const isHandover = state.term > 1 && state.time - (state.leader?.electedAt ?? 0) < handoverMs;
+    const foreign = blocks
+      .flatMap(namedByBlock)
+      .filter(
+        (hash) => (!isHandover || state.payloads.has(hash)) && !this.knows(state, scope, hash),
+      );
     if (foreign.length === 0) return request;
     return { ...request, gone: [...(request.gone ?? []), ...foreign] };
   }

@@ -5,6 +5,7 @@
 //   long outlive its worker, its session or the term.
 // - A worker that cannot start tasks gets none, because it would return them at once.
 
+import { mayReportOn } from "../../core/apps/scope.ts";
 import type { Building } from "../../core/environments/verdict.ts";
 import type { State, Job, Worker } from "../../core/state.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -75,9 +76,14 @@ export class Conditions {
   }
 
   unstored(state: State): readonly WaitingResult[] {
-    return this.#current(state).flatMap(([worker, { unstored }]) =>
-      unstored.map((one) => ({ ...one, worker })),
-    );
+    return this.#current(state).flatMap(([worker, { unstored }]) => {
+      const info = state.workers.get(worker)?.info;
+      const isForeign = ({ job }: UnstoredResult) => {
+        const spec = state.jobs.get(job)?.spec;
+        return info && spec && !mayReportOn(info, spec);
+      };
+      return unstored.filter((one) => !isForeign(one)).map((one) => ({ ...one, worker }));
+    });
   }
 
   /** The layer of the job's environment that the worker is building. `number` counts from 1. */

@@ -78,13 +78,23 @@ export async function requireUpstreamInScope(
 
 /** The jobs whose results these input lines refer to. */
 export function referredJobs(lines: Uint8Array): string[] {
+  return referencesIn(lines, "refs", "job");
+}
+
+/** The hashes of the stored values that these lines refer to. */
+export function referredPayloads(lines: Uint8Array): string[] {
+  return referencesIn(lines, "stored", "hash");
+}
+
+function referencesIn(lines: Uint8Array, field: string, key: "job" | "hash"): string[] {
   const all = Buffer.from(lines).toString().split("\n");
   return all.flatMap((line) => {
     const reference = line.startsWith("@") ? parseJson(Buffer.from(line.slice(1))) : undefined;
-    const refs = isObject(reference) ? (reference["refs"] ?? []) : [];
+    const refs = isObject(reference) ? (reference[field] ?? []) : [];
     return [refs].flat().map((ref) => {
-      if (isObject(ref) && typeof ref["job"] === "string") return ref["job"];
-      throw new SkeinError("bad_line", "A reference in the inputs does not name a job.");
+      const named = isObject(ref) ? ref[key] : undefined;
+      if (typeof named === "string") return named;
+      throw new SkeinError("bad_line", `A reference in the inputs does not name a ${key}.`);
     });
   });
 }

@@ -12,6 +12,7 @@ import { listsKnown } from "../../data/relay/relay-parts.ts";
 import { whereText } from "../../data/relay/words.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { Bearer } from "../../access/bearer.ts";
+import { referredPayloads } from "./app-scope.ts";
 
 export interface PayloadReferences {
   /** The input lines, which have the names of their files. */
@@ -59,11 +60,24 @@ export async function securePayloads(
   );
 }
 
-/** To an app, the payloads of other jobs are missing until it uploads them (D20). @throws SkeinError `payload_missing` */
-export function requireKnown(master: Master, { scope }: Bearer, hashes: readonly string[]): void {
+/**
+ * To an app, the payloads of others are missing until it uploads them (D20). `lines` can refer to payloads that the
+ * request does not list, which a worker or a retry would still fetch. @throws SkeinError `payload_missing`
+ */
+export function requireKnown(
+  master: Master,
+  { scope }: Bearer,
+  listed: readonly string[],
+  lines?: Uint8Array,
+): void {
   if (!scope) return;
-  const foreign = master.loop.peek((state) => master.appPayloads.foreign(state, scope, hashes));
-  if (foreign.length > 0) throw missingError(master, foreign, {});
+  const { loop, appPayloads } = master;
+  const named = [...new Set([...listed, ...(lines ? referredPayloads(lines) : [])])];
+  const unknown = loop.peek((state) =>
+    named.filter((one) => !appPayloads.knows(state, scope, one)),
+  );
+  // Only the leader has seen the uploads.
+  if (unknown.length > 0) throw loop.leads ? missingError(master, unknown, {}) : notLeading(master);
 }
 
 /** Scratch data becomes lasting with the request, so the store must have it first (O15). */

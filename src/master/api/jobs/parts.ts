@@ -33,7 +33,7 @@ export async function handlePart(
   const job = await findOwnJob(context, call);
   const { scope } = call.bearer;
   if (scope) await requireUpstreamInScope(context, scope, referredJobs(input.bytes));
-  requireKnown(master, call.bearer, input.payloads);
+  requireKnown(master, call.bearer, input.payloads, input.bytes);
   await securePart(master, job, input);
   try {
     const request = { kind: "part", job, part: params.part, input, ...sender(call) } as const;

@@ -104,7 +104,7 @@ async function decide<Answer>(
   if (checking) await checking;
   const listed = code.kind === "function" ? [code.bundle, ...head.payloads] : head.payloads;
   const named = withFiles(listed, lines);
-  requireKnown(master, bearer, named);
+  requireKnown(master, bearer, named, lines);
   // The usual submit awaits nothing, so the members of a group are decided in their order.
   if (!master.copies.areSecure(named))
     await securePayloads(master, named, {

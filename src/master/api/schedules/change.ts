@@ -1,5 +1,6 @@
 // The routes that set, pause, remove and run a schedule.
 
+import { storedName } from "../../../core/schedules/app-names.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -24,7 +25,9 @@ export async function handleSetSchedule(
   call: Call<"setSchedule">,
 ): Promise<ScheduleChangedView> {
   const { master, clock } = context;
-  const stored = master.loop.peek(({ schedules }) => schedules.get(call.params.schedule));
+  const stored = master.loop.peek((state) =>
+    state.schedules.get(storedName(state, call.bearer.name, call.params.schedule)),
+  );
   const settings = toSettings(
     call,
     call.bearer.name,

@@ -1,6 +1,7 @@
 // GET /v1/schedules and /v1/schedules/:schedule.
 
 import { setImmediate } from "node:timers/promises";
+import { declaredName, storedName } from "../../../core/schedules/app-names.ts";
 import { endWallOf, hasEnded, runsLeft } from "../../../core/schedules/bounds.ts";
 import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
@@ -21,8 +22,12 @@ export async function handleSchedules(
   { master, clock }: ApiContext,
   { bearer, query }: Call<"schedules">,
 ): Promise<RouteResponse<"schedules">> {
-  const all = await readState(master, (state) => [...state.schedules.values()]);
-  const schedules = all.filter(({ settings }) => !bearer.scope || settings.spec.by === bearer.name);
+  const schedules = await readState(master, (state) => {
+    const all = [...state.schedules.values()];
+    if (!bearer.scope) return all;
+    const own = all.filter(({ settings }) => settings.spec.by === bearer.name);
+    return own.map((one) => ({ ...one, name: declaredName(state, bearer.name, one.name) }));
+  });
   return schedulesPage(schedules, query, clock.wall());
 }
 
@@ -44,10 +49,12 @@ export async function schedulesPage(
 
 export async function handleSchedule(
   { master, clock }: ApiContext,
-  { params }: Pick<Call<"schedule">, "params">,
+  { bearer, params: { schedule: name } }: Pick<Call<"schedule">, "bearer" | "params">,
 ): Promise<ScheduleView> {
-  const schedule = await readState(master, ({ schedules }) => schedules.get(params.schedule));
-  return wholeScheduleView(params.schedule, schedule, clock.wall());
+  const schedule = await readState(master, (state) =>
+    state.schedules.get(storedName(state, bearer.name, name)),
+  );
+  return { ...wholeScheduleView(name, schedule, clock.wall()), name };
 }
 
 export function wholeScheduleView(

@@ -62,7 +62,11 @@ async function record(
   checkInbox(master);
   const lines = asks.flatMap((ask) => (ask.type === "value" ? [ask.value] : []));
   const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
-  requireKnown(master, bearer, payloads);
+  // A retry takes over the reference in a record of any type.
+  const references = asks.flatMap((ask) =>
+    "value" in ask && ask.value[0] === "@" ? ask.value : [],
+  );
+  requireKnown(master, bearer, payloads, Buffer.from(references.join("\n")));
   if (payloads.length > 0)
     await securePayloads(master, payloads, { lines: Buffer.from(lines.join("\n")) });
   const bytes = JSON.stringify(asks).length + payloads.length * 140 + 256;

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import { appPassOf } from "../../../payloads/transfer/passes.ts";
+import { jobIdPattern } from "../../../protocol/ids.ts";
 import { encodePiece } from "../../../protocol/log-push.ts";
 import { encodeOutcomes, encodeStored, storedBit } from "../../../protocol/outcome-block.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
@@ -25,8 +26,9 @@ const child = { task: "order", code: { kind: "app" }, delayMs: 3_600_000 };
 const put = (path: string, body: object, who?: Holder) =>
   world.call("PUT", path, { ...who, body: JSON.stringify(body) });
 
-async function report(job: string, item: Partial<OutcomeItem>): Promise<void> {
-  const block = { job: (await viewOf(world, job)).number, bytes: encodeOutcomes([fullItem(item)]) };
+async function report(job: string, item: Partial<OutcomeItem>, more?: object): Promise<void> {
+  const { number } = await viewOf(world, job);
+  const block = { job: number, bytes: encodeOutcomes([fullItem(item)]), ...more };
   shop.session.say({ kind: "report", n: 1, blocks: [block], returned: [] });
   await expect.poll(() => shop.session.told.some(({ kind }) => kind === "recorded")).toBe(true);
 }
@@ -103,6 +105,22 @@ describe("the token", () => {
     expect((await world.call("PUT", path, part)).status).toBe(403);
   });
 
+  test("is told only its own tasks when it misspells one", async () => {
+    const { text } = await world.post("/v1/enqueue", { jobs: [{ task: "pax" }] }, shop.token);
+    expect(text).toContain("Available tasks: order.");
+  });
+
+  test("shares a concurrency key, but cannot change its limits for the jobs of others", async () => {
+    const withKey = (task: string, limits: object, who: Holder) =>
+      enqueue(world, { task, delay: "1h", concurrency: { key: "db", ...limits } }, who);
+    const pay = await withKey("pay", { limit: 1 }, shop.bank);
+    expect(await withKey("order", { limit: 9 }, shop.token)).toBe("forbidden");
+    expect(await withKey("order", { limit: 1, rate: "1/h" }, shop.pass)).toBe("forbidden");
+    expect(await withKey("order", { limit: 1 }, shop.token)).toMatch(jobIdPattern);
+    await world.post(`/v1/jobs/${pay}/cancel`);
+    expect(await withKey("order", { limit: 9 }, shop.token)).toMatch(jobIdPattern);
+  });
+
   test("and its pass act as the app, so they replace no unique job of a person", async () => {
     const person = await holder(world, "submitter", "shop");
     const spec = { task: "backup", code: { kind: "command", argv: ["true"] }, unique: "u" };
@@ -116,34 +134,38 @@ describe("the token", () => {
   });
 });
 
-describe("a stored payload of another job", () => {
+describe("a payload that somebody else has uploaded", () => {
   const secret = JSON.stringify("the salaries");
   const stored = { hash: hash("sha256", secret), size: secret.length };
   const line = `@${JSON.stringify({ stored })}`;
   const path = `/v1/payloads/${stored.hash}`;
   const upload = (body: string, who?: Holder) =>
     world.call("PUT", path, { ...who, body, type: "application/octet-stream" });
-  const submit = (task: string, who?: Holder) => {
-    const head = JSON.stringify({ spec: { ...child, task }, payloads: [stored.hash] });
+  const submit = (task: string, who?: Holder, payloads = [stored.hash]) => {
+    const head = JSON.stringify({ spec: { ...child, task }, payloads });
     const body = `${head}\n${line}\n`;
     return world.call("POST", "/v1/jobs", { ...who, body, type: "application/x-ndjson" });
   };
 
-  beforeEach(async () => {
-    await upload(secret);
-    expect((await submit("pay")).status).toBe(201);
-  });
+  beforeEach(() => upload(secret));
 
-  test("is missing, even if the app names its hash", async () => {
+  test.each(["used", "unused"])("is missing while %s, even if the app names it", async (use) => {
+    if (use === "used") expect((await submit("pay")).status).toBe(201);
     const { token, pass } = shop;
-    const step = { after: 0, request: 1, add: [{ type: "value", name: "s", value: line }] };
+    const step = (type: string) => ({
+      after: 0,
+      request: 1,
+      add: [{ type, name: "s", value: line }],
+    });
     const naming = [
       await submit("order", pass),
-      await world.post("/v1/attempt/steps", step, pass),
+      await submit("order", pass, []),
+      await world.post("/v1/attempt/steps", step("value"), pass),
+      await world.post("/v1/attempt/steps", step("error"), pass),
       await world.call("PUT", "/v1/attempt/saves/1?as=line", { ...pass, body: line }),
       await put("/v1/schedules/s", { everyMs: 60_000, task: "order", lines: `${line}\n` }, token),
     ];
-    expect(naming.map(({ json }) => json["code"])).toEqual(Array(4).fill("payload_missing"));
+    expect(naming.map(({ json }) => json["code"])).toEqual(Array(6).fill("payload_missing"));
     expect((await upload(secret.toUpperCase(), token)).json["code"]).toBe("payload_differs");
     for (const who of [token, pass]) {
       expect((await world.get(path, who)).status).toBe(404);
@@ -160,10 +182,35 @@ describe("a stored payload of another job", () => {
     expect((await world.get(path, token)).status).toBe(404);
   });
 
+  test("counts as the app's result right after an election, unless a job uses it", async () => {
+    const value = encodeStored({ ...stored, encoding: "json" });
+    const { number } = await viewOf(world, shop.job);
+    const blocks = [{ job: number, bytes: encodeOutcomes([fullItem({ code: storedBit, value })]) }];
+    const screened = (afterMs: number) =>
+      world.master.loop.peek((state) => {
+        const worker = state.workerNumbers.get("shop@a") ?? 0;
+        const request = {
+          kind: "report",
+          worker,
+          incarnation: "",
+          n: 1,
+          blocks,
+          returned: [],
+        } as const;
+        const time = (state.leader?.electedAt ?? 0) + afterMs;
+        return world.master.appPayloads.screen({ ...state, term: 2, time }, request);
+      });
+    expect(screened(5_000)).not.toHaveProperty("gone");
+    expect(screened(120_000)).toHaveProperty("gone", [stored.hash]);
+    await submit("pay");
+    expect(screened(5_000)).toHaveProperty("gone", [stored.hash]);
+  });
+
   test.each([
     ["it uploads the same bytes", () => upload(secret, shop.token)],
     ["somebody gives it to a job of the app", () => submit("order")],
   ])("becomes usable when %s", async (_, act) => {
+    await submit("pay");
     await act();
     expect((await world.get(path, shop.pass)).text).toBe(secret);
     expect((await submit("order", shop.pass)).status).toBe(201);
@@ -237,6 +284,27 @@ describe("a session", () => {
     expect(world.master.blobs.sizeOf(blob)).toBeUndefined();
   });
 
+  test("cannot plant a result in the cache of its job's sender", async () => {
+    const key = { code: hash("sha256", "code"), input: hash("sha256", "input") };
+    const facts = [{ task: 0, attempt: 1, cache: { key } }];
+    await report(shop.job, { value: Buffer.from("1") }, { facts });
+    const { state, by } = await viewOf(world, shop.job);
+    expect(state).toBe("succeeded");
+    expect(await world.master.archive.cached(by, key)).toBeUndefined();
+  });
+
+  test("cannot explain why another's job waits", async () => {
+    const jobs = [shop.job, await enqueue(world, { task: "pay" })];
+    const numbers = await Promise.all(jobs.map(async (id) => (await viewOf(world, id)).number));
+    const unstored = numbers.map((job) => ({ job, task: 0, attempt: 1, why: "it is stuck" }));
+    const room = { slotsBusy: 0, slots: 0, spoolBytes: 0, memoryFreeMiB: 0, diskFreeBytes: 0 };
+    shop.session.say({ kind: "progress", started: [], tasks: [], load: { ...room, unstored } });
+    const { loop, sessions } = world.master;
+    await expect
+      .poll(() => loop.peek((state) => sessions.conditions.unstored(state)))
+      .toMatchObject([{ job: numbers[0] }]);
+  });
+
   test("cannot report on another's job, or write to its log", async () => {
     const other = await sessionOf(world, await holder(world, "worker", "w1"), "w1");
     const job = await world.submit([1]);
@@ -266,13 +334,30 @@ describe("schedules and revocation", () => {
       { name: "nightly", by: ":app:shop" },
     ]);
     expect((await put("/v1/schedules/of-admin", daily, second)).status).toBe(403);
-    expect((await world.call("DELETE", "/v1/schedules/nightly", shop.bank)).status).toBe(403);
+    expect((await world.call("DELETE", "/v1/schedules/nightly", shop.bank)).status).toBe(404);
     expect((await endName(world, "shop")).json["schedules"]).toBeUndefined();
     expect((await world.post("/v1/schedules/nightly/run", {})).status).toBe(201);
     expect((await endName(world, "shop-2")).json["schedules"]).toEqual(["nightly"]);
     expect((await world.post("/v1/schedules/nightly/run", {})).text).toContain(
       "--role app --app shop",
     );
+  });
+
+  test("two apps can each have a schedule of the same name", async () => {
+    const path = "/v1/schedules/nightly";
+    const listed = async (who?: Holder) => (await world.get("/v1/schedules", who)).json["items"];
+    const ofBank = { name: "nightly", task: "pay" };
+    const ofShop = { name: "nightly", task: "order" };
+    await put(path, { ...daily, task: "pay" }, shop.bank);
+    expect((await put(path, daily, shop.token)).json).toMatchObject({ ...ofShop, changed: true });
+    expect(await listed(shop.bank)).toMatchObject([ofBank]);
+    expect(await listed(shop.token)).toMatchObject([ofShop]);
+    expect(await listed()).toMatchObject([ofBank, { name: "shop@nightly" }]);
+    // It must not be created a second time once the plain name is free.
+    await world.call("DELETE", path, shop.bank);
+    expect((await put(path, daily, shop.token)).json["changed"]).toBe(false);
+    await world.call("DELETE", path, shop.token);
+    expect(await listed()).toEqual([]);
   });
 
   test("revoking the token ends its session and its passes, and frees its jobs", async () => {
