@@ -343,7 +343,12 @@ export interface Suspect {
   readonly wasLost: boolean;
   /** Absent until a hosted worker was lost while it ran the task. */
   readonly hostLosses?: number;
+  /** The losses, at most two, that it shared with a suspect before it became one. */
+  readonly shared?: readonly SharedLoss[];
 }
+
+/** A suspect, and the number of losses that counted against it until then. */
+export type SharedLoss = readonly [job: number, task: number, lossesBefore: number];
 
 /** How often a task has been retried uncharged because it was told so, and the attempt that was told last. */
 export interface LaterRetries {

@@ -35,6 +35,7 @@ export function sumLack(job: Job, task: number, lack: MissingInput, sign: Sign):
 export function sumSuspect(job: Job, task: number, suspect: Suspect, sign: Sign): void {
   sumPayload(job, `${task} suspect ${suspect.wasLost}`, suspect.deaths, sign);
   if (suspect.hostLosses) sumPayload(job, `${task} hosts`, suspect.hostLosses, sign);
+  if (suspect.shared?.length) sumPayload(job, `${task} shared ${suspect.shared.join()}`, 1, sign);
 }
 
 export function sumLaterRetries(

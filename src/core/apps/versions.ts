@@ -107,22 +107,26 @@ function surplusOf(
   const leftOf = (one: AppVersion) => one.leftWall || Number.MAX_SAFE_INTEGER;
   const away = versions.filter((one) => !stays(one)).toSorted((a, b) => leftOf(a) - leftOf(b));
   const staying = [...added, ...versions.filter(stays).flatMap(taskNames)];
-  const ordered = hasHosted(app) ? redundantFirst(away, new Set(staying)) : away;
-  return ordered.slice(0, -limits.oldAppVersionsMax).map(({ name }) => name);
+  const old = hasHosted(app) ? redundantAmong(away, new Set(staying)) : away;
+  const needed = away.filter((one) => !old.includes(one));
+  return [
+    ...old.slice(0, -limits.oldAppVersionsMax),
+    ...needed.slice(0, -limits.absentAppVersionsMax),
+  ].map(({ name }) => name);
 }
 
 /**
- * Moves the versions to the front whose tasks are all `covered` or in a later one. Otherwise the restarts of one
- * kind of process would remove the names of another kind that is down (U10).
+ * The versions whose tasks are all `covered` or in a later one. Each of the others may be a kind of process that is
+ * down, whose names must outlast the restarts of other kinds (U10).
  */
-function redundantFirst(versions: readonly AppVersion[], covered: Set<string>): AppVersion[] {
-  const redundant = new Set<AppVersion>();
+function redundantAmong(versions: readonly AppVersion[], covered: Set<string>): AppVersion[] {
+  const redundant: AppVersion[] = [];
   for (const version of versions.toReversed()) {
     const before = covered.size;
     for (const name of taskNames(version)) covered.add(name);
-    if (covered.size === before) redundant.add(version);
+    if (covered.size === before) redundant.unshift(version);
   }
-  return versions.toSorted((a, b) => Number(redundant.has(b)) - Number(redundant.has(a)));
+  return redundant;
 }
 
 function taskNames({ byName }: AppVersion): string[] {

@@ -36,7 +36,7 @@ export type Change =
       "of" | "name"
     >)
   /** Start a process of an app whose hosted workers handle the task. */
-  | { readonly kind: "host"; readonly app: string; readonly task: string }
+  | { readonly kind: "host"; readonly app: string; readonly task: string; readonly labels: Labels }
   /** Add this many workers for parents, because enough like them sleep on all others. */
   | {
       readonly kind: "parentWorkers";
@@ -145,7 +145,8 @@ function changeOfWorkers(state: State, job: Job, all: readonly Refused[]): Chang
   const drained = idle.find((one) => isAble(one) && drains(one.worker));
   if (drained) return { kind: "undrain", worker: drained.worker.info.id };
   const app = hostingApp(state, job);
-  if (app !== undefined) return { kind: "host", app, task: job.spec.task };
+  const { task, needs } = job.spec;
+  if (app !== undefined) return { kind: "host", app, task, labels: needs.required };
   const unlabelled = idle.find(({ by, worker }) => by.join() === "labels" && !worker.hosted);
   if (unlabelled) {
     const { info } = unlabelled.worker;

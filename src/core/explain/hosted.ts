@@ -7,7 +7,7 @@ import type { Job } from "../state.ts";
 /** Undefined unless the task is a suspect. */
 export function suspectText(job: Job, task: number): string | undefined {
   if (!isSuspect(job, task)) return undefined;
-  const suspected = `It is suspected of crashing its application, which was lost ${hostLosses(job, task)} times while running it.`;
-  const left = plural(lossesLeft(job, task), "more loss", "more losses");
+  const suspected = `It is suspected of crashing its application, and ${hostLosses(job, task)} crashes count against it.`;
+  const left = plural(lossesLeft(job, task), "more crash", "more crashes");
   return `${suspected} A hosted worker runs one suspect at a time. It fails after ${left}, unless it finishes a step first.`;
 }

@@ -165,7 +165,19 @@ test("why names the limit that a job waits for, and the change that would start 
   });
   expect(stuckTasks(cluster.state, new Map())).toEqual([]);
   cluster.lose(worker);
-  expect(outlookOf(cluster, send).change).toEqual([{ kind: "host", app: "shop", task: "send" }]);
+  expect(outlookOf(cluster, send).change).toMatchObject([
+    { kind: "host", app: "shop", task: "send" },
+  ]);
+});
+
+test("a job that needs a label waits for a process of its app with that label", () => {
+  const cluster = new HostedCluster();
+  cluster.host();
+  const labels = { zone: "b" };
+  const job = enqueue(cluster, "send", { needs: { required: labels } });
+  expect(outlookOf(cluster, job).change).toMatchObject([{ kind: "host", app: "shop", labels }]);
+  appWorker(cluster, "shop-b", shop, { ...hostedInfo(), labels });
+  expect(cluster.letters(job)).toBe("a");
 });
 
 test("a hook's task runs on a hosted worker", () => {

@@ -5,7 +5,6 @@
 // - The counts are derived. A registration may change the limits, and with them the place that an attempt takes.
 
 import { placesFor, type Places } from "../../protocol/apps/places.ts";
-import { isHiddenLabel } from "../../protocol/model.ts";
 import { workerOf } from "../columns.ts";
 import { isAsleep } from "../flows/families.ts";
 import { isOnAny } from "../on-worker.ts";
@@ -29,10 +28,7 @@ export function notHostedText({ spec, amounts }: Job): string | undefined {
 export function hostingApp({ definitions }: State, job: Job): string | undefined {
   const definition = definitions.get(job.spec.task);
   if (!definition?.version.isHosted || notHostedText(job) !== undefined) return undefined;
-  // A hosted worker has no labels of its own.
-  return Object.keys(job.spec.needs.required).every(isHiddenLabel)
-    ? definition.app.name
-    : undefined;
+  return definition.app.name;
 }
 
 export function placesOf({ limits }: HostedUse, { spec }: Job): Places {

@@ -64,6 +64,57 @@ test("a backlog of jobs that crash the application does not count against a susp
   expect(healthy && cluster.letters(healthy)).toBe("a");
 });
 
+test.each([
+  { crashes: "immediately", afterMs: 0 },
+  { crashes: "after the suspect has restarted", afterMs: limits.suspectDelayMs },
+])("a healthy suspect outlives any number of other jobs that crash $crashes", ({ afterMs }) => {
+  const { cluster, crash, rest } = application();
+  const healthy = enqueue(cluster, "send");
+  crash(2);
+  for (let i = 0; i < 6; i++) {
+    rest();
+    expect(cluster.letters(healthy)).toBe("a");
+    const bad = enqueue(cluster, "digest");
+    crash();
+    cluster.wait(afterMs);
+    crash();
+    if (afterMs > 0) {
+      rest();
+      expect(cluster.all([healthy, bad])).toBe("ba");
+      crash();
+    }
+    expect(hostLosses(healthy, 0)).toBe(2);
+    cluster.cancel(bad);
+  }
+  const loaded = decodeState(structuredClone(encodeState(cluster.state)));
+  expect(digestOf(loaded)).toBe(digestOf(cluster.state));
+});
+
+test("a job that crashes a busy application is still poison after five crashes", () => {
+  const { cluster, crash, rest } = application();
+  const bad = enqueue(cluster, "send");
+  crash(2);
+  const neighbours = [3, 4, 5].map(() => {
+    rest();
+    const neighbour = enqueue(cluster, "digest");
+    crash();
+    cluster.end(neighbour);
+    return neighbour;
+  });
+  expect(cluster.all([bad, ...neighbours])).toBe("FSSS");
+});
+
+test("a job is poison even if each of its crashes also ends the master, as in a container", () => {
+  const { cluster, crash, rest } = application();
+  const bad = enqueue(cluster, "send");
+  for (let i = 0; i < 5; i++) {
+    rest();
+    cluster.state.term++;
+    crash();
+  }
+  expect(bad.tasks.run?.reason[0]).toBe(endReasons.poison.code);
+});
+
 test("a suspect needs a free place too", () => {
   const { cluster, crash, rest } = application(1);
   const suspect = enqueue(cluster, "send");
@@ -156,7 +207,7 @@ test("why says that a job is a suspect, and what it waits for", () => {
   rest();
   const { verdict, reasons } = explain(cluster.state, second, 0, cluster.time);
   expect(verdict).toContain(`shop-3: already runs a suspect, of job ${first.id}.`);
-  expect(reasons.at(-1)?.text).toMatch(/lost 2 times .* after 3 more losses/);
+  expect(reasons.at(-1)?.text).toMatch(/2 crashes count .* after 3 more crashes/);
 });
 
 test("suspects and their class survive a snapshot, and are in the digest", () => {
@@ -164,13 +215,16 @@ test("suspects and their class survive a snapshot, and are in the digest", () =>
   const jobs = cluster.enqueue("send", 2, { tenant: "acme" });
   crash(2);
   rest();
+  const beside = enqueue(cluster, "digest");
+  crash();
+  rest();
   const restored = new HostedCluster();
   restored.state = decodeState(structuredClone(encodeState(cluster.state)));
   restored.time = cluster.time;
   expect(digestOf(restored.state)).toBe(digestOf(cluster.state));
   restored.wait(1);
-  expect(restored.all([...restored.state.jobs.values()])).toBe(cluster.all(jobs));
+  expect(restored.all([...restored.state.jobs.values()])).toBe(cluster.all([...jobs, beside]));
   expect([...restored.state.classes.keys()]).toEqual([expect.stringContaining("suspects")]);
-  jobs[0]?.suspects?.set(0, { deaths: 0, wasLost: false, hostLosses: 3 });
+  jobs[0]?.suspects?.set(0, { deaths: 0, wasLost: false, hostLosses: 4 });
   expect(digestOf(decodeState(encodeState(cluster.state)))).not.toBe(digestOf(cluster.state));
 });

@@ -102,14 +102,15 @@ function isPoison(state: State, number: number, deaths: readonly number[]): bool
 /**
  * The attempts charged with a worker's death: those known to have started, and those that held amounts and so
  * may have started. None are charged if the worker never registered in this term. If the master died too, the
- * likely cause is a machine failure or an operator, not a task.
+ * likely cause is a machine failure or an operator, not a task. A hosted worker is the exception: in a container or
+ * under systemd, the crash of an application also ends its local master.
  */
 function chargedDeaths(
   state: State,
   worker: Worker,
   started: readonly StartedAttempt[],
 ): TaskPair[] {
-  if (worker.term !== state.term) return [];
+  if (worker.term !== state.term && !worker.hosted) return [];
   const charged: TaskPair[] = [];
   const counted = new Map<number, Set<number>>();
   for (const [number, task, attempt] of started) {
@@ -144,13 +145,15 @@ function isAssignedTo(job: Job, task: number, worker: Worker): boolean {
 
 export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect[]): void {
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  const onHost: [Job, number][] = [];
   for (const [number, task] of entry.charged) {
     const job = state.jobs.get(number);
     if (!job || !isAssignedTo(job, task, worker)) continue;
-    if (worker.hosted) noteHostLoss(state, job, task);
+    if (worker.hosted) onHost.push([job, task]);
     else if (!runsAlone(job, task)) noteWorkerLoss(state, job, task);
     else ownDeaths(job).set(task, [...(job.deaths.get(task) ?? []), worker.number]);
   }
+  const hasNewSuspects = noteHostLoss(state, onHost);
   effects.push({ kind: "note", note: lossOf(worker, entry) });
   worker.cordoned = keepsOut(worker);
   worker.state = entry.gone ? "gone" : "lost";
@@ -160,7 +163,7 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   state.away.add(worker.number);
   armForgetting(state, worker);
   for (const range of tasksOn(state, worker)) {
-    requeue(state, worker, range, effects);
+    requeue(state, worker, range, hasNewSuspects, effects);
   }
   clearTasksOn(worker);
   unbookAll(state, worker);
@@ -174,7 +177,13 @@ function lossOf(worker: Worker, { gone, reason, cause }: WorkerLost): Note {
   return { about, worker: worker.info.id, reason, ...more, tasks };
 }
 
-function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect[]): void {
+function requeue(
+  state: State,
+  worker: Worker,
+  range: TaskRange,
+  hasNewSuspects: boolean,
+  effects: Effect[],
+): void {
   const job = present(state.jobs.get(range.job), `job ${range.job}`);
   const over = range.first + range.count;
   for (let task = range.first; task < over; task++) {
@@ -191,7 +200,8 @@ function requeue(state: State, worker: Worker, range: TaskRange, effects: Effect
     const end = worker.hosted ? task + 1 : over;
     while (task < end && !isHeld(job.tasks, task)) effects.push(lostAttempt(job, worker, task++));
     const count = task-- - first;
-    if (worker.hosted) unassign(state, job, first, state.time + delayAfterLoss(job, first));
+    if (worker.hosted)
+      unassign(state, job, first, state.time + delayAfterLoss(job, first, hasNewSuspects));
     else unassignRange(state, job, first, count);
     job.attemptsLost += count;
     state.totals.attemptsLost += count;

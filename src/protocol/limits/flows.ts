@@ -137,9 +137,15 @@ export const flowLimits = {
   /**
    * Number of old versions retained per app, in addition to the current version and those that have a worker.
    * @reached The version that has been without workers the longest is removed. If it is deployed again, it is treated
-   * as new. In an app with hosted workers, versions whose tasks all exist in later versions are removed first.
+   * as new.
    */
   oldAppVersionsMax: 5,
+  /**
+   * Number of further versions retained in an app with hosted workers, because each has a task that no later or live
+   * version has. Such a version may be a kind of process that is down.
+   * @reached The one that has been without workers the longest is removed, and its own tasks can no longer be enqueued.
+   */
+  absentAppVersionsMax: 32,
   /**
    * Period after a deploy during which an input is retried if one of two live versions rejects it.
    * @reached The job fails with `bad_input`.

@@ -22,6 +22,8 @@ export class HostedChecker {
   readonly #hosts: SimHosts;
   /** By job, because each named job here has one task. */
   readonly #losses = new Map<number, number>();
+  /** By job: the suspects that were lost together with it, and their losses until then. */
+  readonly #shared = new Map<number, [job: number, losses: number][]>();
   /** When each suspect's delay ends, by either clock (T1). */
   readonly #notBefore = new Map<number, { readonly time: number; readonly wall: number }>();
   /** The jobs that must end in this batch. */
@@ -51,12 +53,30 @@ export class HostedChecker {
   #lost({ charged }: WorkerLost): void {
     const { jobs, time, wall } = this.#hosts.world.checker.shadow;
     const due = { time: time + limits.suspectDelayMs, wall: wall + limits.suspectDelayMs };
-    for (const [number] of charged) {
-      if (jobs.get(number)?.tasks.counts[taskState.assigned] !== 1) continue;
+    const lost = charged
+      .map(([number]) => number)
+      .filter((number) => jobs.get(number)?.tasks.counts[taskState.assigned] === 1);
+    this.#shareOrWithdraw(lost);
+    for (const number of lost) {
       const losses = (this.#losses.get(number) ?? 0) + 1;
       this.#losses.set(number, losses);
       if (losses >= suspectFrom) this.#notBefore.set(number, due);
       if (losses >= poisonAt) this.#doomed.add(number);
+    }
+  }
+
+  #shareOrWithdraw(lost: readonly number[]): void {
+    const suspects = lost.filter((job) => this.#isSuspect(job));
+    for (const job of lost) {
+      const shared = this.#shared.get(job) ?? [];
+      const other = suspects.find((one) => one !== job);
+      if (other === undefined) {
+        for (const [suspect, losses] of shared)
+          this.#losses.set(suspect, Math.min(losses, this.#losses.get(suspect) ?? 0));
+        this.#shared.delete(job);
+      } else if (!this.#isSuspect(job)) {
+        this.#shared.set(job, [...shared, [other, this.#losses.get(other) ?? 0]]);
+      }
     }
   }
 
@@ -72,6 +92,7 @@ export class HostedChecker {
       if (!entry.records.some(({ type }) => type === "value" || type === "error")) return;
       if (this.#isSuspect(entry.job)) this.#hosts.counts.clearedSuspects++;
       this.#losses.delete(entry.job);
+      this.#shared.delete(entry.job);
     }
   }
 

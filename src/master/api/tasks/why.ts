@@ -249,11 +249,13 @@ export function toStep(change: Change): WhyView["change"][number] {
         text: `Raise the concurrency of ${change.of} "${change.name}" in the code of app ${change.app}.`,
         command: `worker.setConcurrency({ ${change.of}: "${change.name}" }, ${change.to})`,
       };
-    case "host":
+    case "host": {
+      const labels = labelWords(change.labels);
       return {
-        text: `Start a process of app ${change.app} that handles task ${change.task}. To see its tasks and workers:`,
+        text: `Start a process of app ${change.app} that handles task ${change.task}${labels && `, with ${labels}`}. To see its tasks and workers:`,
         command: "skein app list",
       };
+    }
     case "parentWorkers":
       return {
         text: `Start ${change.count === 1 ? "another worker" : `${change.count} more workers`}. A flow that waits for days needs no process if it submits its next job with a delay and returns.`,
