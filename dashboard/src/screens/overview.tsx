@@ -40,7 +40,7 @@ export function Overview() {
       <div className="page">
         {headline}
         <OngoingIncident />
-        <FirstSteps />
+        {isOnlyHosted(data) ? <FirstEnqueue /> : <FirstSteps />}
         <Workers view={data} />
       </div>
     );
@@ -64,7 +64,11 @@ export function Overview() {
             </Link>
           }
         >
-          <Running jobs={data.running} />
+          {data.running.length === 0 && isOnlyHosted(data) ? (
+            <Empty why="No job is running." />
+          ) : (
+            <Running jobs={data.running} />
+          )}
         </Card>
         <Card title="Needs attention">
           <AttentionList items={data.attention} />
@@ -128,7 +132,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
         format={percent}
         max={0.05}
       />
-      {view.places && total === 0 ? (
+      {view.places && isOnlyHosted(view) ? (
         <Spark
           {...common}
           title="Running"
@@ -243,6 +247,20 @@ function Failing({ jobs }: { readonly jobs: OverviewView["failing"] }) {
         </li>
       ))}
     </ul>
+  );
+}
+
+/** Hosted workers run only their app's tasks, so `skein run` would wait. */
+function isOnlyHosted({ places, cpu }: OverviewView): boolean {
+  return places !== undefined && cpu.total === 0;
+}
+
+function FirstEnqueue() {
+  return (
+    <p className="dim">
+      Nothing has been enqueued yet. Call <code>worker.jobs.enqueue</code> with one of{" "}
+      <Link to="/apps">your app’s tasks</Link>.
+    </p>
   );
 }
 

@@ -150,9 +150,19 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
   };
   const measured = {
     title: "USED",
-    cell: (one: WorkerItem) => measuredText(one.measured),
+    cell: (one: WorkerItem) => (one.places ? "" : measuredText(one.measured)),
     spare: true,
   };
+  const pool = {
+    title: "POOL",
+    cell: (worker: WorkerItem) => (worker.places ? "" : worker.pool),
+    shrinks: true,
+  };
+  const more = [
+    { title: "MORE", cell: others, shrinks: true, spare: true },
+    { title: "AHEAD", cell: (one: WorkerItem) => count(one.ahead), align: "right", spare: true },
+  ] as const;
+  const hasOrdinary = workers.some((one) => !one.places);
   return table<WorkerItem>(
     [
       { title: "WORKER", cell: (worker) => worker.id, shrinks: true },
@@ -164,15 +174,14 @@ function workerTable(workers: readonly WorkerItem[], cli: Cli): string {
             ? style.yellow(" (not connected)")
             : ""),
       },
-      ...(workers.some((one) => !one.places) ? amounts : []),
+      ...(hasOrdinary ? amounts : []),
       ...(workers.some((one) => one.places) ? [places] : []),
       { title: "RUNNING", cell: (worker) => count(worker.running), align: "right" },
       ...(workers.some((one) => one.measured) ? [measured] : []),
       ...(workers.some(({ app }) => app) ? [apps] : []),
-      { title: "POOL", cell: (worker) => (worker.places ? "" : worker.pool), shrinks: true },
+      ...(hasOrdinary ? [pool] : []),
       { title: "LABELS", cell: (worker) => labelText(worker.labels), shrinks: true, spare: true },
-      { title: "MORE", cell: others, shrinks: true, spare: true },
-      { title: "AHEAD", cell: (worker) => count(worker.ahead), align: "right", spare: true },
+      ...(hasOrdinary ? more : []),
     ],
     workers,
     style,

@@ -25,6 +25,8 @@ const taskSchema = z.object({
   version: z.string(),
   /** False for a task that was removed, and is listed only because its jobs wait. */
   offered: z.boolean(),
+  /** Set if hosted workers have run that version. They ignore `perSlot` and the amounts in `needs`. */
+  hosted: z.literal(true).optional(),
   /** The number of workers that have it. */
   workers: z.int(),
   /** Its tasks that are ready and wait for a worker. */

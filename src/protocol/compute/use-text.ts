@@ -7,6 +7,7 @@ import type { Measured } from "./slot-samples.ts";
 import type { AttemptUse, JobUseView } from "./use-view.ts";
 
 export function useLines(use: JobUseView): [name: string, text: string][] {
+  if (use.hosted) return [];
   const { reserved, jobs, cpu, memory } = use;
   const [cores = 0, mib = 0] = [reserved["cpu"], reserved["memory"]];
   const ofCores = `of ${cores} ${cores === 1 ? "core" : "cores"}`;

@@ -24,6 +24,8 @@ export const slotUseSchema = z.object({
 
 export const jobUseSchema = z.object({
   reserved: amounts,
+  /** Set if hosted workers handle its task and nothing was measured. They reserve nothing either. */
+  hosted: z.literal(true).optional(),
   /** For a named task: the number of recent jobs that the figures are based on. */
   jobs: z.int().optional(),
   /** Medians are computed over the latest 1,000 measured attempts. */

@@ -157,15 +157,15 @@ function needsText({ cpu, memory }: Record<string, number>): string {
 }
 
 function settingsOf(task: Task, { current }: AppView): string[] {
-  const { concurrency: key, timeouts, needs } = task;
+  const { concurrency: key, timeouts, needs, hosted } = task;
   return [
     `queue ${task.queue}`,
     task.priority === 0 ? [] : `priority ${task.priority}`,
     plural(task.retry.attempts, "attempt"),
     timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
-    task.perSlot > 1 ? `${count(task.perSlot)} per slot` : [],
+    task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
     key ? `key ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}` : [],
-    Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
+    hosted ? [] : Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
     task.version === current ? [] : `from version ${task.version}`,
   ].flat();
 }

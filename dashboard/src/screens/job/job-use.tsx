@@ -8,7 +8,7 @@ import { Card, Command, Fact, Trouble } from "../../ui/parts.tsx";
 export function JobUse({ job }: { readonly job: JobView }) {
   const { data, error } = useJobUse(job);
   if (error && !data) return <Trouble error={error} what="Its CPU and memory usage" />;
-  if (!data || job.started === null) return null;
+  if (!data || data.hosted || job.started === null) return null;
   const [option, effect] = data.advice ? adviceText(data.advice) : [];
   return (
     <Card

@@ -2,6 +2,7 @@
 
 import { Link, useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
+import { countPlaces } from "../../../../src/protocol/apps/places.ts";
 import { measuredText } from "../../../../src/protocol/compute/use-text.ts";
 import { amount, count, plural } from "../../../../src/protocol/text.ts";
 import { useIsPast } from "../../api/moment.ts";
@@ -47,7 +48,7 @@ export function Workers() {
           <HeatMap workers={tilesOf(items)} />
           <Table
             label="Workers"
-            columns={isPast ? pastColumns : columns}
+            columns={columnsFor(items, isPast)}
             rows={items}
             keyOf={({ id, incarnation }) => `${id} ${incarnation}`}
             onOpen={({ id }) => void navigate({ to: "/workers/$worker", params: { worker: id } })}
@@ -105,7 +106,7 @@ const columns: readonly Column<WorkerView>[] = [
     width: "minmax(90px, 1fr)",
     cell: ({ used, amounts, places }) =>
       places ? (
-        <span className="dim">hosted</span>
+        <span className="dim">–</span>
       ) : (
         <Meter name="cpu" used={used["cpu"] ?? 0} total={amounts["cpu"] ?? 0} />
       ),
@@ -128,6 +129,16 @@ const columns: readonly Column<WorkerView>[] = [
     head: "Used",
     width: "130px",
     cell: ({ measured, places }) => (places ? null : measuredText(measured)),
+  },
+  {
+    id: "places",
+    head: "Places",
+    width: "90px",
+    end: true,
+    cell: ({ places }) => {
+      const sum = places && countPlaces(places);
+      return sum ? `${count(sum.used)} of ${count(sum.total)}` : null;
+    },
   },
   {
     id: "running",
@@ -167,7 +178,13 @@ const columns: readonly Column<WorkerView>[] = [
     width: "minmax(80px, 1fr)",
     cell: ({ hostname }) => <Name text={hostname} />,
   },
-  { id: "pool", from: 1000, head: "Pool", width: "80px", cell: ({ pool }) => <Name text={pool} /> },
+  {
+    id: "pool",
+    from: 1000,
+    head: "Pool",
+    width: "80px",
+    cell: ({ pool, places }) => (places ? null : <Name text={pool} />),
+  },
   {
     id: "labels",
     from: 1070,
@@ -178,5 +195,12 @@ const columns: readonly Column<WorkerView>[] = [
   { id: "version", from: 1260, head: "Version", width: "72px", cell: ({ version }) => version },
 ];
 
-/** Only a running master knows the use, and the failures of the last hour. */
-const pastColumns = columns.filter(({ id }) => id !== "failed" && id !== "used");
+function columnsFor(workers: readonly WorkerView[], isPast: boolean): Column<WorkerView>[] {
+  const hidden = [
+    // Only a running master knows the use, and the failures of the last hour.
+    isPast ? ["failed", "used"] : [],
+    workers.some(({ places }) => places) ? [] : ["places"],
+    workers.some(({ places }) => !places) ? [] : ["cpu", "memory", "used", "ahead", "pool"],
+  ].flat();
+  return columns.filter(({ id }) => !hidden.includes(id));
+}

@@ -2,6 +2,8 @@
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { hostedInfo, shop } from "../../../core/hosted/hosted.fixture.ts";
+import { useLines } from "../../../protocol/compute/use-text.ts";
+import { jobUseSchema } from "../../../protocol/compute/use-view.ts";
 import type { WorkerRegister } from "../../../protocol/messages.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, token, workerInfo } from "../api-world.fixture.ts";
@@ -80,6 +82,15 @@ test("the status, the overview, the worker and the metrics count places", async 
   expect((await world.get(`/v1/jobs/${waiting}/tasks/0/why`)).json).toMatchObject({
     stuck: false,
     change: [{ command: 'worker.setConcurrency({ queue: "mail" }, 2)' }],
+  });
+});
+
+test("neither a job nor its task claims to reserve a CPU on a hosted worker", async () => {
+  await start("shop-1");
+  const job = await submitAs(world, own, send);
+  expect(useLines(jobUseSchema.parse((await world.get(`/v1/jobs/${job}/use`)).json))).toEqual([]);
+  expect((await world.get("/v1/apps")).json).toMatchObject({
+    items: [{ tasks: expect.arrayContaining([expect.objectContaining({ hosted: true })]) }],
   });
 });
 

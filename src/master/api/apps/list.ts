@@ -79,6 +79,7 @@ function taskView({ task, version, isOffered }: Definition) {
     name,
     version: version.name,
     offered: isOffered,
+    ...(version.isHosted && { hosted: version.isHosted }),
     queue,
     priority,
     needs: { ...needs, required: ownLabels(needs.required) },

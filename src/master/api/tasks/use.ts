@@ -28,11 +28,20 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
   );
   const { spec, memoryRaisedMiB: raised } = job;
   const reserved = { ...spec.needs.amounts, ...(raised && { memory: Math.round(raised * 1_000) }) };
+  const isHosted =
+    spec.code.kind === "app" &&
+    (await readState(master, ({ definitions }) => definitions.get(spec.task)?.version.isHosted));
+  const unmeasured = isHosted && { hosted: true as const };
   if (spec.perSlot !== undefined) {
     const shared = await readState(master, (state) =>
       sharedUse(master.sessions.conditions.loads, state, spec),
     );
-    return { reserved: inUnits(reserved), ranOutOfMemory: false, slot: null, ...shared };
+    return {
+      reserved: inUnits(reserved),
+      ranOutOfMemory: false,
+      slot: null,
+      ...(shared ?? unmeasured),
+    };
   }
   const jobs = isNamedAlone(job) ? await namesakes(context, job) : [job];
   const { latest, largest, ranOutOfMemory } = await master.archive.use(
@@ -58,6 +67,7 @@ export async function handleJobUse(context: ApiContext, call: Call<"jobUse">): P
     ...(isNamedAlone(job) && { jobs: jobs.length }),
     ...(cores !== undefined && { cpu: { medianCores: cores, attempts: allCores.length } }),
     ...(memory && { memory }),
+    ...(cores === undefined && !memory && unmeasured),
     ranOutOfMemory,
     ...(advice && { advice }),
   };
