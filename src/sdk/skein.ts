@@ -397,7 +397,8 @@ export class Skein implements AsyncDisposable {
     if (this.#closed) return;
     this.#closed = true;
     await this.#cancels.close();
-    await (await this.#calling)?.close();
+    // The call that could not open the gateways has already thrown that error.
+    await (await this.#calling?.catch(() => undefined))?.close();
     await this.#close();
   }
 

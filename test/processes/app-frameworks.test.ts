@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { startTestCluster, type WorkerApp } from "../../src/testing/index.ts";
-import { programsIn } from "../tools/document-programs.ts";
+import { commandsIn, programsIn } from "../tools/document-programs.ts";
 import { freePorts } from "../tools/etcd.ts";
 import { installApp, installSkein, recipeOf, registryEnv } from "../tools/frameworks.ts";
 import { Terminal } from "../tools/terminal.ts";
@@ -112,25 +112,53 @@ withNpm(
 withNpm(
   "the README's first job survives kill -9, and does not repeat its step (needs the npm registry)",
   async () => {
-    const server = programsIn(await readFile(join(root, "README.md"), "utf8")).get("server.js");
+    const readme = await readFile(join(root, "README.md"), "utf8");
     const [port] = await freePorts(1);
-    const listen = `listen(${port}, "127.0.0.1", () => console.error("listening"))`;
-    await write({ "server.js": server?.replace("listen(3000)", listen) ?? "" });
+    const server = programsIn(readme).get("server.js") ?? "";
+    await write({ "server.js": server.replace("listen(3000)", `listen(${port}, "127.0.0.1")`) });
+    const commands = commandsIn(readme, "Your first job").map((line) => line.replace(/^npx /, ""));
+    const [start = "", curl = "", , list = "", why = "", stop = ""] = commands;
+    // A newcomer has no variable that names the data directory.
+    const type = (line: string) => terminal.ok(line, { SKEIN_DATA: "" });
     onTestFinished(stopMaster);
-    const first = terminal.start("node server.js");
-    await first.prints(/listening/);
-    const response = await fetch(`http://127.0.0.1:${port}/signup/Ada`, { method: "POST" });
-    const { jobId } = await response.json();
-    const page = async () => (await terminal.ok(`skein job get ${jobId}`)).stdout;
-    await expect.poll(page).toContain("pause");
+
+    const first = terminal.start(start);
+    await first.prints(/Listening/);
+    const { stdout } = await type(curl.replace("localhost:3000", `127.0.0.1:${port}`));
+    const explain = async () => (await type(why.replace("JOB", JSON.parse(stdout).jobId))).stdout;
+    await expect.poll(explain).toContain('suspended in step "pause"');
     await endProcess(first.child, "SIGKILL");
-    const second = terminal.start("node server.js");
-    await second.prints(/on board/);
-    second.child.kill("SIGTERM");
-    expect(await second.ended).toMatchObject({ code: 0, stderr: "listening\n" });
-    expect(first.text.stdout + second.text.stdout).toBe("Hello, Ada\nAda is on board\n");
+    const second = terminal.start(start);
+    await Promise.all([second.prints(/Listening/), second.prints(/on board/)]);
+    second.child.kill("SIGINT");
+    expect(await second.ended).toMatchObject({ code: 0, stderr: "" });
+    const printed = (first.text.stdout + second.text.stdout).replaceAll(/^Listening.*\n/gm, "");
+    expect(printed).toBe("Hello, Ada\nAda is on board\n");
+    expect((await type(list)).stdout).toMatch(/succeeded +welcome/);
+    expect((await type(stop)).stderr).toContain("has stopped");
   },
 );
+
+test("the packed worker fails a job that uses a service, and its host survives", async () => {
+  await write({
+    "services.js": `const { createWorker, defineTask } = require("skein/worker");
+    const run = ([method, name], ctx) => ctx.skein[method](name);
+    const worker = createWorker({ app: "calls", data: ".skein" }).handle(defineTask({ name: "use", run }));
+    worker.on("failed", ({ error }) => console.log(error.message));
+    worker.start().then(async () => {
+      for (const input of [["fetch", "web"], ["call", "web"], ["serve", "./web.js"]]) {
+        const { id } = await worker.jobs.enqueue("use", input);
+        await worker.jobs.job("use", id).result().catch(() => {});
+      }
+      await worker.close();
+    });`,
+  });
+  onTestFinished(stopMaster);
+  const stdout = ["call", "call", "deploy"]
+    .map((act) => `A job in the application's own process cannot ${act} services.\n`)
+    .join("");
+  expect(await terminal.type("node services.js")).toEqual({ code: 0, stdout, stderr: "" });
+});
 
 withNpm(
   "a NestJS app in CommonJS keeps all 600 rows of its write buffer through a rolling deploy (needs the npm registry)",
