@@ -52,7 +52,7 @@ export class BadValue extends Error {
   readonly #why: string;
   #place = "";
 
-  constructor(why: string, options?: ErrorOptions) {
+  constructor(why: string, options?: { readonly cause?: unknown }) {
     super(why, options);
     this.#why = why;
   }
