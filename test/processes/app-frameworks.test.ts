@@ -20,6 +20,8 @@ const { project } = terminal;
 beforeAll(() => installSkein(project));
 
 const decorators = { experimentalDecorators: true, emitDecoratorMetadata: true };
+/** Under a test runner, the master would exit with the first process that used it. */
+const outsideTests = { VITEST: "", NODE_ENV: "", npm_lifecycle_event: "" };
 const stopMaster = async () => void (await terminal.ok("skein master stop"));
 
 async function write(files: Readonly<Record<string, string | object>>): Promise<void> {
@@ -122,13 +124,13 @@ withNpm(
     const type = (line: string) => terminal.ok(line, { SKEIN_DATA: "" });
     onTestFinished(stopMaster);
 
-    const first = terminal.start(start);
+    const first = terminal.start(start, outsideTests);
     await first.prints(/Listening/);
     const { stdout } = await type(curl.replace("localhost:3000", `127.0.0.1:${port}`));
     const explain = async () => (await type(why.replace("JOB", JSON.parse(stdout).jobId))).stdout;
     await expect.poll(explain).toContain('suspended in step "pause"');
     await endProcess(first.child, "SIGKILL");
-    const second = terminal.start(start);
+    const second = terminal.start(start, outsideTests);
     await Promise.all([second.prints(/Listening/), second.prints(/on board/)]);
     second.child.kill("SIGINT");
     expect(await second.ended).toMatchObject({ code: 0, stderr: "" });
@@ -202,9 +204,9 @@ withNpm(
     });
     await terminal.ok(`${join(root, "node_modules/.bin/tsc")} -p nest`);
     onTestFinished(stopMaster);
-    const old = terminal.start("node nest/main.js old");
+    const old = terminal.start("node nest/main.js old", outsideTests);
     await old.prints(/serving/);
-    const next = terminal.start("node nest/main.js new");
+    const next = terminal.start("node nest/main.js new", outsideTests);
     await next.prints(/serving/);
     await endProcess(old.child, "SIGTERM");
     await next.prints(/all succeeded/);
