@@ -1,11 +1,9 @@
 // skein hook set. No message here may repeat the value of a flag that could be a URL or a secret.
 
-import { existsSync } from "node:fs";
 import type { Command } from "commander";
-import type { Client, HookView } from "../../../client/index.ts";
+import type { HookView } from "../../../client/index.ts";
 import { hookEventTypes, type HookEventType } from "../../../protocol/model/hooks.ts";
 import type { ClusterOptions } from "../../connection/connection.ts";
-import { launcherDir } from "../../connection/project.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { clusterOptions, described, jsonOption } from "../../invocation/options.ts";
 import { usageError } from "../../text/errors.ts";
@@ -51,9 +49,8 @@ export function defineSet(set: Command, cli: Cli): void {
       throw usageError("A hook needs either a task or a webhook.", hint);
     }
     const body = { on: eventsOf(options.on), for: options.for, task, url, secret };
-    const client = await cli.client(options);
-    const hook = await client.setHook(name, body, { signal: cli.io.signal });
-    if (url !== undefined) await warnOfNoCaller(client, options, cli);
+    const hook = await (await cli.client(options)).setHook(name, body, { signal: cli.io.signal });
+    if (hook.stopped) cli.say(`${cli.err.symbols.warn} ${hook.stopped.why}`);
     if (options.json) return cli.json(hook);
     const what = `${name} ${hook.changed ? "is set" : "is unchanged"}`;
     const paused = hook.paused ? " It is paused." : "";
@@ -63,21 +60,6 @@ export function defineSet(set: Command, cli: Cli): void {
       `skein job list --label hook=${name}`,
     ]);
   });
-}
-
-/** A hosted worker runs only its app's tasks, and a cluster that has no others would never call the webhook. */
-async function warnOfNoCaller(client: Client, options: SetOptions, cli: Cli): Promise<void> {
-  const { dataDir } = await cli.cluster(options);
-  // The hook is set, so a failed check must not fail the command.
-  const page = await client
-    .workers({ filter: "state:active", limit: 1_000 }, { signal: cli.io.signal, retryMs: 0 })
-    .catch(() => undefined);
-  if (!page || page.items.some(({ places }) => !places)) return;
-  if (page.items.length === 0 && !(dataDir && existsSync(launcherDir(dataDir)))) return;
-  cli.sayNext(
-    `${cli.err.symbols.warn} A worker inside an application does not call webhooks, so the calls wait for another worker. Alternatively, use --task with a task that calls fetch.`,
-    ["start one", "skein worker"],
-  );
 }
 
 export function targetText({ task, signed }: HookView): string {

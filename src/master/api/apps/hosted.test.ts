@@ -5,7 +5,7 @@ import { hostedInfo, shop } from "../../../core/hosted/hosted.fixture.ts";
 import type { WorkerRegister } from "../../../protocol/messages.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld, commandSpec, token, workerInfo } from "../api-world.fixture.ts";
-import { bearing, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
+import { bearing, holder, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => void (world = await ApiWorld.open()));
@@ -91,6 +91,20 @@ test("a command waits among hosted workers, and both the status and why say what
     stuck: true,
     change: [{ command: "skein worker --cpus 1" }],
   });
+});
+
+test.each([
+  ["is running", () => start("shop-1")],
+  ["has only a token", () => holder(world, "app", "shop")],
+])("setting a webhook says that it needs an ordinary worker if an app %s", async (_, addApp) => {
+  const body = JSON.stringify({ on: ["job.failed"], url: "http://127.0.0.1:1" });
+  const set = async () => (await world.call("PUT", "/v1/hooks/chat", { body })).json["stopped"];
+  expect(await set()).toBeNull();
+  await addApp();
+  expect(await set()).toMatchObject({ hint: "skein worker" });
+  const said = { info: workerInfo("w1", {}), otherAnswers: false, started: [] };
+  await propose(world.master, { kind: "register", ...said });
+  expect(await set()).toBeNull();
 });
 
 test("an application that is down is a problem until it has restarted under another id", async () => {

@@ -3,6 +3,7 @@
 import { byText } from "../../../core/classes.ts";
 import { noSuchHook } from "../../../core/hooks/change.ts";
 import type { Hook } from "../../../core/hooks/hook.ts";
+import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { HookView } from "../../../protocol/hooks/hook-routes.ts";
@@ -46,7 +47,9 @@ function hookView(state: State, hook: Hook, token: string): HookView {
     signed: !isTask && target.secret !== null,
     paused: paused !== null,
     pausedReason: paused || null,
-    stopped: whyHookStopped(state, hook, token, systemClock.wall()),
+    stopped:
+      whyHookStopped(state, hook, token, systemClock.wall()) ??
+      (isTask ? null : whyNoCaller(state)),
     waiting: hook.waiting.length + (isTask ? 0 : more),
     lost: isTask ? more : 0,
     jobs,
@@ -54,6 +57,22 @@ function hookView(state: State, hook: Hook, token: string): HookView {
     last: last && { job: last.job, created: new Date(last.wall).toISOString() },
     set: new Date(hook.setWall).toISOString(),
   };
+}
+
+/**
+ * Tells whoever sets a webhook in a cluster of applications that it needs an ordinary worker. This is not a trouble,
+ * because the status already reports calls that wait, and a pool may start a worker for them.
+ */
+function whyNoCaller(state: State): HookView["stopped"] {
+  const workers = regularWorkers(state);
+  if (workers.some(({ info, number }) => !info.hosted && !state.away.has(number))) return null;
+  // An application that is not running has only its token.
+  const hasApps =
+    workers.some(({ info }) => info.hosted) ||
+    [...state.tokens.values()].some(({ role, ended }) => role === "app" && ended === null);
+  const why =
+    "A worker inside an application does not call webhooks, so the calls wait until you start `skein worker`. Alternatively, let the hook run a task that calls fetch.";
+  return hasApps ? { why, hint: "skein worker" } : null;
 }
 
 export function addHookMetrics(registry: Registry, master: Pick<Master, "loop" | "token">): void {
