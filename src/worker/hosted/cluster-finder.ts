@@ -9,7 +9,7 @@ import { backoffMs } from "../../lib/backoff.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { urlOfAddress } from "../../sdk/address.ts";
-import { ensureMaster } from "./local-master.ts";
+import { absolutePath, ensureMaster } from "./local-master.ts";
 import type { ClusterAccess } from "./thread-wire.ts";
 import type { HostedWorkerOptions } from "./types.ts";
 
@@ -28,7 +28,9 @@ export class ClusterFinder {
 
   /** @throws SkeinError `invalid` */
   constructor(options: FinderOptions) {
-    this.#o = options;
+    // Otherwise a restart of the master after `process.chdir` would create a second, empty folder.
+    this.#o =
+      options.data === undefined ? options : { ...options, data: absolutePath(options.data) };
     this.#checkAlone();
   }
 

@@ -1,8 +1,8 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
-import { findCli } from "./local-master.ts";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { ensureMaster, findCli, isUnderTest } from "./local-master.ts";
 
 let dir: string;
 beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "skein-bundled-"))));
@@ -36,4 +36,23 @@ test("a build that has copied only a part of the package is told what to install
       hint: expect.stringContaining("Install the package"),
     }),
   );
+});
+
+test.each<[NodeJS.ProcessEnv, boolean]>([
+  [{ npm_lifecycle_event: "test-unit" }, true],
+  [{ npm_lifecycle_event: "check", npm_lifecycle_script: "tsc && mocha spec" }, true],
+  [{ PLAYWRIGHT_TEST: "1" }, true],
+  [{ npm_lifecycle_event: "testimonials", npm_lifecycle_script: "node mocha-shop.js" }, false],
+  [{ NODE_ENV: "development" }, false],
+])("whether a process with the variables %j belongs to a test: %s", (env, expected) => {
+  expect(isUnderTest(env, {}, [])).toBe(expected);
+});
+
+test("under Yarn Plug'n'Play, `data` says which setting it needs", async () => {
+  process.versions["pnp"] = "3";
+  onTestFinished(() => void Reflect.deleteProperty(process.versions, "pnp"));
+  await expect(ensureMaster({ dataDir: dir, app: "shop" })).rejects.toMatchObject({
+    code: "invalid",
+    hint: expect.stringContaining("nodeLinker node-modules"),
+  });
 });

@@ -4,6 +4,7 @@
 // This file ends up in applications' bundles. It takes Node's modules from `getBuiltinModule`, because a bundler
 // would otherwise follow its search for the package, and copy the entire project into the build.
 
+import { shellWord } from "../../protocol/command-line.ts";
 import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts";
 
 const { execFile } = process.getBuiltinModule("node:child_process");
@@ -12,9 +13,9 @@ const paths = process.getBuiltinModule("node:path");
 const { fileURLToPath } = process.getBuiltinModule("node:url");
 
 export interface LocalMasterOptions {
+  /** An absolute path. */
   readonly dataDir: string;
   readonly app: string;
-  readonly signal?: AbortSignal | undefined;
 }
 
 export interface LocalMaster {
@@ -28,32 +29,56 @@ interface Printed extends Partial<LocalMaster> {
   readonly error?: Problem;
 }
 
+/** A server that a test spawns inherits these too. */
+const runnerVariables = [
+  "JEST_WORKER_ID",
+  "VITEST",
+  "NODE_TEST_CONTEXT",
+  "TAP_CHILD_ID",
+  "PLAYWRIGHT_TEST",
+  "TEST_WORKER_INDEX",
+  "CUCUMBER_WORKER_ID",
+];
+/** These runners set no variable, but npm and npx name the command that they run. */
+const runnerCommand = /(^|\s)(mocha|jasmine|tape|uvu|cucumber-js|cypress)(\s|$)/;
+
 /**
  * Returns when the master has accepted the token. Both the address and the token may differ from the last call.
  * @throws SkeinError `unreachable` if another call may succeed. Any other code needs a person.
  */
-export async function ensureMaster(options: LocalMasterOptions): Promise<LocalMaster> {
-  const { app, signal } = options;
-  signal?.throwIfAborted();
-  const dataDir = paths.resolve(options.dataDir);
-  const cli = findCli([ownFile(), process.argv[1], process.cwd(), dataDir]);
-  const owner = isUnderTest() ? [`--owner=${process.pid}`] : [];
+export async function ensureMaster({ dataDir, app }: LocalMasterOptions): Promise<LocalMaster> {
+  checkNotPnp();
+  const cli = findCli([ownFile(), process.argv[1], workingDir(), dataDir]);
+  const loaded: unknown = Reflect.get(process, "moduleLoadList");
+  const owner = isUnderTest(process.env, globalThis, loaded) ? [`--owner=${process.pid}`] : [];
   const args = [cli, "master", "--ensure", "--json", `--data=${dataDir}`, `--app=${app}`, ...owner];
   return new Promise((resolve, reject) => {
-    const how = { env: launcherEnv(process.env), signal, windowsHide: true };
+    const how = { env: launcherEnv(process.env), windowsHide: true };
     execFile(process.execPath, args, how, (failure, stdout, stderr) => {
       const { url, token, error } = parsePrinted(stdout);
-      if (signal?.aborted) return reject(signal.reason as Error);
       if (url && token) return resolve({ url, token });
       if (error) return reject(fromProblem(error));
       const said = stderr.trim() || failure?.signal || failure?.message;
       const message = `${cli} could not start a master in ${dataDir}: ${said}`;
       // Without an exit code, it was killed, or the system was out of resources.
       if (typeof failure?.code !== "number") return reject(new SkeinError("unreachable", message));
-      const hint = `Reinstall the package skein. \`skein master --ensure --data ${dataDir}\` repeats the attempt.`;
+      const hint = `Reinstall the package skein. \`skein master --ensure --data ${shellWord(dataDir)}\` repeats the attempt.`;
       reject(new SkeinError("invalid", message, { hint }));
     });
   });
+}
+
+/** Yarn replaces Node's file handles with its own, which cannot sync. A master could not make anything durable. */
+function checkNotPnp(): void {
+  if (process.versions["pnp"] === undefined) return;
+  throw new SkeinError("invalid", "The option `data` does not work with Yarn Plug'n'Play.", {
+    hint: "Run `yarn config set nodeLinker node-modules` and `yarn install`. Or use `url` and `token` instead of `data`.",
+  });
+}
+
+/** It is in this file for the sake of bundlers, which treat a call of an imported `resolve` as a reference to files. */
+export function absolutePath(path: string): string {
+  return paths.resolve(path);
 }
 
 /** Searches upward from each path, as Node does. A bundler would rewrite `require.resolve`. */
@@ -92,17 +117,27 @@ function ownFile(): string | undefined {
   return file?.startsWith("file:") ? fileURLToPath(file) : file;
 }
 
-/** A master that a test starts ends with the test's process. */
-function isUnderTest(): boolean {
-  const { env } = process;
-  // `node x.test.js` sets no variable.
-  const loaded: unknown = Reflect.get(process, "moduleLoadList");
+function workingDir(): string | undefined {
+  try {
+    return process.cwd();
+  } catch {
+    return undefined; // It was deleted, as a deploy does with the previous release.
+  }
+}
+
+/** A master that a test starts ends with the test's process. A wrong guess only changes when the master exits. */
+export function isUnderTest(env: NodeJS.ProcessEnv, globals: object, loaded: unknown): boolean {
+  const defines = (...names: string[]) =>
+    names.every((name) => typeof Reflect.get(globals, name) === "function");
   return (
-    ["JEST_WORKER_ID", "VITEST", "NODE_TEST_CONTEXT"].some((name) => env[name]) ||
+    runnerVariables.some((name) => env[name]) ||
     // In the form `env.NODE_ENV`, a bundler may replace it with the value at build time.
     Reflect.get(env, "NODE_ENV") === "test" ||
-    /^test(:|$)/.test(env["npm_lifecycle_event"] ?? "") ||
-    ["describe", "it"].every((name) => typeof Reflect.get(globalThis, name) === "function") ||
+    /^(test|e2e)\b/.test(env["npm_lifecycle_event"] ?? "") ||
+    runnerCommand.test(env["npm_lifecycle_script"] ?? "") ||
+    defines("describe", "it") ||
+    defines("suite", "test") ||
+    // `node x.test.js` sets no variable.
     (Array.isArray(loaded) && loaded.includes("NativeModule test"))
   );
 }

@@ -14,12 +14,14 @@ import { createWorker, defineTask } from "skein/worker";
 
 const { DATA: data = ".skein", MASTER: url, TOKEN: token, ORDER: id } = process.env;
 const worker = createWorker({ app: "shop", ...(url ? { url, token } : { data }) });
+const home = process.cwd();
+if (process.env.CHDIR) process.chdir(process.env.CHDIR);
 worker.handle(defineTask({
   name: "order",
   async run(id, ctx) {
-    await ctx.step("charge", () => appendFileSync("charges", id + "\\n"));
+    await ctx.step("charge", () => appendFileSync(home + "/charges", id + "\\n"));
     console.log("charged", id);
-    while (!existsSync("open")) await sleep(20, undefined, { signal: ctx.signal });
+    while (!existsSync(home + "/open")) await sleep(20, undefined, { signal: ctx.signal });
     return id;
   },
 }));
