@@ -4,11 +4,14 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, readlinkSync } from "node:fs";
 
 /** The start time distinguishes a process from a later one with the same pid. */
-export function startTime(pid: number): string | undefined {
+export function startTime(pid: number, env = process.env): string | undefined {
   // In clock ticks since boot.
   if (process.platform === "linux") return statFields(pid)?.[19];
   try {
-    return execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], { encoding: "utf8" }).trim();
+    return execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], {
+      encoding: "utf8",
+      env,
+    }).trim();
   } catch {
     return undefined;
   }

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Command } from "commander";
+import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
 import { listed } from "../../protocol/text.ts";
 import { inProject, launcherDir, rememberProject } from "../connection/project.ts";
@@ -45,7 +46,10 @@ export async function runEnsure(command: Command, cli: Cli): Promise<void> {
   if (json) return cli.jsonLine({ url, token, data: dataDir });
   const place = homePath(dataDir, cli.io.env["HOME"]);
   const text = `${cli.err.symbols.ok} master ready  ${url}   (data: ${place})`;
-  cli.sayNext(text, ["stop", `skein master stop${flags.data ? ` --data ${place}` : ""}`]);
+  cli.sayNext(text, [
+    "stop",
+    `skein master stop${flags.data ? ` --data ${shellWord(flags.data)}` : ""}`,
+  ]);
   if (token !== undefined) cli.print(`SKEIN_URL=${url}\nSKEIN_TOKEN=${token}\n`);
 }
 

@@ -13,6 +13,7 @@ import type { CallOptions, Client, Transport } from "../../client/index.ts";
 import { isSilence } from "../../client/transport.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import { parseToken } from "../../protocol/access/token.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { portDefault, urlOfAddress } from "../../sdk/address.ts";
 import {
@@ -171,6 +172,11 @@ async function findMasters(
   if (named) return { masters: parseMasters(named).map(urlOfAddress), hint: startOne };
   const { leftAddresses, mastersDir } = await addressFiles();
   const left = leftAddresses(dir).map(({ url }) => url);
+  // An application's master has an arbitrary port. After a reboot or a copy, its address may lead to any other.
+  if (existsSync(launcherDir(dir))) {
+    const { holdersIn } = await import("./local-masters.ts");
+    if (holdersIn(dir).length === 0) throw noLaunchedMaster(dir);
+  }
   if (left.length > 0 || hasToken) {
     const masters = left.length > 0 ? left : [`http://127.0.0.1:${portDefault}`];
     return { masters, hint: startOne, dataDir: dir };
@@ -188,12 +194,14 @@ async function explainLocally(dir: string, message: string, cause?: unknown): Pr
     return new SkeinError("unreachable", message, { cause, hint: startOne });
   const { goneHint, runningMaster } = await import("./local-masters.ts");
   const running = runningMaster(dir);
-  if (!running && existsSync(launcherDir(dir))) {
-    const hint = `Start the application, or only its master: \`skein master --ensure --data ${dir}\`.`;
-    return new SkeinError("unreachable", `No master is running in ${dir}.`, { cause, hint });
-  }
+  if (!running && existsSync(launcherDir(dir))) return noLaunchedMaster(dir, cause);
   const hint = running?.hint ?? (leftAddresses(dir).length > 0 ? goneHint(dir) : startOne);
   return new SkeinError("unreachable", running?.message ?? message, { cause, hint });
+}
+
+function noLaunchedMaster(dir: string, cause?: unknown): SkeinError {
+  const hint = `Start the application, or only its master: \`skein master --ensure --data ${shellWord(dir)}\`.`;
+  return new SkeinError("unreachable", `No master is running in ${dir}.`, { cause, hint });
 }
 
 async function readTokenFile(file: string): Promise<string> {

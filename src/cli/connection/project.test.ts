@@ -1,4 +1,4 @@
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -52,6 +52,26 @@ test("a folder with any name is found, and a copy of the project finds its own",
   expect(foundFrom("copy")).toBe(join(home, "copy/var/jobs"));
   rmSync(data, { recursive: true });
   expect(foundFrom("shop")).toBe(old);
+});
+
+test("the pointer survives `npm ci`, is hidden from Git, and goes when the application uses .skein", () => {
+  const data = launched("shop/jobs");
+  rememberProject(data, shop);
+  rmSync(folder("shop/node_modules"), { recursive: true });
+  expect(foundFrom("shop")).toBe(data);
+  expect(readFileSync(join(shop, ".skein/.gitignore"), "utf8")).toBe("*\n");
+  const usual = launched("shop/.skein");
+  rememberProject(usual, shop);
+  expect(foundFrom("shop")).toBe(usual);
+});
+
+test("in a monorepo, a folder is found both where the application was started and in its own package", () => {
+  const web = folder("shop/apps/web");
+  writeFileSync(join(web, "package.json"), "{}");
+  launched("shop/apps/web/.skein");
+  const data = launched("shop/apps/web/jobs");
+  rememberProject(data, shop);
+  expect([foundFrom("shop"), foundFrom("shop/apps/web")]).toEqual([data, data]);
 });
 
 test.each<[Place, Record<string, string>]>([

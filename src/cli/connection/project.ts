@@ -3,7 +3,7 @@
 // Only a folder that a launcher has used counts. A `.skein` that somebody once passed to --data does not, so commands
 // without a flag still mean the default cluster there.
 
-import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
 import type { Environment } from "../../sdk/locate.ts";
 
@@ -14,8 +14,9 @@ export interface Place {
 }
 
 const clusterVariables = ["SKEIN_DATA", "SKEIN_URL", "SKEIN_TOKEN", "SKEIN_TOKEN_FILE"];
-/** Names the folder, whatever the application calls it. Git and file watchers ignore this place. */
-const pointer = join("node_modules", ".cache", "skein", "data");
+const usualName = ".skein";
+/** A file in the project's `.skein` that names a data directory elsewhere. In node_modules, `npm ci` would delete it. */
+export const pointerName = "location";
 
 /** The launcher's own files in a data directory. */
 export function launcherDir(dataDir: string): string {
@@ -32,7 +33,7 @@ export function inProject<Options extends Place>(
   if ((data ?? url ?? tokenFile) !== undefined) return options;
   if (clusterVariables.some((name) => env[name])) return options;
   const found = upwardFrom(cwd)
-    .flatMap((dir) => [...pointedTo(dir), join(dir, ".skein")])
+    .flatMap((dir) => [...pointedTo(dir), join(dir, usualName)])
     .find(isOwnLauncherFolder);
   return found === undefined ? options : { ...options, data: found };
 }
@@ -46,17 +47,28 @@ export function mastersInProject<Options extends Place & { readonly journal?: st
   return hasJournal ? options : inProject(options, env);
 }
 
-/** Lets commands anywhere in the application's package find this folder. */
+/** Lets commands find this folder from the package in which the application runs, and from the one that contains it. */
 export function rememberProject(dataDir: string, cwd?: string): void {
-  const root = upwardFrom(cwd).find((dir) => existsSync(join(dir, "package.json")));
-  if (root === undefined || pointedTo(root).includes(dataDir)) return;
-  try {
-    mkdirSync(dirname(join(root, pointer)), { recursive: true });
-    // The path is relative, so that a copy of the project finds its own folder.
-    writeFileSync(join(root, pointer), relative(root, dataDir));
-  } catch {
-    // The project is read-only, as in many containers. Commands then need --data, as their error says.
+  for (const start of [cwd, dirname(dataDir)]) {
+    const root = upwardFrom(start).find((dir) => existsSync(join(dir, "package.json")));
+    if (root === undefined || pointedTo(root).includes(dataDir)) continue;
+    try {
+      writePointer(root, dataDir);
+    } catch {
+      // The project is read-only, as in many containers. Commands then need --data.
+    }
   }
+}
+
+function writePointer(root: string, dataDir: string): void {
+  const usual = join(root, usualName);
+  if (dataDir === usual) return rmSync(join(usual, pointerName), { force: true });
+  if (!existsSync(usual)) {
+    mkdirSync(usual, { recursive: true });
+    writeFileSync(join(usual, ".gitignore"), "*\n");
+  }
+  // The path is relative, so that a copy of the project finds its own folder.
+  writeFileSync(join(usual, pointerName), relative(root, dataDir));
 }
 
 /** The folder and its ancestors, up to the root of its repository. */
@@ -72,9 +84,9 @@ function upwardFrom(start: string | undefined): string[] {
 
 function pointedTo(dir: string): string[] {
   try {
-    return [resolve(dir, readFileSync(join(dir, pointer), "utf8"))];
+    return [resolve(dir, readFileSync(join(dir, usualName, pointerName), "utf8"))];
   } catch {
-    return []; // No application has run here.
+    return []; // No application has used another folder from here.
   }
 }
 

@@ -8,7 +8,7 @@
 //
 // No name ends in .js or .json, because nodemon would restart the application.
 
-import { readFileSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import { delay } from "../../lib/abort.ts";
 import { waitForFileLock } from "../../lib/files/file-lock.ts";
@@ -24,6 +24,8 @@ export interface Launched {
   readonly pid: number;
   /** Tells the process from any other with its pid: a later one, or one in another container. */
   readonly birth: string;
+  /** The real path of its data directory. A copy of the folder has the same record, but not this master. */
+  readonly dir: string;
   readonly version: string;
 }
 
@@ -44,14 +46,15 @@ export async function lockLauncher(dataDir: string): Promise<Disposable> {
 }
 
 export function recordLaunched(dataDir: string, pid: number): void {
-  const record: Launched = { pid, birth: birthOf(pid), version };
+  const record: Launched = { pid, birth: birthOf(pid), dir: realpathSync.native(dataDir), version };
   writeWholeSync(join(launcherDir(dataDir), "master"), `${JSON.stringify(record)}\n`);
 }
 
-/** The process may have exited since. */
+/** The process may have exited since. A record that was copied or moved here does not count. */
 export function readLaunched(dataDir: string): Launched | undefined {
   try {
-    return JSON.parse(readLauncherFile(dataDir, "master") ?? "") as Launched;
+    const record = JSON.parse(readLauncherFile(dataDir, "master") ?? "") as Launched;
+    return record.dir === realpathSync.native(dataDir) ? record : undefined;
   } catch (error) {
     if (error instanceof SyntaxError) return undefined;
     throw error;
@@ -85,7 +88,9 @@ export function isRunning(pid: number): boolean {
 }
 
 function birthOf(pid: number): string {
-  return [bootId(), pidNamespace(), startTime(pid)].join(" ");
+  // Outside Linux it is a date from `ps`, and the application's time zone may differ from the terminal's.
+  const started = startTime(pid, { ...process.env, TZ: "UTC", LC_ALL: "C" });
+  return [bootId(), pidNamespace(), started].join(" ");
 }
 
 /** The caller holds the launcher's lock. The journal is safe at any moment, so a master that hangs is killed. */

@@ -1,5 +1,5 @@
 import { closeSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync } from "node:fs";
-import { rmSync, statSync, writeFileSync, writeSync } from "node:fs";
+import { cpSync, rmSync, statSync, symlinkSync, writeFileSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -71,6 +71,16 @@ test("a folder that cannot be created is named with the cause", () => {
   writeFileSync(join(dir, "file"), "");
   const data = join(dir, "file", ".skein");
   expect(() => prepareFolder(data)).toThrow(`${data} cannot be written (ENOTDIR)`);
+});
+
+test("the master of a folder is also that of a link to it, but not that of a copy", () => {
+  const [data, link, copy] = [join(dir, "data"), join(dir, "link"), join(dir, "copy")];
+  prepareFolder(data);
+  recordLaunched(data, process.pid);
+  symlinkSync(data, link);
+  cpSync(data, copy, { recursive: true });
+  expect(runningLaunched(link)?.pid).toBe(process.pid);
+  expect(runningLaunched(copy)).toBeUndefined();
 });
 
 test.skipIf(process.platform !== "linux")(

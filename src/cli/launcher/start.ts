@@ -10,10 +10,10 @@ import { makePrivateDir } from "../../lib/files/private-files.ts";
 import { makeWholeSync } from "../../lib/files/whole-file.ts";
 import { addressFile, foldersIn } from "../../lib/master-addresses.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { launcherDir } from "../connection/project.ts";
+import { launcherDir, pointerName } from "../connection/project.ts";
 import { mainFile } from "../daemon/children.ts";
 import type { Io } from "../process/io.ts";
-import { launchedId, logFile, readLauncherFile, recordLaunched } from "./launched.ts";
+import { launchedId, logFile, readLaunched, readLauncherFile, recordLaunched } from "./launched.ts";
 
 export interface StartOptions {
   /** An absolute path. */
@@ -29,7 +29,7 @@ export interface Detached {
 }
 
 /** What a new volume or a checkout may have in a folder that is otherwise empty. */
-const harmless = [".gitignore", ".gitkeep", ".keep", ".DS_Store", "lost+found"];
+const harmless = [".gitignore", ".gitkeep", ".keep", ".DS_Store", "lost+found", pointerName];
 const quotedCharsMax = 2_000;
 
 export function prepareFolder(dataDir: string): void {
@@ -58,6 +58,8 @@ export function prepareFolder(dataDir: string): void {
 export async function startDetached({ dataDir, owner, env }: StartOptions): Promise<Detached> {
   // A killed master leaves its address behind, and any program may have that port now.
   rmSync(addressFile(dataDir, launchedId), { force: true });
+  // A copy accepts the tokens of the original, so it must not take the port that the original's clients know.
+  if (!readLaunched(dataDir)) rmSync(join(launcherDir(dataDir), "port"), { force: true });
   const port = /^\d+$/.exec(readLauncherFile(dataDir, "port") ?? "")?.[0] ?? "0";
   const place = ["--data", dataDir, "--id", launchedId, "--port", port, "--next-port"];
   const life = ["--launched", ...(owner === undefined ? [] : ["--owner", String(owner)])];

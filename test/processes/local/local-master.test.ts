@@ -1,6 +1,6 @@
 // An application with the option `data` finds or starts its folder's master, and the CLI finds it in the project.
 
-import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
@@ -19,7 +19,8 @@ const ensured = async (project: Project, env = {}) =>
 
 test("two processes share one master, which they restart after a kill, and which commands find and stop", async () => {
   await using project = await Project.open();
-  const env = { DATA: "var/jobs", ORDER: "o1" };
+  mkdirSync(join(project.dir, "src"));
+  const env = { DATA: "var/jobs", ORDER: "o1", CHDIR: "src" };
   const apps = await Promise.all([project.serve(env), project.serve(env)]);
   const output = () => apps.map(({ text }) => text.stdout).join("");
   await until(() => output().includes("charged o1"));
@@ -29,7 +30,6 @@ test("two processes share one master, which they restart after a kill, and which
   project.masters().forEach(tryKill);
   await project.terminal.write("open", "");
   await until(() => project.read("var/jobs/master.log").split("master ready url=").length === 3);
-  mkdirSync(join(project.dir, "src"));
   await project.run(`env -C src skein job get ${await jobOf(apps[0])} --wait`);
   expect(project.read("charges")).toBe("o1\n");
   expect(project.read("var/jobs/masters/m1/address")).toBe(address);
@@ -141,6 +141,21 @@ test("a launcher replaces a revoked token and an older master, also when its por
   expect(project.masters()).not.toEqual(before);
 });
 
+test("a copy of a folder whose master is running neither uses nor stops that master (release only)", async () => {
+  await using project = await Project.open();
+  const original = await ensured(project);
+  const masters = project.masters();
+  cpSync(join(project.dir, ".skein"), join(project.dir, "a copy"), { recursive: true });
+  const { stderr } = await project.run("skein status --data 'a copy'", {}, 7);
+  expect(stderr).toMatch(/No master is running.*'a\s+copy'/s);
+  await project.run("skein master stop --data 'a copy'");
+  const ensureCopy = "skein master --ensure --data 'a copy' --json";
+  expect((await project.run(ensureCopy, {}, 5)).stderr).toContain("stop the other one first");
+  expect(project.masters()).toEqual(masters);
+  await project.run("skein master stop --data .skein");
+  expect((await project.run(ensureCopy)).stdout).not.toContain(`"${original.url}"`);
+});
+
 test("a master whose folder is deleted exits, and does not bring the folder back (release only)", async () => {
   await using project = await Project.open();
   await ensured(project);
@@ -202,7 +217,10 @@ test("a bundled application finds the installed package, or says that it is miss
     `if (process.argv.includes("master")) process.exit(9);`,
   );
   const line = `env -C .. node -e 'require("./project/build/chunks/1.cjs")'`;
-  const env = { DATA: "jobs", NODE_OPTIONS: `--require ${project.dir}/loader.cjs` };
+  const env = {
+    DATA: join(project.dir, "jobs"),
+    NODE_OPTIONS: `--require ${project.dir}/loader.cjs`,
+  };
   expect((await project.run(line, env)).stdout).toContain("http://127.0.0.1:");
   rmSync(join(project.dir, "node_modules"), { recursive: true });
   expect((await project.run(line, env, 1)).stderr).toContain("Install the package");
