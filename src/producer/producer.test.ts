@@ -267,6 +267,14 @@ describe("enqueues", () => {
     expect(new Set(sent.map(({ line }) => line))).toEqual(new Set(["POST /v1/enqueue"]));
   });
 
+  test("with reuseId throw their call key too, with which a repeat is the same request", async () => {
+    const jobs = producer([broken]);
+    const options = { id: "7", reuseId: true };
+    const { details } = (await ended(jobs.enqueue("t", 0, options))) as SkeinError;
+    await ended(jobs.enqueue("t", 0, { ...options, callKey: details.callKey }));
+    expect(sent.at(-1)?.jobs).toEqual(sent[0]?.jobs);
+  });
+
   test("that a full queue refuses until the end say so, and hold up no other", async () => {
     const full: Answer = ({ jobs }) =>
       Response.json({

@@ -20,7 +20,7 @@ import type {
 } from "../client/named/types.ts";
 import type { Added } from "../protocol/added.ts";
 import type { Duration } from "../protocol/data/duration.ts";
-import { skeinSlot } from "../protocol/data/slot-mark.ts";
+import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
@@ -46,7 +46,7 @@ interface Connection {
   enqueueMany(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]>;
   job(task: string, id: string): NamedJob;
   /** The connections of 0.7.0 lack it. */
-  readonly sendNamed?: SendNamed;
+  readonly [sendNamed]?: SendNamed;
 }
 
 interface QueueCalls<App> {
@@ -133,7 +133,7 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
   const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
     Object.assign({}, given, { callTimeout: given?.callTimeout ?? options.callTimeout });
   const send: SendNamed = (request, subject, given) =>
-    use((jobs) => jobs.sendNamed?.(request, subject, timed(given)) ?? tooOld());
+    use((jobs) => jobs[sendNamed]?.(request, subject, timed(given)) ?? tooOld());
   const producer: Producer = {
     ...scheduleCalls(send),
     queue: (name) => namedQueue(send, name),

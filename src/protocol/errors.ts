@@ -395,6 +395,8 @@ export interface ErrorDetails {
   readonly partial?: string;
   /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;
+  /** If an enqueue with `reuseId` got no response: its `callKey`, which the retry needs too. */
+  readonly callKey?: string;
   /** From `enqueueMany`: the jobs that may not have been enqueued. */
   readonly failed?: readonly {
     readonly index: number;

@@ -45,6 +45,8 @@ export const filterFields = {
     asks: flag,
     /** A job that has ended has none. */
     phase: words(...jobPhases),
+    /** Whether the job has `retriedBy`. */
+    retried: flag,
     unique: text,
     callerId: text,
     tenant: text,

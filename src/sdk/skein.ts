@@ -15,6 +15,7 @@ import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
 import type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
+import { sendNamed } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { isDetached } from "./aliases.ts";
@@ -242,12 +243,12 @@ export class Skein implements AsyncDisposable {
 
   /** Removes a schedule, whose jobs keep running. Returns false if there was none. */
   unschedule(name: string, options?: NamedCallOptions): Promise<boolean> {
-    return scheduleCalls(this.sendNamed).unschedule(name, options);
+    return scheduleCalls(this[sendNamed]).unschedule(name, options);
   }
 
   /** Returns all schedules, sorted by name. */
   schedules(options?: NamedCallOptions): Promise<ScheduleView[]> {
-    return scheduleCalls(this.sendNamed).schedules(options);
+    return scheduleCalls(this[sendNamed]).schedules(options);
   }
 
   /**
@@ -316,11 +317,11 @@ export class Skein implements AsyncDisposable {
 
   /** Returns a handle that counts, lists and changes the jobs of a queue, as a producer does. */
   queue(name: string): NamedQueue {
-    return namedQueue(this.sendNamed, name);
+    return namedQueue(this[sendNamed], name);
   }
 
   /** Only for `createProducer({ skein })`, whose calls about queues and schedules go through it. */
-  readonly sendNamed: SendNamed = (...all) => this.#namedJobs().sendNamed(...all);
+  readonly [sendNamed]: SendNamed = (...all) => this.#namedJobs()[sendNamed](...all);
 
   /** Returns a handle for the named job with this caller-assigned id. */
   job<Output = unknown>(task: string, id: string): NamedJob<Output>;

@@ -1,6 +1,6 @@
 // The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, also through a producer of its own.
 
-import { skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
+import { sendNamed, skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { NamedJobs } from "../client/named/named-jobs.ts";
 import { namedQueue } from "../client/named/queue.ts";
@@ -14,7 +14,7 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     if (path !== "/v1/enqueue") throw noCluster("read or change a job");
     // `NamedJobs` wrote it, and gave each job an id.
     const sent = JSON.parse(body) as { jobs: JobToEnqueue[] };
-    const items = sent.jobs.map((job) => {
+    const items = sent.jobs.map(({ callKey: _random, ...job }) => {
       const known = enqueued.findIndex(({ task, id }) => task === job.task && id === job.id);
       const number = known < 0 ? enqueued.push(job) : known + 1;
       const jobId = (number + 1).toString(16).padStart(16, "0");
@@ -28,7 +28,7 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
     enqueueMany: jobs.enqueueMany.bind(jobs),
     sql: enqueueSql,
     job: jobs.job.bind(jobs),
-    sendNamed: manage,
+    [sendNamed]: manage,
     queue: (name: string) => namedQueue(manage, name),
   };
   // `await` looks for `then`.

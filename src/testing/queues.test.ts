@@ -149,18 +149,22 @@ test("a deletion names the jobs that others still need", async () => {
   expect(result).toMatchObject({ done: 0, refused: [{ jobId, code: "conflict" }] });
 });
 
-test("a failed job is retried once, and deleting the failed ones spares its retry", async () => {
+test("a retry replaces its original, which is deleted only together with it", async () => {
   const queue = jobs.queue("again");
   await jobs.enqueueMany(["a", "b"].map((input) => ({ task: "refuse", queue: "again", input })));
   await reaches(queue, { failed: 2 });
   await queue.set({ paused: true });
   expect([(await queue.retry()).done, (await queue.retry()).done]).toEqual([2, 0]);
   expect((await queue.delete({ state: "failed" })).done).toBe(0);
-  await reaches(queue, { failed: 2, ready: 2 });
+  await reaches(queue, { ready: 2 });
+  expect((await queue.list()).jobs).toMatchObject([{ state: "ready" }, { state: "ready" }]);
+  const originals = () => cluster.skein.client.jobs({ filter: "queue:again retried:true" });
+  expect((await originals()).total).toBe(2);
   await queue.set({ paused: false });
-  await reaches(queue, { failed: 4 });
+  await reaches(queue, { failed: 2 });
   expect((await queue.delete({ state: "failed", task: "refuse" })).done).toBe(2);
   await reaches(queue, {});
+  await expect.poll(originals, patience).toMatchObject({ total: 0 });
 });
 
 test("declaring a schedule again keeps its next run and an operator's pause", async () => {
@@ -226,6 +230,7 @@ test.each<[string, (queue: NamedQueue) => unknown]>([
   ["pause", (queue) => queue.set({ pause: true } as never)],
   ["Invalid queue name", () => jobs.queue("{email-queue}")],
   ["delay", () => jobs.schedule("s", { every: "1h" }, "echo", 1, { delay: "1s" } as never)],
+  ["must be an object", () => jobs.schedule("s", "0 7 * * *" as never, "echo")],
   ["zone", () => jobs.schedule("s", { every: "1h", zone: "UTC" } as never, "echo")],
 ])("bad input is refused: %s", async (words, call) => {
   const error = { code: "invalid", message: expect.stringContaining(words) };

@@ -214,6 +214,12 @@ test("the jobs of a producer inside the task are noted", async () => {
   expect(enqueued).toMatchObject([{ task: "mail", input: { to: 1 } }]);
 });
 
+test("a job that reuses its id is noted as it was given", async () => {
+  const options = { id: "7", reuseId: true };
+  const { enqueued } = await ran((ctx) => ctx.skein.enqueue("index", 1, options));
+  expect(enqueued).toEqual([{ task: "index", input: 1, ...options }]);
+});
+
 test("a producer that was used before sends nothing out of the task", async () => {
   const fetch = vi.fn(async () => Response.json({ items: [{ id: "1", created: true }] }));
   vi.stubGlobal("fetch", fetch).stubEnv("SKEIN_URL", "https://a.test");

@@ -95,12 +95,26 @@ test.each([1, 8])("an app enqueues at any time, with perSlot %i", async (perSlot
   for (const id of ["token", "token later"]) await expect.poll(ownerOf(id)).toBe("web");
 });
 
-test("an enqueue at the top level takes effect for each version, although no job has come", async () => {
+test("enqueues and schedules at the top level take effect for each version, although no job has come", async () => {
   const seed = (id: string) => `await jobs.enqueue("note", 0, { id: "${id}", delay: "1h" });`;
-  const { project, ownerOf } = await start(seed("first"), { watch: true });
+  const { skein, project, ownerOf } = await start(seed("first"), { watch: true });
   await expect.poll(ownerOf("first")).toBe(":app:depot");
-  project.write("jobs.js", head + seed("second"));
+  await skein.schedule("old", { every: "1h" }, "note", 0);
+  const { token } = await skein.client.createToken({ name: "web", role: "operator" });
+  const declare = `
+    const own = createProducer({ token: "${token}" });
+    await own.unschedule("old");
+    await own.schedule("new", { every: "1h" }, "note");
+    await own.queue("mail").set({ runningMax: 3 });`;
+  project.write("jobs.js", head + declare + seed("second"));
   await expect.poll(ownerOf("second")).toBe(":app:depot");
+  expect(await skein.schedules()).toMatchObject([{ name: "new" }]);
+  expect(await skein.queue("mail").settings()).toMatchObject({ runningMax: 3 });
+});
+
+test("a schedule at the top level that lacks a token stops the worker's start", async () => {
+  const starting = start('await jobs.schedule("digest", { every: "1h" }, "note");');
+  await expect(starting).rejects.toThrow("needs a token");
 });
 
 /** The open timer would keep the process alive, as a connection pool does. */

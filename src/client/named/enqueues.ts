@@ -22,7 +22,7 @@ export interface EncodedJob {
   readonly bytes: number;
   /** The id is random, so only this call can have created a job with it. */
   readonly isOwn: boolean;
-  readonly reuseId: boolean;
+  readonly callKey: string | undefined;
 }
 
 interface Member {
@@ -164,10 +164,13 @@ export class EnqueueSender {
     if (doubts === 0 && last) return last;
     const cause = last ?? this.#last;
     const what = `It is unknown whether job ${JSON.stringify(job.id)} of task ${job.task} was enqueued`;
+    const { callKey } = job;
+    const same = callKey === undefined ? "id" : `id and the callKey "${callKey}"`;
     return new SkeinError("outcome_unknown", `${what}: ${whyOver(limit, cause)}`, {
       id: job.id,
+      ...(callKey !== undefined && { callKey }),
       cause: limit.signal?.aborted ? limit.signal.reason : cause,
-      hint: `Enqueue it again with the same id, which cannot create a duplicate${job.reuseId ? " until the job has ended" : ""}.${cause ? ` ${cause.hint}` : ""}`,
+      hint: `Enqueue it again with the same ${same}, which cannot create a duplicate.${cause ? ` ${cause.hint}` : ""}`,
     });
   }
 }

@@ -3,6 +3,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
+import { sendNamed } from "../../protocol/data/slot-mark.ts";
 import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
@@ -48,7 +49,7 @@ export class NamedJobs {
   }
 
   /** The calls about queues and schedules are built on this. */
-  async sendNamed(request: NamedRequest, subject: string, options: NamedCallOptions = {}) {
+  async [sendNamed](request: NamedRequest, subject: string, options: NamedCallOptions = {}) {
     const { send, limitOf, track } = this.#line;
     const answer = resend<unknown>(send, request, limitOf(options), subject);
     return request.method === "GET" ? answer : track(answer);
@@ -96,14 +97,14 @@ function encode(given: JobToEnqueue, traceparent: string | undefined, which = ""
   const job = checkedJob(given, which);
   job["traceparent"] ??= traceparent;
   const id = (job.id ??= randomId());
-  const { input, reuseId = false } = given;
-  if (reuseId) job["callKey"] ??= randomId();
+  const { input } = given;
+  const callKey = given.reuseId ? (job["callKey"] = given.callKey ?? randomId()) : undefined;
   const json =
     input instanceof JsonText
       ? `${JSON.stringify({ ...job, input: undefined }).slice(0, -1)},"input":${input.text}}`
       : JSON.stringify(job);
   const bytes = /^[ -~]*$/.test(json) ? json.length : utf8.encode(json).length;
-  return { task: job.task, id, json, bytes, isOwn: given.id === undefined, reuseId };
+  return { task: job.task, id, json, bytes, isOwn: given.id === undefined, callKey };
 }
 
 function partly(

@@ -8,10 +8,13 @@ import type { NamedCallOptions } from "./types.ts";
 /** A delayed job waits for its time, a backoff, another job or a manual retry. A suspended one is in a wait such as `ctx.sleep`. */
 export type QueuedState = JobPhase | EndState;
 
-/** A queue of jobs. Creating this handle sends nothing, and the queue need not exist yet. */
+/**
+ * A queue of jobs. Creating this handle sends nothing, and the queue need not exist yet. In all its calls, a retry
+ * replaces the job that it retries.
+ */
 export interface NamedQueue {
   readonly name: string;
-  /** Counts the jobs by state. Ended jobs count while they are retained, even after a retry. */
+  /** Counts the jobs by state. Ended jobs count while they are retained. */
   counts(options?: NamedCallOptions): Promise<Record<QueuedState, number>>;
   /** Returns one page of jobs with their values, newest first. A page ends at 100 jobs or 4 MiB. */
   list(options?: QueueListOptions): Promise<QueuePage>;
@@ -28,8 +31,8 @@ export interface NamedQueue {
     options?: NamedCallOptions,
   ): Promise<QueueBulkResult>;
   /**
-   * Cancels and deletes the jobs that exist now and match. A job that has been retried is deleted only together with
-   * its last retry. `callTimeout` applies to each request of up to 200 jobs.
+   * Cancels and deletes the jobs that exist now and match. Deleting a retry also deletes its original.
+   * `callTimeout` applies to each request of up to 200 jobs.
    */
   delete(filter: QueueFilter, options?: NamedCallOptions): Promise<QueueBulkResult>;
 }

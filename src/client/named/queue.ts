@@ -14,7 +14,8 @@ import type { NamedCallOptions } from "./types.ts";
 
 /** A request for this many takes a fraction of a second, so a producer does not take its master for silent. */
 const jobsAtOnce = 200;
-const ends = ["failed", "cancelled", "succeeded"];
+const retriable = ["failed", "cancelled"];
+const ends = [...retriable, "succeeded"];
 const states = ["ready", "delayed", "running", "suspended", ...ends];
 
 type Filter = Pick<QueueListOptions, "state" | "task" | "olderThan">;
@@ -66,7 +67,7 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
       await change("PATCH", path, { ...kept, ...rest }, options);
     },
     async retry({ state = "failed", ...rest } = {}, options) {
-      const filter = `${filterOf(name, { ...rest, state }, ends.slice(0, 2))} child:false`;
+      const filter = `${filterOf(name, { ...rest, state }, retriable)} child:false`;
       return changeAll(producerPaths.retryJobs, { filter }, options);
     },
     async delete(given, options) {
@@ -83,7 +84,8 @@ function filterOf(queue: string, given: Filter, allowed = states): string {
   const [wrong] = Object.keys(rest);
   if (wrong) throw invalid(`Unknown option ${wrong}.`, oneOf(["state", "task", "olderThan"]));
   const hasEnded = ends.includes(state ?? "");
-  let filter = `queue:${queue}`;
+  // A retry stands for its original, which would otherwise remain failed whatever became of the work.
+  let filter = `queue:${queue} retried:false`;
   if (state !== undefined) {
     if (!allowed.includes(state)) throw invalid(`Invalid state ${state}.`, oneOf(allowed));
     filter += ` ${hasEnded ? "state" : "phase"}:${state}`;

@@ -1,6 +1,7 @@
 // The calls that declare, remove and list the schedules of tasks by name.
 
 import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import type { Overlap } from "../../protocol/model.ts";
 import type {
   ScheduleChangedView,
@@ -60,6 +61,10 @@ export function scheduleCalls(send: SendNamed) {
       input: unknown = null,
       { callTimeout, signal, ...enqueueOptions }: NamedScheduleOptions = {},
     ) => {
+      if (typeof timing !== "object" || timing === null) {
+        const hint = 'Pass { cron: "30 2 * * *" } or { every: "1h" }.';
+        throw new SkeinError("invalid", "The timing must be an object.", { hint });
+      }
       checkPlain(input, `The input of ${task}`);
       const json = { ...timingFields(timing), task, inputs: [input], enqueueOptions };
       return change<ScheduleChangedView>("PUT", name, json, { callTimeout, signal });

@@ -2,9 +2,11 @@
 // does not know retired jobs, so the leader finds the jobs in its archive and names them in the request.
 
 import type { JobNumber } from "../../protocol/ids.ts";
+import type { JobPhase } from "../../protocol/model.ts";
 import { noteAsked, type Actor } from "../audit.ts";
 import { isEnded } from "../columns.ts";
 import { familyAbove, mayAwaitSweep, parentOf } from "../flows/families.ts";
+import { phaseOf } from "../jobs/phases.ts";
 import { refuseVersion, stopJob } from "../jobs/stop.ts";
 import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
@@ -35,13 +37,15 @@ export interface DeleteJobsRequest {
   readonly among: Pick<ReadonlySet<JobNumber>, "has">;
   /** The job that was asked for. The audit names only this one. */
   readonly asked: JobNumber;
+  /** Refuses the request unless that job is in this phase. */
+  readonly phase?: JobPhase | undefined;
   readonly actor?: Actor | undefined;
 }
 
 /** Answers how many jobs it has cancelled, or has deleted. */
 export function deleteJobs(turn: Turn, request: DeleteJobsRequest): Answer<{ changed: number }> {
   const { state } = turn;
-  const refusal = checkDeletion(state, request);
+  const refusal = checkPhase(state, request) ?? checkDeletion(state, request);
   if (refusal) return refusal;
   // An undo may have started since the leader searched its archive.
   const undos = request.jobs
@@ -66,6 +70,12 @@ export function deleteJobs(turn: Turn, request: DeleteJobsRequest): Answer<{ cha
   const asked = jobs.find(({ number }) => number === request.asked);
   if (actor && asked) noteAsked(turn, { actor, what: "deleteJob", on: asked.id });
   return { ok: true, changed: jobs.length };
+}
+
+function checkPhase({ jobs }: State, { asked, phase }: DeleteJobsRequest): Refusal | undefined {
+  const job = jobs.get(asked);
+  if (phase === undefined || (job && phaseOf(job) === phase)) return undefined;
+  return refuse("conflict", `The job is no longer ${phase}, so it was not deleted.`);
 }
 
 export function checkDeletion(

@@ -14,6 +14,7 @@ import type { Job, JobKeys, JobSettings, Kind, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { commonOf, labelsText, rareOf, isCopyOf } from "./kinds.ts";
 import { raisedSpec } from "../memory/outgrown.ts";
+import { noPhases } from "./phases.ts";
 
 /** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. Replays depend on this. */
 const unusedCharsMax = 4_096;
@@ -71,7 +72,7 @@ function createKind(number: number, key: string): Kind {
     amounts: sortedAmounts(spec.needs),
     payloads: new Map(spec.code.kind === "function" ? [[spec.code.bundle, 1]] : []),
     jobs: 0,
-    phases: [],
+    phases: noPhases(),
     runMicros: 0,
     runCount: 0,
     sleeps: false,

@@ -10,6 +10,11 @@ export function phaseOf(job: Job): JobPhase | undefined {
   return job.ended === "" ? jobPhases[placeOf(job)] : undefined;
 }
 
+/** The counts of a new kind: one per phase, and then the same for children. */
+export function noPhases(): number[] {
+  return [...jobPhases, ...jobPhases].map(() => 0);
+}
+
 /** Call this with -1 before anything changes that decides a job's phase or kind, and with 1 afterward. */
 export function countPhase(job: Job, sign: 1 | -1): void {
   if (job.ended !== "") return;

@@ -33,3 +33,6 @@ export interface ConnectTarget {
 /** Returns undefined outside a slot. The prefix avoids collisions with users' names at the top level of a bundle. */
 export const skeinSlot = <Connection = unknown>(): SlotMark<Connection> | undefined =>
   (globalThis as { [slotKey]?: SlotMark<Connection> })[slotKey]; // only a slot sets this key
+
+/** The method by which a producer sends its calls about queues and schedules through any connection. It is not public. */
+export const sendNamed: unique symbol = Symbol.for("skein.sendNamed");

@@ -83,6 +83,7 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
   ],
   state: [["state:failed,cancelled", "in one of these states, or state:unfinished"]],
   phase: [["phase:delayed", "unfinished, and ready, delayed, running or suspended"]],
+  retried: [["retried:false", "not replaced by a retry"]],
   error: [["error:3fa9c2d17b04", "failed with this kind of error; click an error to add it"]],
   queue: [["queue:mail", "in this queue"]],
   task: [["task:email", "of this task"]],

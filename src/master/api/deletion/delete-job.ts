@@ -6,6 +6,7 @@ import { checkDeletion, deletedAtOnce } from "../../../core/deletion/delete.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
 import { mayRemain } from "../../../protocol/apps/may-remain.ts";
+import type { JobPhase } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
@@ -39,11 +40,12 @@ function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<D
   return holdingIdOf(context, asked, () => deleteWithKin(context, asked, actor));
 }
 
-/** Like `deleteJob`, for a caller that holds the job's id. */
+/** Like `deleteJob`, for a caller that holds the job's id. With `phase`, a job that has left it is a `conflict`. */
 export async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,
+  phase?: JobPhase,
 ): Promise<DeletedView> {
   const { master } = context;
   const ask = async (step: "cancel" | "remove", kin: readonly Relative[]) => {
@@ -51,7 +53,9 @@ export async function deleteWithKin(
     if (kin.length > deletedAtOnce) await checkAll(master, kin, among);
     let changed = 0;
     for (const jobs of slicesOf(step === "cancel" ? kin : kin.toReversed())) {
-      const request = { kind: "deleteJobs", step, jobs, among, asked, actor } as const;
+      const request = { kind: "deleteJobs", step, jobs, among, asked, actor, phase } as const;
+      // The first request itself changes the phase.
+      phase = undefined;
       changed += (await propose(master, request, 256 + 8 * jobs.length)).changed;
     }
     return changed;

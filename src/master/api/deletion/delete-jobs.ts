@@ -1,7 +1,7 @@
 // POST /v1/jobs:delete: deletes all jobs that match a filter, one by one, as ../jobs/bulk.ts describes.
 
 import { checkDeletion } from "../../../core/deletion/delete.ts";
-import { jobStates } from "../../../protocol/model.ts";
+import { jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -32,8 +32,10 @@ export async function handleDeleteJobs(
   const spared = new Set<string>();
   const deleteOne = async (job: Match) => {
     await holdingIdOf(context, job.number, async () => {
+      // A job may start after this check. The core then refuses, and the next round spares it.
+      const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
       if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
-      else await deleteWithKin(context, job.number, bearer);
+      else await deleteWithKin(context, job.number, bearer, phase);
     }).catch((error: unknown) => {
       // It has gone with its parent, or with the job that it retries.
       if (!isNotFound(error)) throw error;

@@ -144,6 +144,28 @@ test("a filter deletes a whole chain, spares later jobs, and names what another 
   await expect.poll(left).toEqual([later, needer, needed]);
 });
 
+test("a deletion of ready jobs spares one that starts just before its removal", async () => {
+  const pause = (paused: boolean) =>
+    world.call("PATCH", "/v1/queues/mail", { body: JSON.stringify({ paused }) });
+  await pause(true);
+  const id = await world.submit([1], {}, { queue: "mail" });
+  const { loop } = world.master;
+  const real = loop.request.bind(loop);
+  const removal = new Promise<() => void>((resolve) => {
+    vi.spyOn(loop, "request").mockImplementation((request, ...rest) => {
+      if (request.kind === "deleteJobs") resolve(() => real(request, ...rest));
+      else real(request, ...rest);
+    });
+  });
+  const deleting = world.post("/v1/jobs:delete", { filter: "phase:ready", onlyUnchanged: true });
+  const proceed = await removal;
+  await pause(false);
+  await running(world, id);
+  proceed();
+  expect((await deleting).json).toMatchObject({ done: 0, items: [] });
+  expect(await viewOf(world, id)).toMatchObject({ phase: "running" });
+});
+
 test("a queue keeps its jobs for its own time, and failed ones for theirs", async () => {
   const set = (body: object) =>
     world.call("PATCH", "/v1/queues/mail", { body: JSON.stringify(body) });

@@ -142,12 +142,16 @@ export async function fittingJobs(
     for (const job of await matchingJobs(context, whole, states, { upTo, limit }))
       found.set(job.number, job);
   }
-  const all = [...found.values()].sort((a, b) => b.number - a.number).slice(0, limit);
+  // Without a limit, the response lists the jobs of each eligible kind together.
+  const all = [...found.values()];
+  if (limit !== undefined) all.sort((a, b) => b.number - a.number).splice(limit);
   const fitting =
     eligible === retriable ? withoutInvoked(all.filter((job) => !job.retriedBy)) : all;
   checkCount(fitting.length, expectedCount);
   const last = limit === undefined ? undefined : all[limit - 1];
-  const range = { fitting, upTo: all[0]?.number ?? 0, next: last && last.number - 1 };
+  const examined = limit === undefined ? fitting : all;
+  const newest = examined.reduce((most, { number }) => Math.max(most, number), 0);
+  const range = { fitting, upTo: newest, next: last && last.number - 1 };
   // The note is about all parts, and the dry run has given it.
   if (limit !== undefined && !dryRun) return { ...range, note: undefined };
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));

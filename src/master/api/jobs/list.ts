@@ -126,12 +126,10 @@ export function readJobsListing(query: ListQuery, wall: number): Listing {
   return readListing(query, { resource: "jobs", wall, place: /^\d{1,15}$/ });
 }
 
-const isChild: IsTerm = { kind: "is", field: "child", not: false, values: ["true"] };
-
 export const wholeId = /^[0-9a-f]{16}$/;
 
 /**
- * Brings `parent`, `undoOf` and `child` into the form that the archive indexes.
+ * Brings `parent`, `undoOf`, `child` and `retried` into the form that the archive indexes.
  * @throws SkeinError `not_found` or `ambiguous` for a prefix that does not name one job
  */
 export async function resolveTerms(context: ApiContext, terms: readonly Term[]): Promise<Term[]> {
@@ -140,9 +138,10 @@ export async function resolveTerms(context: ApiContext, terms: readonly Term[]):
     if (term.kind === "is" && (term.field === "parent" || term.field === "undoOf")) {
       const values = await Promise.all(term.values.map((ref) => idOf(context, ref)));
       resolved.push({ ...term, values });
-    } else if (term.field === "child") {
-      if (!holds([term], () => "false")) resolved.push(isChild);
-      if (!holds([term], () => "true")) resolved.push({ ...isChild, not: true });
+    } else if (term.field === "child" || term.field === "retried") {
+      const isTrue: IsTerm = { kind: "is", field: term.field, not: false, values: ["true"] };
+      if (!holds([term], () => "false")) resolved.push(isTrue);
+      if (!holds([term], () => "true")) resolved.push({ ...isTrue, not: true });
     } else resolved.push(term);
   }
   return resolved;
@@ -282,16 +281,19 @@ export function fittingIn(
 
 /** Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind. */
 function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
-  const onPhase = terms.filter(({ field }) => field === "phase");
+  const onPhase = terms.filter(({ field }) => phaseFields.includes(field));
   const onKind = terms.filter(({ field }) => kindFields.has(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
-  const phases = jobPhases.filter((phase) => holds(onPhase, () => phase));
+  const phases = jobPhases.filter((phase) => holds(onPhase, (field) => inPhase(phase)[field]));
   const kinds = new Map<Kind, boolean>();
+  // This spares the jobs of other kinds a visit to their tasks, which is most of the cost of a scan.
+  const mayFit = (job: Job) =>
+    fitsTerms(job, onKind) &&
+    phases.some((one) => jobsInPhase(job.kind, one, false) + jobsInPhase(job.kind, one, true) > 0);
   const fits = (job: Job) => {
-    const phase = phaseOf(job);
-    if (!phase || !phases.includes(phase)) return false;
-    if (!kinds.has(job.kind)) kinds.set(job.kind, fitsTerms(job, onKind));
-    if (!kinds.get(job.kind) || !states.includes(jobStateOf(job))) return false;
+    if (!kinds.has(job.kind)) kinds.set(job.kind, mayFit(job));
+    const phase = kinds.get(job.kind) && phaseOf(job);
+    if (!phase || !phases.includes(phase) || !states.includes(jobStateOf(job))) return false;
     return others.length === 0 || fitsTerms(job, others);
   };
   const mayWait = states.includes("waiting") && phases.some((phase) => phase !== "running");
@@ -305,7 +307,7 @@ export function phasesByKind(
   states: readonly JobState[],
 ): Record<JobPhase, number> | undefined {
   const isKnown = ({ field }: Term) =>
-    kindFields.has(field) || field === "child" || field === "phase";
+    kindFields.has(field) || field === "child" || phaseFields.includes(field);
   if (!terms.every(isKnown) || liveStates.some((one) => !states.includes(one))) return undefined;
   const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
   for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
@@ -313,13 +315,20 @@ export function phasesByKind(
       for (const isChild of [false, true]) {
         const jobs = jobsInPhase(kind, phase, isChild);
         if (jobs === 0) continue;
-        const own: Record<string, string> = { phase, child: String(isChild) };
+        const own: Record<string, string> = { ...inPhase(phase), child: String(isChild) };
         if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec)))
           counts[phase] += jobs;
       }
     }
   }
   return counts;
+}
+
+/** The fields that have the same value in all jobs of a phase. */
+const phaseFields = ["phase", "retried"];
+
+function inPhase(phase: JobPhase): Record<string, string> {
+  return { phase, retried: "false" };
 }
 
 /** The fields that have the same value in all jobs of a kind. */
@@ -351,6 +360,7 @@ function valueOf(job: Job, field: string): FieldValue {
   if (field === "callerId") return job.callerId || undefined;
   if (isTrait(field)) return traitsOf(spec)[field];
   if (field === "phase") return phaseOf(job);
+  if (field === "retried") return String(job.retriedBy !== undefined);
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
   return { created: createdWall, ended: job.ended === "" ? null : job.endedWall }[field];

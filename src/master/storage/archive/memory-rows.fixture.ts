@@ -30,6 +30,7 @@ export function valueOf(row: JobRow, field: string): FieldValue {
   if (field.startsWith(labelPrefix)) return labelOf(row.labels, field);
   if (field === "callerId") return decodeJob(row.json).callerId;
   if (field === "app") return appOfJob(decodeJob(row.json).spec);
+  if (field === "retried") return String(decodeJob(row.json).retriedBy !== undefined);
   if (field === "retryOf") return decodeJob(row.json).retryOf;
   if (isTrait(field)) return traitsOf(decodeJob(row.json).spec)[field];
   const { queue, task, by, created, ended } = row;

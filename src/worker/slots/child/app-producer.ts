@@ -6,6 +6,7 @@
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
+import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
 import { type AttemptHost, type RunnerAttempt, skeinOf } from "./slot-attempt.ts";
@@ -64,7 +65,7 @@ export class AppProducer {
         const results = await this.#change(token, (jobs) => jobs.enqueueMany(own, options));
         return results.map((result, i) => asFirstTry(result, given[i]));
       },
-      sendNamed: (...all) => this.#change(token, (jobs) => jobs.sendNamed(...all)),
+      [sendNamed]: (...all) => this.#change(token, (jobs) => jobs[sendNamed](...all)),
       job: (task, id) => {
         const changing = namedStandIn(task, id, (act) => this.#change(token, act));
         const waiting = namedStandIn(task, id, (act) => this.#call(token, act, { isWait: true }));

@@ -1,6 +1,7 @@
 // Loads an app's module in a slot, unbundled, and describes it to the worker.
 
 import { pathToFileURL } from "node:url";
+import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { appEnvName, functionText, hashOfNames } from "../common/app-launch.ts";
 import type { AppExports, AppOrder } from "../common/app-launch.ts";
@@ -30,7 +31,7 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
   // The module may set variables that differ in each process.
   const code = codeDigest(announced?.codeHash ?? "", process.env);
   let enqueuesOnLoad = false;
-  if (!announced) offerProducer(dryRunCalls(() => (enqueuesOnLoad = true)));
+  if (!announced) offerProducer((token) => dryRunCalls(token, () => (enqueuesOnLoad = true)));
   try {
     // An import has no type.
     const load = () => import(pathToFileURL(file).href) as Promise<Record<string, unknown>>;
@@ -57,7 +58,7 @@ export async function loadApp(order: AppOrder): Promise<SlotReady | SlotDescribe
  * The process that describes the module cannot enqueue, because the cluster learns of the app's tasks only from that
  * description. Its enqueues succeed without effect, and the worker loads the module again once it has registered.
  */
-function dryRunCalls(onEnqueue: () => void): NamedCalls {
+function dryRunCalls(token: string | undefined, onEnqueue: () => void): NamedCalls {
   const skip = ({ id = "" }: { readonly id?: string | undefined } = {}) => {
     onEnqueue();
     return { id, jobId: "", created: false, state: "waiting" as const };
@@ -66,9 +67,11 @@ function dryRunCalls(onEnqueue: () => void): NamedCalls {
     enqueue: async (_task, _input, options) => skip(options),
     enqueueMany: async (jobs) => Array.from(jobs, (job) => skip(job)),
     job: refuseWhileLoading,
-    // These two methods declare a schedule, and set a queue.
-    sendNamed: async ({ method }) => {
-      if (method !== "PUT" && method !== "PATCH") refuseWhileLoading();
+    // These methods declare a schedule, remove one, and set a queue.
+    [sendNamed]: async ({ method }) => {
+      if (!["PUT", "DELETE", "PATCH"].includes(method)) refuseWhileLoading();
+      // The leader would refuse it too, but only after the worker has registered, and then in every slot.
+      if (token === undefined) refuseWithoutToken();
       onEnqueue();
       return { changed: false, next: [] };
     },
@@ -77,9 +80,15 @@ function dryRunCalls(onEnqueue: () => void): NamedCalls {
 
 function refuseWhileLoading(): never {
   const message =
-    "While an app is loading, its producer can only enqueue, declare schedules and set queues.";
+    "While an app is loading, its producer can only enqueue, set queues, and declare or remove schedules.";
   throw new SkeinError("inside_task", message, {
     hint: "Read or change jobs later, such as in a task's setup.",
+  });
+}
+
+function refuseWithoutToken(): never {
+  throw new SkeinError("forbidden", "A producer needs a token to change schedules or queues.", {
+    hint: "Pass createProducer a token from `skein token create APP --role app`.",
   });
 }
 

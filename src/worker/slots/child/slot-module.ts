@@ -81,8 +81,8 @@ export function offerToApp(
 }
 
 /** Sets the calls of every producer in a process that cannot reach the cluster. */
-export function offerProducer(calls: unknown): void {
-  mark.producer = () => calls;
+export function offerProducer(callsWith: (token: string | undefined) => unknown): void {
+  mark.producer = callsWith;
 }
 
 export function adoptApp(loaded: SlotApp): void {

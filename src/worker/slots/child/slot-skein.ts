@@ -13,6 +13,7 @@ import type { NamedJob } from "../../../client/named/types.ts";
 import type { Transport } from "../../../client/transport.ts";
 import { handledIf } from "../../../lib/handled.ts";
 import { standIn } from "../../../lib/stand-in.ts";
+import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
@@ -58,7 +59,7 @@ export interface SlotSkeinOptions {
 }
 
 /** The calls that a producer makes. */
-export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany" | "sendNamed"> & {
+export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany" | typeof sendNamed> & {
   job(task: string, id: string): NamedJob;
 };
 
@@ -352,6 +353,7 @@ export class SlotSkein {
     const whileRunning = <T>(act: () => Promise<T>) => handledIfOver(ifRunning(act));
     const put: Skein["put"] = (source, options) => whileRunning(() => files.put(source, options));
     const close = async () => {};
+    const send: Skein[typeof sendNamed] = (...all) => this.#use((one) => one[sendNamed](...all));
     return standIn<Skein>(
       {
         client: standIn<Skein["client"]>(
@@ -372,8 +374,8 @@ export class SlotSkein {
         job: ((first: string, id?: unknown) =>
           typeof id === "string" ? this.#named(first, id) : this.#handle(first)) as Skein["job"],
         sql: enqueueSql,
-        queue: (name) =>
-          namedQueue((...all) => this.#use((skein) => skein.sendNamed(...all)), name),
+        [sendNamed]: send,
+        queue: (name) => namedQueue(send, name),
         map: (task, inputs, options) => {
           markHandled(inputs);
           return this.#use((skein) => skein.map(task, inputs, options));

@@ -100,6 +100,8 @@ test.each(["retried", "idReused"] as const)(
     }
     await using archive = await open({ takeBack: { index: 1, wall: 10, nextJob: 2, jobs: [] } });
     expect(await numbers(archive, "7")).toEqual([1]);
+    const terms = parseFilter("jobs", "!retried:true", 0);
+    expect(await archive.jobCounts(terms)).toMatchObject({ failed: 1 });
   },
 );
 

@@ -7,7 +7,7 @@ import { hashOfCallerId, hashOfValue, inHashes, numberOfKey, spanJobs } from "./
 import { storedStates } from "./job-row.ts";
 
 /** The places of fields in the text of a group. */
-const groupFields = ["queue", "task", "by", "child", "app"];
+const groupFields = ["queue", "task", "by", "child", "app", "retried"];
 
 /** The paths of traits in a job's own fields. */
 const traitPaths: Readonly<Record<string, string>> = {

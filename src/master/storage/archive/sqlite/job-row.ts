@@ -5,7 +5,7 @@ import { bytesOfJob, type JobFacts } from "../job-json.ts";
 
 export interface Row {
   readonly number: number;
-  readonly job_group: number;
+  job_group: number;
   /** See `storedStates`. */
   state: number;
   readonly created: number;

@@ -3,8 +3,8 @@
 // Changes are buffered until `flush`, which runs before a commit or a search. A job that is created and ends
 // between two flushes is therefore written only once.
 //
-// A group is the jobs with the same queue, task and submitter, of which either all or none are children. Its
-// counts give the totals of the usual lists at once, however many kinds there are.
+// A group is the jobs with the same queue, task, submitter and app. Either all or none are children, and all or none
+// have been retried. Its counts give the totals of the usual lists at once, however many kinds there are.
 
 import type { JobSpec, Labels } from "../../../../protocol/model.ts";
 import type { Agreed, InputsAdded, JobAdded, JobEnded, JobRow } from "../archive.ts";
@@ -36,10 +36,11 @@ type Group = readonly [
   by: string,
   child: "true" | null,
   app?: string | null,
+  retried?: "true",
 ];
 
-/** The texts of the groups that the jobs of a kind are in. */
-type GroupsOfKind = Readonly<Record<"child" | "other", string>>;
+/** The texts of the groups that the new jobs of a kind are in, and their app. */
+type GroupsOfKind = Readonly<Record<"child" | "other", string> & { app: string | null }>;
 
 /** One slice of a pruning. */
 export interface Pruning {
@@ -154,6 +155,21 @@ export class JobTable implements JobsKnown {
   takenOver({ kind, job, by }: JobTakenOver): void {
     const row = this.#change(job);
     if (row) row.own = withTakeover(row.own, kind, by);
+    if (kind === "retried") this.setRetried(job, true);
+  }
+
+  /** Moves a job into or out of the group of those that have been retried. */
+  setRetried(job: number, isRetried: boolean): void {
+    const row = this.#change(job);
+    if (!row) return;
+    const before = this.#groups.get(row.job_group);
+    const [queue, task, by, child] = before.value;
+    const app = row.kind === null ? null : this.#kinds.get(row.kind).value.app;
+    const text = JSON.stringify([queue, task, by, child, app, ...(isRetried ? ["true"] : [])]);
+    const group = this.#groups.use(text);
+    this.#groups.count(before, row.state, -1);
+    this.#groups.count(group, row.state, 1);
+    row.job_group = group.id;
   }
 
   retire(job: number): void {
@@ -451,9 +467,9 @@ export class JobTable implements JobsKnown {
 function groupsOfKind(spec: string): GroupsOfKind {
   // The feed wrote this JSON.
   const { queue, task, by, code } = JSON.parse(spec) as JobSpec;
-  const textOf = (child: Group[3]) =>
-    JSON.stringify([queue, task, by, child, appOfJob({ code }) ?? null] satisfies Group);
-  return { child: textOf("true"), other: textOf(null) };
+  const app = appOfJob({ code }) ?? null;
+  const textOf = (child: Group[3]) => JSON.stringify([queue, task, by, child, app] satisfies Group);
+  return { child: textOf("true"), other: textOf(null), app };
 }
 
 function toJobRow(

@@ -23,13 +23,15 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
   store.activity.takeBack(to.wall);
-  for (const field of Object.values(takeoverFields)) {
-    run(
+  const undoTakeovers = (field: string) => {
+    const sql =
       `UPDATE job_rows SET own = json_remove(own, '$.${field}') ` +
-        `WHERE own ->> '$.${field}' IN (SELECT id FROM job_rows WHERE number >= ?)`,
-      to.nextJob,
-    );
-  }
+      `WHERE own ->> '$.${field}' IN (SELECT id FROM job_rows WHERE number >= ?) RETURNING number`;
+    return db.prepare(sql).all(to.nextJob) as { number: number }[];
+  };
+  undoTakeovers(takeoverFields.idReused);
+  for (const { number } of undoTakeovers(takeoverFields.retried))
+    store.jobs.setRetried(number, false);
   // The numbers of later jobs will be reused, so nothing of these jobs may be left.
   store.jobs.removeFrom(to.nextJob);
   while (store.clearSlice(sliceRows));
