@@ -17,6 +17,8 @@ const long = `${"x".repeat(limits.logShortBytesMax)}\n`;
 let dataDir: string;
 let logs: AttemptLogs;
 let shipper: LogShipper;
+/** Every shipper of the test. One that stayed open would set timers during later test files. */
+const shippers: LogShipper[] = [];
 let masters: string[];
 /** The pieces that each master has received. */
 let taken: Map<string, LogPiece[]>;
@@ -35,7 +37,7 @@ beforeEach(() => {
   begin();
 });
 afterEach(async () => {
-  await shipper.close(0);
+  for (const one of shippers.splice(0)) await one.close(0);
   await logs.close();
   rmSync(dataDir, { recursive: true, force: true });
 });
@@ -63,6 +65,7 @@ function begin(): void {
       },
     },
   });
+  shippers.push(shipper);
 }
 
 function print(task: number, text: string): void {
