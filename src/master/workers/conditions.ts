@@ -34,9 +34,10 @@ export class Conditions {
     this.loads = new Loads(clock);
   }
 
-  /** Returns true if the worker has recovered or may be drained now, so that the caller can wake the loop. */
+  /** Returns true if the worker has just recovered or stopped its app, so that the caller can wake the loop. */
   take(worker: number, incarnation: string, load: WorkerLoad): boolean {
     const { ailing, unstored = [], preparing } = load;
+    const hadStoppedApp = this.loads.latest(worker, incarnation)?.runsApp === false;
     this.loads.take(worker, incarnation, load);
     const wasAiling = this.#all.get(worker)?.ailing !== undefined;
     if (ailing === undefined && unstored.length === 0 && !preparing) this.#all.delete(worker);
@@ -48,7 +49,7 @@ export class Conditions {
         unstored,
         preparing,
       });
-    return (wasAiling && ailing === undefined) || load.runsApp === false;
+    return (wasAiling && ailing === undefined) || (load.runsApp === false && !hadStoppedApp);
   }
 
   /** A new leader assumes that an app runs until its worker has reported otherwise. */

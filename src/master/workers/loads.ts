@@ -55,8 +55,13 @@ export class Loads {
   }
 
   of(worker: Worker): WorkerLoad | undefined {
-    const said = this.#latest.get(worker.number);
-    if (said?.incarnation !== worker.info.incarnation || isAway(worker)) return undefined;
+    return isAway(worker) ? undefined : this.latest(worker.number, worker.info.incarnation);
+  }
+
+  /** This incarnation's last report, unless it has expired. */
+  latest(worker: number, incarnation: string): WorkerLoad | undefined {
+    const said = this.#latest.get(worker);
+    if (said?.incarnation !== incarnation) return undefined;
     return this.#clock.now() - said.at <= wordMs ? said.load : undefined;
   }
 }
