@@ -27,7 +27,6 @@ import type { Io } from "../process/io.ts";
 import { duration } from "../../protocol/text.ts";
 import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
-import { inProject, launcherDir } from "./project.ts";
 
 export interface ClusterOptions {
   readonly url?: string | undefined;
@@ -126,7 +125,10 @@ function isElsewhere({ masters }: Pick<Cluster, "masters">): boolean {
 }
 
 export async function findCluster(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
-  return { ...(await locate(inProject(options, env), env)), isForPeople: !options.json };
+  // A command that is given its masters does not need to look for a project.
+  const isGiven = Boolean(options.url ?? env["SKEIN_URL"]);
+  const place = isGiven ? options : (await import("./project.ts")).inProject(options, env);
+  return { ...(await locate(place, env)), isForPeople: !options.json };
 }
 
 async function locate(options: ClusterOptions, env: Io["env"]): Promise<Cluster> {
@@ -187,6 +189,7 @@ async function explainLocally(dir: string, message: string, cause?: unknown): Pr
   if (!existsSync(mastersDir(dir)))
     return new SkeinError("unreachable", message, { cause, hint: startOne });
   const { goneHint, runningMaster } = await import("./local-masters.ts");
+  const { launcherDir } = await import("./project.ts");
   const running = runningMaster(dir);
   if (!running && existsSync(launcherDir(dir))) {
     const hint = `Start the application, or only its master: \`skein master --ensure --data ${dir}\`.`;
