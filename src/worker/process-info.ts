@@ -6,7 +6,9 @@ import { protocolVersion } from "../protocol/messages.ts";
 import type { WorkerInfo } from "../protocol/model/workers.ts";
 
 type Defaulted = "hostname" | "pool" | "namespace" | "by";
-type Given = Pick<WorkerInfo, "id" | "version"> & { readonly [Name in Defaulted]?: string | undefined };
+type Given = Pick<WorkerInfo, "id" | "version"> & {
+  readonly [Name in Defaulted]?: string | undefined;
+};
 
 export function processInfo(
   given: Given,

@@ -163,7 +163,13 @@ class WorkerProcess implements Life {
     this.#machine = new MachineMonitor(dataDir, systemClock);
     const { signal } = this.#ending;
     const folder = resultsFolder(options);
-    this.#results = new Results({ folder, http: this.#link.http, log, signal, found: parts.results });
+    this.#results = new Results({
+      folder,
+      http: this.#link.http,
+      log,
+      signal,
+      found: parts.results,
+    });
     this.#data = this.#createData();
     this.#bundles = new Bundles({
       folder: join(dataDir, "bundles"),
@@ -279,7 +285,8 @@ class WorkerProcess implements Life {
       environmentOf: (job) => this.#environments.of(job),
       retentionClock: this.#retentionClock,
       bundlePath: (hash) => this.#bundles.path(hash),
-      fetchPieces: (pieces, file) => fetchPieces(this.#link.http, pieces, file, this.#ending.signal),
+      fetchPieces: (pieces, file) =>
+        fetchPieces(this.#link.http, pieces, file, this.#ending.signal),
       storeResult: (source, _encoding, wishes) => this.#data.results.store(source, wishes),
       openFiles: this.#data.openFiles,
       issuePass: this.#data.passes.issue,

@@ -159,7 +159,12 @@ export class LogShipper {
     const body = this.#body;
     if (!body) return this.#waitMs;
     const { push, workerId } = this.#o;
-    const { stored, afterMs, refused } = await pushCopies(push, this.#masters, workerId, body.bytes);
+    const { stored, afterMs, refused } = await pushCopies(
+      push,
+      this.#masters,
+      workerId,
+      body.bytes,
+    );
     if (stored === 0 && refused === undefined) {
       return Math.max(afterMs, backoffMs(this.#tries++, retry));
     }

@@ -96,7 +96,9 @@ describe.each([
   });
 
   test("is not killed for the time for which a setup has blocked it", async () => {
-    await using trial = await ready(await start({ job: { task: "slow" }, executor: { clock: fast } }));
+    await using trial = await ready(
+      await start({ job: { task: "slow" }, executor: { clock: fast } }),
+    );
     expect((await trial.one()).reason).toBe("succeeded");
   });
 });

@@ -5,11 +5,7 @@
 //   neither                                   it is a server, and listens on $PORT itself
 
 import { endReasons } from "../../../protocol/model.ts";
-import {
-  loadModule,
-  offerConnect,
-  tasksAmong,
-} from "../../slots/child/slot-module.ts";
+import { loadModule, offerConnect, tasksAmong } from "../../slots/child/slot-module.ts";
 import { ModuleProblem } from "../../slots/child/slot-scope.ts";
 import { makeBlocking } from "../../slots/child/slot-print.ts";
 import { cookieName } from "../../slots/common/process-tree.ts";

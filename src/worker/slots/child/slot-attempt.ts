@@ -79,7 +79,7 @@ export interface AttemptWatcher {
   progress(attempt: RunnerAttempt, percent: number, message: string | undefined): void;
   /** Called with what the attempt has returned or thrown, after its steps have had their say. */
   settled(attempt: RunnerAttempt, end: FunctionEnd): void;
-  /** Called once for every attempt, whether or not it has started or settled. */
+  /** Called once for every attempt that is not given back, whether or not it has started or settled. */
   ended(attempt: RunnerAttempt): void;
 }
 

@@ -74,7 +74,8 @@ export class SlotFiles implements FileAccess, Asker {
   readonly makeFile = (ref: FileRef): StoredFile => new StoredFile(ref, this);
 
   async *read(ref: FileRef, from: number, to: number): AsyncGenerator<Uint8Array> {
-    if (this.#host.scope.folder !== undefined) yield* readWith(this.#ofThisAttempt(), ref, from, to);
+    if (this.#host.scope.folder !== undefined)
+      yield* readWith(this.#ofThisAttempt(), ref, from, to);
     else yield await this.ask({ kind: "bytes", file: fieldsOf(ref), from, to });
   }
 

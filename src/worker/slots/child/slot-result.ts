@@ -88,7 +88,12 @@ export function endTooLarge(runner: AttemptHost, attempt: RunnerAttempt, size: s
 }
 
 /** Writes the value of `ctx.checkpoint` as a result is written. @throws SkeinError `invalid`, `too_large` */
-export function encodeSave(task: TaskDefinition, step: number, value: unknown, { valueBytesMax, folder }: SlotScope): Uint8Array {
+export function encodeSave(
+  task: TaskDefinition,
+  step: number,
+  value: unknown,
+  { valueBytesMax, folder }: SlotScope,
+): Uint8Array {
   if (!Number.isSafeInteger(step) || step < 0) {
     throw new SkeinError("invalid", "The checkpoint number must be a non-negative integer.", {
       hint: "Call it as ctx.checkpoint(step, value).",

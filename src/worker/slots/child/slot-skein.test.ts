@@ -19,7 +19,12 @@ async function refusedWith(error: SkeinError): Promise<SlotSkein> {
   const pass = { job: 1, task: 0, attempt: 1 };
   const token = formatToken({ secret: new Uint8Array(32), pin: undefined, pass });
   const files = { ask: async () => ({ url, token }) } as unknown as AttemptFiles;
-  const attempt = new SlotSkein({ scope: processScope, name: "film", traceparent: undefined, files });
+  const attempt = new SlotSkein({
+    scope: processScope,
+    name: "film",
+    traceparent: undefined,
+    files,
+  });
   onTestFinished(() => {
     attempt.end();
     master.close().closeAllConnections();

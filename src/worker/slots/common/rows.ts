@@ -178,8 +178,7 @@ export class RowBuffer {
     this.#fileBytes = undefined;
     const size = this.#length - this.#saved;
     try {
-      if (this.#saved === 0 && fileBytes > rowsFile.bytes)
-        ftruncateSync(fd, (fileBytes = 0));
+      if (this.#saved === 0 && fileBytes > rowsFile.bytes) ftruncateSync(fd, (fileBytes = 0));
       if (writeSync(fd, this.#bytes, this.#saved, size, fileBytes) < size) return false;
     } catch {
       // The disk is full. The caller sends the rows instead.

@@ -250,7 +250,9 @@ export class ProcessLink implements SlotLink {
     if (this.isAppStopping && this.#slot.open.size === 0) this.#retire("its worker is draining");
     if (this.#retiring === undefined || isGone || this.#slot.open.size > this.#overdue.size) return;
     if (this.#slot.open.size === 0) return stopper.stop();
-    this.#stopTimer ??= this.services.stalls.afterRecording(0, () => stopper.cutShort(() => child.kill()));
+    this.#stopTimer ??= this.services.stalls.afterRecording(0, () =>
+      stopper.cutShort(() => child.kill()),
+    );
   }
 
   #cutShort(cause: ExitCause): void {

@@ -9,7 +9,10 @@ import { outputsItem, storedItem } from "./outcome-items.ts";
 import type { SlotSupport } from "./slot-support.ts";
 import type { SlotOutputs, SlotValue } from "../common/wire.ts";
 
-export type UploadSupport = Pick<SlotSupport, "log" | "storeResult" | "forgetResults" | "onUnstored">;
+export type UploadSupport = Pick<
+  SlotSupport,
+  "log" | "storeResult" | "forgetResults" | "onUnstored"
+>;
 
 export interface UploadHandlers {
   /** The slot's folder. */

@@ -98,8 +98,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
 
   /** The inputs are copied before this returns. */
   give(attempts: readonly SlotAttempt[]): void {
-    if (this.link.isRetiring)
-      return queueMicrotask(() => this.#handlers.onDropped(attempts));
+    if (this.link.isRetiring) return queueMicrotask(() => this.#handlers.onDropped(attempts));
     const sentAt = this.#clock.now();
     const sent = attempts.map((given) => {
       const entry: Entry = {
@@ -256,8 +255,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   #abort(entry: SentAttempt, verdict: Verdict): void {
     const { code, reason, graceMs } = verdict;
     if (entry.done || graceMs >= (entry.verdict?.graceMs ?? Infinity)) return;
-    if (!entry.verdict)
-      this.link.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
+    if (!entry.verdict) this.link.send({ kind: "abort", seq: entry.seq, code, reason, graceMs });
     entry.verdict = { ...(entry.verdict ?? verdict), graceMs };
     if (this.#isBlocked) this.#excuse(entry);
     this.#graces.get(entry)?.();

@@ -16,6 +16,12 @@ import type { SlotStalls } from "./stalls.ts";
 /** A command's group is killed by its slot; the worker waits this much longer before it kills the slot. */
 const commandGraceMs = 2_000;
 
+interface KilledProcess {
+  readonly child: SlotChild;
+  readonly services: { readonly stalls: SlotStalls };
+  readonly stopper: SlotStopper;
+}
+
 export class SlotKiller {
   readonly #child: SlotChild;
   readonly #stalls: SlotStalls;
@@ -34,7 +40,7 @@ export class SlotKiller {
   #foundGroup: number | undefined;
 
   constructor(
-    { child, services: { stalls }, stopper }: { child: SlotChild; services: { stalls: SlotStalls }; stopper: SlotStopper },
+    { child, services: { stalls }, stopper }: KilledProcess,
     queue: AttemptQueue,
     job: JobDescriptor,
     support: SlotSupport,
