@@ -46,7 +46,7 @@ test.skipIf(whimsLibrary() === undefined)(
 );
 
 test.skipIf(findEtcd() === undefined)(
-  "etcd members and leaders killed, stopped, moved and cut off: every promise holds (P1 to P5; skipped without etcd)",
+  "etcd members and leaders killed, stopped, moved and cut off: every promise holds (P1 to P5; skipped without etcd) (release only)",
   async () => {
     await keeps({ seed: 5, engine: "etcd", nemeses: names(engineNemeses) });
   },

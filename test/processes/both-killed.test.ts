@@ -12,7 +12,7 @@ test("everything killed at once and started again: all acknowledged work is done
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 5_000 });
-  const times = repeats({ always: 2, release: 4 });
+  const times = repeats({ always: 1, release: 4 });
   for (let time = 0; time < times; time++) {
     await sleep(between(500, 1_500));
     await cluster.killAll();

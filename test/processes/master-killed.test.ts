@@ -7,7 +7,7 @@ import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
-const kills = repeats({ always: 8, release: 50 });
+const kills = repeats({ always: 5, release: 50 });
 
 test(`a master killed ${kills} times at any moment loses nothing and restarts no task (P1, P2, P3)`, async () => {
   // On a slow machine the only master is down most of the time, and 30 s of retries can miss each short life.

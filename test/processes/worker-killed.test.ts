@@ -10,7 +10,7 @@ import { between, Load } from "./load.ts";
 import { lossCauses, wrongInAny } from "./outcomes.ts";
 import { descendantsOf, isAlive, ProcessCluster, processesIn, until } from "./process-cluster.ts";
 
-const rounds = repeats({ always: 2, release: 5 });
+const rounds = repeats({ always: 1, release: 5 });
 
 test("a killed worker's tasks start elsewhere, and no process of it is left (P4, W7)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
@@ -59,7 +59,7 @@ test("workers killed again and again under load: every task has one right outcom
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 1_500 });
-  const kills = repeats({ always: 3, release: 10 });
+  const kills = repeats({ always: 2, release: 10 });
   for (let kill = 0; kill < kills; kill++) {
     await sleep(between(100, 1_500));
     const id = `w${between(1, 2)}`;

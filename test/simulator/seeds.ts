@@ -1,12 +1,12 @@
 // Shared by the seed test files, which are split so that vitest runs them in parallel. They cover the first
-// 64 seeds. `.ci/run release` runs more, and `npm run sim -- --minutes 10` as many as fit.
+// 32 seeds. `.ci/run release` runs more, and `npm run sim -- --minutes 10` as many as fit.
 
 import { expect, it } from "vitest";
 import { failureText, runSeed } from "./run.ts";
 import { repeats } from "../tools/run-mode.ts";
 
 const seedsEach = 8;
-const groups = repeats({ always: 4, release: 9 });
+const groups = repeats({ always: 2, release: 9 });
 const seedsPerFile = seedsEach * groups;
 
 export function seedGroups(file: number): void {

@@ -4,11 +4,12 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, test, vi } from "vitest";
 import { installRelease } from "../released/releases.ts";
+import { variants } from "../tools/run-mode.ts";
 import { checkSeed, scenarioOf } from "./differential.ts";
 
 const perTest = 250;
 
-test.each([0, 1, 2, 3, 4, 5, 6, 7])(
+test.each(variants({ always: [0, 1, 2, 3], release: [4, 5, 6, 7] }))(
   "the programs of block %i run as the reference does",
   async (block) => {
     const totals = { attempts: 0, retries: 0, wakes: 0, unrecorded: 0 };

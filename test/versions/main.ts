@@ -2,6 +2,9 @@
  * `npm run versions [-- STEP …]` tests Skein on each supported version of Node. The simulator must produce
  * the same digests on all of them. `npm test` covers the current version, so only the others run the
  * Node-dependent tests and the film example here. The last step runs a cluster with mixed versions.
+ *
+ * Between releases, CI runs all unit tests on the newest version. So the step `unit` then runs on the oldest,
+ * unless it is named.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -29,7 +32,7 @@ interface Step {
   readonly name: string;
   readonly args: readonly string[];
   /** "others" skips the current version. "once" uses only the current version, for a step that starts the others itself. */
-  readonly on: "all" | "others" | "once";
+  readonly on: "all" | "others" | "oldest" | "once";
   /** Between releases, the step runs only when it is named, because CI's cluster tests cover the newest version. */
   readonly isForRelease?: boolean;
   /** Extracts the output that must be identical on all versions. */
@@ -40,6 +43,7 @@ interface Step {
 
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];
 const tsx = ["--import", "tsx"];
+const chosen = process.argv.slice(2);
 const out = mkdtempSync(join(tmpdir(), "skein-versions-"));
 
 const steps: readonly Step[] = [
@@ -53,7 +57,7 @@ const steps: readonly Step[] = [
   {
     name: "unit",
     args: [...vitest, "--project=unit", ...layerFolders],
-    on: "others",
+    on: isRelease || chosen.includes("unit") ? "others" : "oldest",
   },
   {
     name: "processes",
@@ -106,7 +110,6 @@ function findNodes(): Map<number, string> {
 }
 
 function main(): number {
-  const chosen = process.argv.slice(2);
   const unknown = chosen.filter((name) => !steps.some((step) => step.name === name));
   if (unknown.length > 0) {
     console.log(`no step ${unknown.join(", ")}: ${steps.map(({ name }) => name).join(", ")}`);
@@ -123,8 +126,9 @@ function main(): number {
       if (missing.length === 0 && !runStep(step, process.execPath)) failed++;
       continue;
     }
-    for (const node of nodes.values()) {
-      if (step.on !== "all" && node === process.execPath) continue;
+    for (const [major, node] of nodes) {
+      if (step.on === "others" && node === process.execPath) continue;
+      if (step.on === "oldest" && major !== Math.min(...nodeMajors)) continue;
       if (!runStep(step, node)) failed++;
     }
   }

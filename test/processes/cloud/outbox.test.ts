@@ -279,7 +279,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
 
   const names = Object.keys(steps) as (keyof typeof steps)[];
 
-  test.each(isRelease ? names : (["appends the job", "deletes the row"] as const))(
+  test.each(isRelease ? names : (["deletes the row"] as const))(
     "the job runs once if all masters and their disks go as the leader %s",
     async (step) => {
       const id = `dies as it ${step}`;

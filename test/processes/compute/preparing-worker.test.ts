@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { connect } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { variants } from "../../tools/run-mode.ts";
 import { cli, isAlive, ProcessCluster } from "../process-cluster.ts";
 
 const workerArgs = ["--prepare-env", "REGISTRY_KEY"];
@@ -81,33 +82,42 @@ test("a worker that is killed in a build leaves no process and no half layer", a
   );
 });
 
-test.each([
-  ["makes the folders", "mkdir .*downloads$", 1],
-  ["deletes the downloads", "rm .*downloads$", 2],
-  ["measures the layer", "readdir .*/environments/", 2],
-  ["writes the record", "rename .*ready.draft$", 2],
-])("a worker that is killed while it %s builds from nothing again", async (stage, call, builds) => {
-  const root = join(cluster.workerDir("w1"), "environments");
-  const before = existsSync(root) ? readdirSync(root) : [];
-  writeFileSync(at("kill-at"), call);
-  const prepare = `mkdir own "$SKEIN_DOWNLOADS/own" && echo >> "${at(stage)}" && cp "${at(stage)}" own/builds`;
-  const running = skein(
-    "run",
-    "--prepare",
-    prepare,
-    "--",
-    "sh",
-    "-c",
-    'cat "$SKEIN_LAYERS/own/builds"',
-  );
-  await expect.poll(() => cluster.worker("w1").signalCode).toBe("SIGKILL");
-  cluster.startWorker("w1");
-  expect((await running).stdout).toBe("\n".repeat(builds));
-  const [layer, ...others] = readdirSync(root)
-    .filter((name) => !before.includes(name))
-    .sort();
-  expect(others).toEqual([`${layer}.ready`]);
+const stages = variants<[string, string, number]>({
+  always: [
+    ["makes the folders", "mkdir .*downloads$", 1],
+    ["writes the record", "rename .*ready.draft$", 2],
+  ],
+  release: [
+    ["deletes the downloads", "rm .*downloads$", 2],
+    ["measures the layer", "readdir .*/environments/", 2],
+  ],
 });
+
+test.each(stages)(
+  "a worker that is killed while it %s builds from nothing again",
+  async (stage, call, builds) => {
+    const root = join(cluster.workerDir("w1"), "environments");
+    const before = existsSync(root) ? readdirSync(root) : [];
+    writeFileSync(at("kill-at"), call);
+    const prepare = `mkdir own "$SKEIN_DOWNLOADS/own" && echo >> "${at(stage)}" && cp "${at(stage)}" own/builds`;
+    const running = skein(
+      "run",
+      "--prepare",
+      prepare,
+      "--",
+      "sh",
+      "-c",
+      'cat "$SKEIN_LAYERS/own/builds"',
+    );
+    await expect.poll(() => cluster.worker("w1").signalCode).toBe("SIGKILL");
+    cluster.startWorker("w1");
+    expect((await running).stdout).toBe("\n".repeat(builds));
+    const [layer, ...others] = readdirSync(root)
+      .filter((name) => !before.includes(name))
+      .sort();
+    expect(others).toEqual([`${layer}.ready`]);
+  },
+);
 
 test("a build goes on when the leader changes", async () => {
   const job = await submit(

@@ -2,6 +2,7 @@
 // only if the process that had it died.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
+import { repeats } from "../../tools/run-mode.ts";
 import { endProcess, until } from "../tools.ts";
 import { ServedCluster, workers } from "./served-cluster.ts";
 
@@ -112,7 +113,7 @@ describe("under constant load", () => {
     await served.settled();
     const pids = [...served.load.replicas.keys()].toSorted((a, b) => a - b);
     await Promise.all(served.cluster.masters.map((master) => master.kill()));
-    await served.load.passes(2_000);
+    await served.load.passes(repeats({ always: 1_000, release: 2_000 }));
     await Promise.all(served.cluster.masters.map((master) => master.restart()));
     await served.cluster.workersActive(workers.length);
     await served.settled();

@@ -8,7 +8,7 @@ export const dataMutants: readonly Mutant[] = [
     "src/master/data/blobs/blob-term.ts",
     "if (holder.isStale(hash, seen)) return;",
     "",
-    1_000_019,
+    1_000_030,
   ),
   one(
     "a worker deletes a blob that an unrecorded result names",
@@ -124,6 +124,6 @@ export const placeMutants: readonly Mutant[] = [
     "src/lib/conservative-clock.ts",
     "this.#isNew = earlier === undefined;",
     "this.#isNew = true;",
-    1_500_046,
+    1_500_052,
   ),
 ];
