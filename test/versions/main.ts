@@ -3,8 +3,7 @@
  * the same digests on all of them. `npm test` covers the current version, so only the others run the
  * Node-dependent tests and the film example here. The last step runs a cluster with mixed versions.
  *
- * Between releases, CI runs all unit tests on the newest version. So the step `unit` then runs on the oldest,
- * unless it is named.
+ * Between releases, the step `unit` runs only on the newest version, unless it is named.
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -32,7 +31,7 @@ interface Step {
   readonly name: string;
   readonly args: readonly string[];
   /** "others" skips the current version. "once" uses only the current version, for a step that starts the others itself. */
-  readonly on: "all" | "others" | "oldest" | "once";
+  readonly on: "all" | "others" | "newest" | "once";
   /** Between releases, the step runs only when it is named, because CI's cluster tests cover the newest version. */
   readonly isForRelease?: boolean;
   /** Extracts the output that must be identical on all versions. */
@@ -44,6 +43,9 @@ interface Step {
 const vitest = ["node_modules/vitest/vitest.mjs", "run"];
 const tsx = ["--import", "tsx"];
 const chosen = process.argv.slice(2);
+const isUnitEverywhere = isRelease || chosen.includes("unit");
+/** The newest version reads TypeScript by itself, which takes less CPU time. */
+const withoutVite = "--experimental.viteModuleRunner=false";
 const out = mkdtempSync(join(tmpdir(), "skein-versions-"));
 
 const steps: readonly Step[] = [
@@ -56,8 +58,8 @@ const steps: readonly Step[] = [
   },
   {
     name: "unit",
-    args: [...vitest, "--project=unit", ...layerFolders],
-    on: isRelease || chosen.includes("unit") ? "others" : "oldest",
+    args: [...vitest, "--project=unit", ...(isUnitEverywhere ? [] : [withoutVite]), ...layerFolders],
+    on: isUnitEverywhere ? "others" : "newest",
   },
   {
     name: "processes",
@@ -128,7 +130,7 @@ function main(): number {
     }
     for (const [major, node] of nodes) {
       if (step.on === "others" && node === process.execPath) continue;
-      if (step.on === "oldest" && major !== Math.min(...nodeMajors)) continue;
+      if (step.on === "newest" && major !== Math.max(...nodeMajors)) continue;
       if (!runStep(step, node)) failed++;
     }
   }
