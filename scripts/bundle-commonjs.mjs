@@ -21,9 +21,14 @@ const anyError = `export const AnyError = {
     value instanceof Error || /^\\[object (Error|DOMException)\\]$/.test(Object.prototype.toString.call(value)),
 };`;
 
-/** A test's fake timers replace the globals, which would stop the worker too. */
+/** A test's fake timers replace the globals, and may replace these exports. The worker reads them once, on loading. */
+const timerExports = {
+  "node:timers": "clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout",
+  "node:timers/promises": "setImmediate, setTimeout",
+  "node:process": "nextTick",
+};
 const realTimers = `
-export { clearImmediate, clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from "node:timers";
+export { ${timerExports["node:timers"]} } from "node:timers";
 export { performance } from "node:perf_hooks";
 export const queueMicrotask = (act) => void Promise.resolve().then(act);`;
 
@@ -45,7 +50,7 @@ export async function bundleCommonjs() {
   ]);
 }
 
-async function bundleEntry(name, source, { replaced = {}, globals = "", edit = (text) => text, ...options }) {
+async function bundleEntry(name, source, { replaced = {}, globals = "", plugins = [], edit = (text) => text, ...options }) {
   // The module's own declarations are reused, so that a task has one type in both forms.
   const types = `// @ts-ignore With "module": "node16", CommonJS may not import an ES module, even for its types.
 export * from "../${source}/index.js";\n`;
@@ -57,7 +62,7 @@ export * from "../${source}/index.js";\n`;
     supported: { "dynamic-import": false },
     edit: (text) => edit(text).replaceAll(/\binstanceof Error\b/g, "instanceof AnyError"),
     inject: ["skein-globals"],
-    plugins: [replacing(replaced), providing("skein-globals", anyError + globals)],
+    plugins: [replacing(replaced), providing("skein-globals", anyError + globals), ...plugins],
     ...options,
   });
 }
@@ -74,6 +79,9 @@ async function bundleWorker() {
   await bundleEntry("worker", "worker/hosted", {
     external: ["@opentelemetry/api"],
     globals: realTimers,
+    plugins: Object.entries(timerExports).map(([module, names]) =>
+      providing(module, `export const { ${names} } = process.getBuiltinModule("${module}");`),
+    ),
     // An application's bundler moves the file, and follows only a plain `require`. Any other use of the
     // module's URL must be in code that the worker leaves out, which test/package.test.ts checks.
     edit: (text) =>

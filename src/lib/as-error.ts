@@ -1,4 +1,10 @@
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {
-  return thrown instanceof Error ? thrown : new Error(String(thrown));
+  if (thrown instanceof Error) return thrown;
+  try {
+    return new Error(String(thrown));
+  } catch {
+    // An object without a prototype has no `toString`.
+    return new Error("a value that is not an error was thrown", { cause: thrown });
+  }
 }

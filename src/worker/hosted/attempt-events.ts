@@ -1,7 +1,6 @@
 // Emits the events of one incarnation's attempts. `succeeded` and `failed` wait for the thread's verdict, because a
 // timeout or a failed upload overrides what the function has returned.
 
-import { asError } from "../../lib/as-error.ts";
 import type { LogFields, LogLevel } from "../../lib/log.ts";
 import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
@@ -22,9 +21,9 @@ const { error, finalError, retryLater } = endReasons;
 /** With these reasons, the failure is what the function has thrown. */
 const thrownCodes = [error.code, finalError.code, retryLater.code];
 /** With these, the job continues in another attempt, and nothing has failed. */
-const silentCodes = (["suspended", "drained", "givenBack", "superseded", "startsOver"] as const).map(
-  (name) => endReasons[name].code,
-);
+const silentCodes = (
+  ["suspended", "drained", "givenBack", "superseded", "startsOver"] as const
+).map((name) => endReasons[name].code);
 
 export class AttemptEvents implements RunnerWatcher {
   readonly #listeners: Listeners;
@@ -46,7 +45,12 @@ export class AttemptEvents implements RunnerWatcher {
       this.#listeners.emit("progress", { ...this.#eventOf(attempt), percent, message });
   }
 
-  logged(attempt: RunnerAttempt | undefined, level: LogLevel, message: string, fields?: LogFields): void {
+  logged(
+    attempt: RunnerAttempt | undefined,
+    level: LogLevel,
+    message: string,
+    fields?: LogFields,
+  ): void {
     if (!this.#listeners.has("log")) return;
     this.#listeners.emit("log", { ...(attempt && this.#eventOf(attempt)), level, message, fields });
   }
@@ -75,15 +79,19 @@ export class AttemptEvents implements RunnerWatcher {
       if (!ended || silentCodes.includes(code)) continue;
       const { event, end } = ended;
       if (code !== endReasons.succeeded.code) this.#failed(ended, code, json);
-      else this.#listeners.emit("succeeded", { ...event, result: end && "value" in end ? end.value : undefined });
+      else
+        this.#listeners.emit("succeeded", {
+          ...event,
+          result: end && "value" in end ? end.value : undefined,
+        });
     }
   }
 
   #failed({ event, end, isLastAttempt: isLastTry }: Ended, code: number, json: string): void {
     const { name, retry, charged } = endReason(code);
-    const isThrown = end && "error" in end && thrownCodes.includes(code);
+    const thrown = end && "error" in end && thrownCodes.includes(code) ? end.error : undefined;
     // The worker wrote this text.
-    const failure = isThrown ? asError(end.error) : errorOf(JSON.parse(json) as TaskError);
+    const failure = thrown instanceof Error ? thrown : errorOf(JSON.parse(json) as TaskError);
     const isLast = !retry || (charged && isLastTry);
     this.#listeners.emit("failed", { ...event, error: failure, reason: name, isLast });
   }

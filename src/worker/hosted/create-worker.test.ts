@@ -2,7 +2,7 @@
 
 import { afterEach, describe, expect, expectTypeOf, test, vi } from "vitest";
 import { defineCommand } from "../../sdk/define-task.ts";
-import { createWorker, defineTask, type HostedWorkerOptions } from "./index.ts";
+import { createWorker, defineTask, type HostedWorker, type HostedWorkerOptions } from "./index.ts";
 
 const run = () => 1;
 const send = defineTask({ name: "send", run: (to: string) => ({ to }) });
@@ -19,6 +19,7 @@ describe("createWorker", () => {
     [{ app: "shop", concurrency: 5 }, "Unknown option concurrency"],
     [{ app: "shop", data: "" }, "not a path"],
     [{ app: "shop", wrap: {} }, "wrap"],
+    [{ app: "shop", url: ["http://127.0.0.1:1"] }, "option url"],
     [{ app: "shop", labels: { zone: 1 } }, "label zone"],
     [{ app: "shop", data: ".skein", url: "http://127.0.0.1:1" }, "both data and url"],
     [{ app: "shop", data: ".skein", token: "secret" }, "both data and token"],
@@ -49,7 +50,10 @@ describe("handle", () => {
     ["is a gang", defineTask({ name: "train", gang: true, run })],
     ["needs gpu", defineTask({ name: "render", needs: { gpu: 1 }, run })],
     ["needs licence", defineTask({ name: "solve", needs: { custom: { licence: 1 } }, run })],
-    ["memoryMax", defineTask({ name: "big", needs: { memory: 64 }, retry: { memoryMax: 512 }, run })],
+    [
+      "memoryMax",
+      defineTask({ name: "big", needs: { memory: 64 }, retry: { memoryMax: 512 }, run }),
+    ],
     ["valid queue name", defineTask({ name: "mail", queue: "{email-queue}", run })],
     ["Unknown option attempts", defineTask({ name: "typo", run, ...{ attempts: 3 } })],
     ["not a task", { name: "plain", run }],
@@ -70,17 +74,37 @@ describe("handle", () => {
       void (() => jobs.enqueue("sned", "ada"));
     }
   });
+
+  test("accepts tasks of different types in a loop, and infers the types of an inline definition", () => {
+    const tasks = {
+      send,
+      count: defineTask({ name: "count", run: (words: string[]) => words.length }),
+    };
+    const worker = createWorker<typeof tasks>({ app: "shop" });
+    for (const task of Object.values(tasks)) worker.handle(task);
+    const more = worker.handle(
+      defineTask({ name: "any", run: (input) => (expectTypeOf(input).toBeUnknown(), true) }),
+    );
+    expectTypeOf(more.jobs.job("any", "7").result).returns.resolves.toBeBoolean();
+    expectTypeOf(more.jobs.job("count", "7").result).returns.resolves.toBeNumber();
+    const untyped: HostedWorker = more;
+    expect(untyped).toBe(worker);
+  });
 });
 
 test.each([-1, 1.5, 10_001, Number.NaN, "5"])("a concurrency of %j is invalid", (limit) => {
-  const set = () => createWorker({ app: "shop" }).setConcurrency({ queue: "mail" }, limit as number);
+  const set = () =>
+    createWorker({ app: "shop" }).setConcurrency({ queue: "mail" }, limit as number);
   expect(set).toThrow(invalid("the concurrency of queue mail"));
 });
 
-test.each(["mail", {}, { queue: "mail", task: "send" }])("a concurrency for %j is invalid", (of) => {
-  const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
-  expect(set).toThrow(invalid("either a queue or a task"));
-});
+test.each(["mail", {}, { queue: "mail", task: "send" }])(
+  "a concurrency for %j is invalid",
+  (of) => {
+    const set = () => createWorker({ app: "shop" }).setConcurrency(of as { queue: string }, 1);
+    expect(set).toThrow(invalid("either a queue or a task"));
+  },
+);
 
 test("a listener for an event that does not exist is invalid", () => {
   const on = () => createWorker({ app: "shop" }).on("completed" as "succeeded", run);
@@ -92,6 +116,8 @@ test("start and close can be repeated, and after close neither handle nor start 
   // Without handlers, it dials nothing.
   await Promise.all([worker.start(), worker.start()]);
   await expect(worker.close({ grace: "soon" })).rejects.toEqual(invalid("grace"));
+  await expect(worker.close("30s" as never)).rejects.toEqual(invalid("close"));
+  await expect(worker.close({ timeout: "30s" } as never)).rejects.toEqual(invalid("timeout"));
   await Promise.all([worker.close(), worker.close()]);
   expect(() => worker.handle(send)).toThrow(invalid("closed"));
   await expect(worker.start()).rejects.toEqual(invalid("closed"));

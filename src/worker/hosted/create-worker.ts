@@ -7,6 +7,7 @@ import { setImmediate } from "node:timers";
 import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { backoffMs } from "../../lib/backoff.ts";
+import { inRootContext } from "../../lib/root-context.ts";
 import { version } from "../../lib/version.ts";
 import { createProducer, type Producer } from "../../producer/producer.ts";
 import { workerIdPrefix } from "../../protocol/access/app-scope.ts";
@@ -42,7 +43,17 @@ export function createWorker<App = unknown>(options: HostedWorkerOptions): Hoste
   return new Host(options) as unknown as HostedWorker<App>;
 }
 
-const optionNames = ["app", "data", "url", "token", "version", "labels", "wrap", "callTimeout", "schema"];
+const optionNames = [
+  "app",
+  "data",
+  "url",
+  "token",
+  "version",
+  "labels",
+  "wrap",
+  "callTimeout",
+  "schema",
+];
 const restartBackoff = { firstMs: 200, maxMs: 30_000 };
 /** An incarnation that has lived this long resets the backoff. */
 const steadyMs = 60_000;
@@ -58,8 +69,13 @@ function checkOptions(options: HostedWorkerOptions | undefined): void {
   checkNames("", options ?? {}, optionNames);
   if (typeof data !== "string" || data === "")
     throw refuse("The option data is not a path.", 'Pass a directory, such as ".skein".');
+  for (const name of ["url", "token"] as const) {
+    if (typeof (options?.[name] ?? "") === "string") continue;
+    throw refuse(`The option ${name} is not a string.`, "Pass what `skein token create` prints.");
+  }
   for (const [name, value] of Object.entries(options?.labels ?? {})) {
-    if (typeof value !== "string") throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
+    if (typeof value !== "string")
+      throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
     checkName("label", name);
   }
   if (typeof wrap !== "function")
@@ -86,13 +102,17 @@ class Host implements AsyncDisposable {
 
   constructor(options: HostedWorkerOptions) {
     const { app, callTimeout, schema } = options;
-    const host = hostname().replace(/[^\w.-]/g, "-").slice(0, 63);
+    const host = hostname()
+      .replace(/[^\w.-]/g, "-")
+      .slice(0, 63);
     this.#o = options;
     this.#id = `${workerIdPrefix(app)}${host}-${randomBytes(4).toString("hex")}`;
     this.#finder = new ClusterFinder(options);
     this.#offers = new Offers(app, options.version);
     this.#tasks = hostedTasks(options, (name) => this.#offers.find(name));
-    const skein = hostedJobs(this.#finder, () => (this.#isStarted ? this.#offers.pending : undefined));
+    const skein = hostedJobs(this.#finder, () =>
+      this.#isStarted ? this.#offers.pending : undefined,
+    );
     this.jobs = createProducer({ skein, callTimeout, schema });
   }
 
@@ -136,8 +156,13 @@ class Host implements AsyncDisposable {
     }
   }
 
-  async close({ grace = "10s" }: { readonly grace?: Duration | undefined } = {}): Promise<void> {
-    return (this.#closed ??= this.#close(parseDuration(grace, "grace")));
+  async close(options: { readonly grace?: Duration | undefined } = {}): Promise<void> {
+    if (typeof options !== "object" || options === null) {
+      const hint = 'Use close() or close({ grace: "30s" }).';
+      throw new SkeinError("invalid", "The argument of close is not an object.", { hint });
+    }
+    checkNames("", options, ["grace"]);
+    return (this.#closed ??= this.#close(parseDuration(options.grace ?? "10s", "grace")));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -189,17 +214,17 @@ class Host implements AsyncDisposable {
     } else {
       // From here on, `start` and `jobs` wait for the registration.
       this.#offers.first();
-      this.#running ??= this.#run();
+      // The thread's messages, and so all events, would otherwise arrive in the context of this caller.
+      this.#running ??= inRootContext(() => this.#run());
     }
   }
 
-  #undo(error: SkeinError): boolean {
-    const undone = this.#offers.undo(error);
-    if (undone.length === 0) return false;
-    const message = `The worker has dropped ${listed(undone)}, because the cluster rejected the change: ${error.message}`;
-    this.#listeners.emit("problem", { kind: "refused", message, error });
+  #undo(error: SkeinError): void {
+    const dropped = this.#offers.undo(error);
     this.#syncSoon();
-    return true;
+    if (dropped.length === 0) return;
+    const message = `The worker has dropped ${listed(dropped)}, because the cluster rejected the change: ${error.message}`;
+    this.#listeners.emit("problem", { kind: "refused", message, error });
   }
 
   // ── incarnations ───────────────────────────────────────────────────────────────────────
@@ -233,7 +258,8 @@ class Host implements AsyncDisposable {
       this.#stop(error);
       const message = `The worker has stopped: ${error.message}`;
       // A listener may call `start`, which needs this run to be over.
-      if (isNews) setImmediate(() => this.#listeners.emit("problem", { kind: "stopped", message, error }));
+      if (isNews)
+        setImmediate(() => this.#listeners.emit("problem", { kind: "stopped", message, error }));
     } finally {
       this.#running = undefined;
     }
@@ -253,7 +279,7 @@ class Host implements AsyncDisposable {
         this.#offers.accept();
         this.#sync();
       },
-      onRefused: (refusal) => void this.#undo(errorOf(refusal)),
+      onRefused: (refusal) => this.#undo(errorOf(refusal)),
     });
     this.#sync();
     const exit = await this.#thread.exited;
@@ -265,12 +291,16 @@ class Host implements AsyncDisposable {
   /** @throws the reason for which the worker stops */
   #restartsAfter(exit: AgentExit): boolean {
     if (exit.kind === "left")
-      throw new SkeinError("conflict", "An operator has drained it.", { hint: "Call start again." });
+      throw new SkeinError("conflict", "An operator has drained it.", {
+        hint: "Call start again.",
+      });
     if (exit.kind === "refused") {
       const error = errorOf(exit.refusal);
-      // The first task of a started worker is as late a change as any other.
-      if (this.#starts === 0 && isAboutOffer(exit.refusal) && this.#undo(error)) return false;
-      throw error;
+      // The first task of a started worker is as late a change as any other. An old master is no task's fault.
+      const isLate = this.#starts === 0 && this.#offers.isChanging;
+      if (!isLate || !isAboutOffer(exit.refusal) || error.code === "not_yet") throw error;
+      this.#undo(error);
+      return false;
     }
     const error = exit.kind === "died" ? exit.error : new SkeinError("older_copy", exit.reason);
     if (!this.#wasAccepted) throw error;

@@ -21,7 +21,12 @@ import type { ToRunner } from "./thread-wire.ts";
 export type HostedTasks = Pick<SlotScope, "app" | "end" | "load" | "codeOf">;
 
 export interface RunnerWatcher extends AttemptWatcher {
-  logged(attempt: RunnerAttempt | undefined, level: LogLevel, message: string, fields?: LogFields): void;
+  logged(
+    attempt: RunnerAttempt | undefined,
+    level: LogLevel,
+    message: string,
+    fields?: LogFields,
+  ): void;
 }
 
 export class HostedRunner {
@@ -115,7 +120,7 @@ export class HostedRunner {
         return runner.files.answered(message);
       case "drain":
         runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
-        return message.on ? runner.abandoned.settle() : undefined;
+        return message.on ? runner.abandoned.confirmCollected() : undefined;
       // Only a process gets these.
       case "drop":
       case "stop":
@@ -134,5 +139,6 @@ export class HostedRunner {
       runner.abort({ kind: "abort", seq, code: endReasons.drained.code, reason, graceMs: 0 });
       runner.giveUp(seq);
     }
+    runner.stopTracking();
   }
 }

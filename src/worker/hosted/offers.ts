@@ -1,7 +1,7 @@
 // The tasks and limits of a hosted worker, and which of them the leader has accepted.
 //
-// Changes are registered in batches, one at a time. So a refusal is always about one known batch, which can be undone
-// without touching the earlier or later ones.
+// Changes are registered in batches, one at a time, so a refusal is always about one known batch. It does not say which
+// task has caused it, so that task is found by bisection. The limits go with the first half, or jobs could exceed them.
 
 import { createHash } from "node:crypto";
 import { SkeinError } from "../../protocol/errors.ts";
@@ -21,9 +21,13 @@ type Change =
 type Changes = Map<string, Change>;
 
 class Batch {
-  readonly changes: Changes = new Map();
+  changes: Changes = new Map();
   /** It resolves to the error if the leader does not accept the batch. */
   done = defer<Error | undefined>();
+
+  get handlers(): [string, Change][] {
+    return [...this.changes].filter(([, { kind }]) => kind === "handler");
+  }
 }
 
 export class Offers {
@@ -32,6 +36,8 @@ export class Offers {
   readonly #accepted: Changes = new Map();
   #sent: Batch | undefined;
   #unsent = new Batch();
+  /** How many handlers the next batch may add. It is finite only during a bisection. */
+  #handlersMax = Infinity;
 
   constructor(app: string, version: string | undefined) {
     this.#app = app;
@@ -111,7 +117,13 @@ export class Offers {
 
   #takeUnsent(): Batch {
     const batch = this.#unsent;
+    const later = batch.handlers.slice(this.#handlersMax);
     this.#unsent = new Batch();
+    if (later.length === 0) return batch;
+    for (const [key] of later) batch.changes.delete(key);
+    this.#unsent.changes = new Map(later);
+    // Whoever waits for the batch also waits for the rest.
+    [this.#unsent.done, batch.done] = [batch.done, this.#unsent.done];
     return batch;
   }
 
@@ -119,14 +131,32 @@ export class Offers {
     for (const [key, change] of this.#sent?.changes ?? []) this.#accepted.set(key, change);
     this.#sent?.done.resolve(undefined);
     this.#sent = undefined;
+    this.#resize(2 * this.#handlersMax);
   }
 
-  /** Undoes the batch in flight, and returns what its changes were about. */
+  /** Whether the offer in flight differs from the last one that was accepted. */
+  get isChanging(): boolean {
+    return (this.#sent?.changes.size ?? 0) > 0;
+  }
+
+  /** Takes back the batch in flight, and returns what it has dropped as the cause. The rest is offered again. */
   undo(error: Error): string[] {
-    const undone = [...(this.#sent?.changes.keys() ?? [])];
-    this.#sent?.done.resolve(error);
+    const { changes, handlers, done } = this.#sent ?? new Batch();
+    const suspects = handlers.length > 0 ? handlers : [...changes];
+    const dropped = handlers.length > 1 ? [] : suspects.map(([key]) => key);
+    for (const key of dropped) changes.delete(key);
     this.#sent = undefined;
-    return undone;
+    this.#unsent.changes = new Map([...changes, ...this.#unsent.changes]);
+    this.#resize(Math.ceil(suspects.length / 2));
+    if (dropped.length > 0) done.resolve(error);
+    else void this.#unsent.done.promise.then(done.resolve);
+    // Without tasks, no registration follows.
+    if (!this.hasTasks) this.interrupt(error);
+    return dropped;
+  }
+
+  #resize(handlersMax: number): void {
+    this.#handlersMax = this.#unsent.handlers.length > 0 ? Math.max(1, handlersMax) : Infinity;
   }
 
   /** Ends all waits. The changes stay, for the next start. */

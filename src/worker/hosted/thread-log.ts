@@ -6,7 +6,9 @@ export function warningLog(onWarning: (text: string) => void, common: LogFields 
   const warn = (message: string, fields?: LogFields) => {
     // The hints are meant for the command line.
     const { hint: _, ...facts } = { ...common, ...fields };
-    const pairs = Object.entries(facts).map(([name, value]) => `${name}: ${textOf(value)}`);
+    const pairs = Object.entries(facts)
+      .filter(([, value]) => value !== undefined)
+      .map(([name, value]) => `${name}: ${textOf(value)}`);
     const sentence = message.charAt(0).toUpperCase() + message.slice(1);
     onWarning(pairs.length === 0 ? `${sentence}.` : `${sentence} (${pairs.join(", ")}).`);
   };

@@ -33,9 +33,13 @@ export interface HostedWorker<App = unknown> extends AsyncDisposable {
    *
    * @throws SkeinError `invalid` if the name is already handled, the task needs its own process, or the worker is closed
    */
-  handle<Input, Output, Name extends string>(
-    task: Task<Input, Output, Name>,
-  ): HostedWorker<App & { readonly [Key in Name]: Task<Input, Output, Name> }>;
+  handle<T extends Task<never, unknown>>(
+    task: T,
+  ): HostedWorker<
+    App & {
+      readonly [One in T as One extends Task<never, unknown, infer Name> ? Name : never]: One;
+    }
+  >;
   /**
    * Sets how many jobs of a queue or a task this process runs concurrently. Each queue defaults to 10. The jobs of a
    * task that has its own limit do not count toward that of their queue. With 0, none starts.

@@ -1,12 +1,15 @@
 // A real application with a hosted worker: what the worker leaves alone in it, and what a kill -9 loses.
 
-import { fork, type ChildProcess } from "node:child_process";
+import { execFile, fork, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
+import { parseToken } from "../../../src/protocol/access/token.ts";
+import { ProcessCluster } from "../process-cluster.ts";
 import { endProcess, isAlive, processesIn, tryKill, until } from "../tools.ts";
 import { Stage } from "./stage.ts";
 
@@ -26,7 +29,10 @@ function shop(env: Record<string, string> = {}) {
     for (const pid of pids) tryKill(pid);
     await until(() => !pids.some((pid) => isAlive(pid)));
   };
-  const count = (line: string) => readFileSync(trail, "utf8").split("\n").filter((one) => one === line).length;
+  const count = (line: string) =>
+    readFileSync(trail, "utf8")
+      .split("\n")
+      .filter((one) => one === line).length;
   return {
     trail,
     killMaster,
@@ -34,25 +40,37 @@ function shop(env: Record<string, string> = {}) {
     reaches: (line: string, times = 1) => expect.poll(() => count(line)).toBe(times),
     open: (gate: string) => writeFileSync(`${trail}.${gate}`, ""),
     start(...args: string[]): ChildProcess {
-      const own = { PATH: process.env["PATH"], TRAIL: trail, ...(env["SKEIN_URL"] ? env : { VITEST: "1" }) };
-      const child = fork(join(import.meta.dirname, "shop.mjs"), args, { env: own, execArgv: [], silent: true });
+      const own = {
+        PATH: process.env["PATH"],
+        TRAIL: trail,
+        ...(env["SKEIN_URL"] ? env : { VITEST: "1" }),
+      };
+      const child = fork(join(import.meta.dirname, "shop.mjs"), args, {
+        env: own,
+        execArgv: [],
+        silent: true,
+      });
       started.push(child);
       return child;
     },
   };
 }
 
-test("the worker leaves the application's output, signals, handlers, files and globals alone, and lets it exit", async () => {
+test("the worker leaves the application's output, signals, handlers, files and globals alone, ignores its fake timers, and lets it exit", async () => {
   await using stage = await Stage.start();
   const { token } = await stage.newApp("shop");
   // With this variable, a slot's own process would register a tracer.
   const app = shop({ SKEIN_URL: stage.url, SKEIN_TOKEN: token, OTEL_TRACES_EXPORTER: "otlp" });
   const child = app.start("inspect");
-  const [stdout, stderr, [code]] = await Promise.all([text(child.stdout as never), text(child.stderr as never), once(child, "exit")]);
+  const [stdout, stderr, [code]] = await Promise.all([
+    text(child.stdout as never),
+    text(child.stderr as never),
+    once(child, "exit"),
+  ]);
   expect({ stdout, stderr, code }).toEqual({ stdout: "", stderr: "", code: 0 });
   expect(JSON.parse(readFileSync(`${app.trail}.report`, "utf8"))).toEqual({
     // The enqueue of a handler that then blocks beyond the call's timeout succeeds, in the first attempt.
-    results: [100_000, "task_failed", [true, 1]],
+    results: [100_000, "task_failed", "task_failed", [true, 1]],
     changed: [],
     kept: Array(3).fill("the application's"),
   });
@@ -89,4 +107,39 @@ test("with `data`, no finished step runs again and no job is lost when the app, 
   await app.killMaster();
   await start(3);
   await app.reaches("mail succeeded", 2);
+});
+
+test("with TLS and a pinned token, jobs and enqueues continue through a failover (release only)", async () => {
+  const masterArgs = ["--listen", "127.0.0.1"];
+  await using cluster = await ProcessCluster.start({ workers: 0, masters: 2, masterArgs });
+  await using skein = await cluster.connect();
+  const { url, token } = await skein.client.createToken({ name: "shop", role: "app" });
+  expect([url, parseToken(token)?.pin]).toEqual([
+    expect.stringMatching(/^https:.*,https:/),
+    expect.any(String),
+  ]);
+  const app = shop({ SKEIN_URL: url, SKEIN_TOKEN: token });
+  const child = app.start();
+  await app.reaches("started");
+  child.send({ task: "order", id: "order" });
+  await Promise.all([app.reaches("ship begins"), app.reaches("order enqueued")]);
+
+  await (await cluster.leader()).kill();
+  app.open("ship");
+  child.send({ task: "careless", id: "large" });
+  await app.reaches("order returned 0");
+  await app.reaches(`large returned ${"y".repeat(100_000)}`);
+  expect([app.count("charge"), app.count("ship begins")]).toEqual([1, 1]);
+});
+
+test("an attempt continues the trace of its enqueue in the application's provider, and no other (release only)", async () => {
+  await using stage = await Stage.start();
+  const { url, token } = await stage.newApp("shop");
+  const env = { SKEIN_URL: url, SKEIN_TOKEN: token };
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    [join(import.meta.dirname, "traced.mjs")],
+    { env },
+  );
+  expect(JSON.parse(stdout)).toEqual({ traced: ["skein.attempt", "request"], untraced: [] });
 });

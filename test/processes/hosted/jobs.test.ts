@@ -1,5 +1,6 @@
 // A hosted worker in this process runs jobs as a worker with `--app` does.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -54,12 +55,20 @@ describe("a hosted worker", () => {
     const { jobId } = await jobs.enqueue("greet", "ada", { id: "7" });
     const result = await jobs.job("greet", "7").result();
     const { created } = await jobs.job("greet", "7").view();
-    expect(result).toEqual({ id: "7", queue: "mail", failures: 1, maxAttempts: 3, enqueuedAt: created });
+    expect(result).toEqual({
+      id: "7",
+      queue: "mail",
+      failures: 1,
+      maxAttempts: 3,
+      enqueuedAt: created,
+    });
     await worker.close();
     const job = { id: "7", jobId, task: "greet", queue: "mail", input: "ada" };
     expect(seen).toEqual({
       started: [1, 2].map((attempt) => ({ ...job, attempt })),
-      failed: [{ ...job, attempt: 1, error: new RangeError("not yet"), reason: "error", isLast: false }],
+      failed: [
+        { ...job, attempt: 1, error: new RangeError("not yet"), reason: "error", isLast: false },
+      ],
       progress: [{ ...job, attempt: 2, percent: 50, message: "half" }],
       log: [{ ...job, attempt: 2, level: "warn", message: "sent", fields: { to: "ada" } }],
       succeeded: [{ ...job, attempt: 2, result }],
@@ -85,7 +94,10 @@ describe("a hosted worker", () => {
       },
     });
     await Promise.all([parent.worker.handle(flow).start(), other.worker.handle(double).start()]);
-    const job = parent.jobs.job("flow", (await parent.jobs.enqueue("flow", "y".repeat(100_000))).id);
+    const job = parent.jobs.job(
+      "flow",
+      (await parent.jobs.enqueue("flow", "y".repeat(100_000))).id,
+    );
     await expect.poll(async () => (await parent.jobs.queue("default").counts()).suspended).toBe(1);
     await job.send("paid", 2);
     expect(await job.result()).toBe(`8${"x".repeat(200_000)}`);
@@ -128,7 +140,9 @@ describe("a hosted worker", () => {
     worker.handle(defineTask({ name: "index", queue: "search", run: () => gate.promise }));
     await worker.setConcurrency({ queue: "search" }, 0).start();
     const tenants = ["a", "a", "a", "a", "a", "b"];
-    const all = await jobs.enqueueMany(tenants.map((tenant) => ({ task: "index", input: tenant, tenant })));
+    const all = await jobs.enqueueMany(
+      tenants.map((tenant) => ({ task: "index", input: tenant, tenant })),
+    );
     const why = async () => JSON.stringify(await stage.admin.why(all[4]?.jobId ?? "", 0));
     expect(await why()).toContain("queue search");
     worker.setConcurrency({ queue: "search" }, 2);
@@ -155,9 +169,12 @@ describe("a hosted worker", () => {
 
   test("reports a timeout, a cancel and bad input as the cluster records them", async () => {
     const { worker, jobs, seen } = watched(await stage.newApp());
-    const swallows = (_: unknown, { signal }: { signal: AbortSignal }) => untilAborted(signal).catch(() => "fine");
+    const swallows = (_: unknown, { signal }: { signal: AbortSignal }) =>
+      untilAborted(signal).catch(() => "fine");
     worker.handle(defineTask({ name: "slow", timeouts: { run: 20 }, run: swallows }));
-    worker.handle(defineTask({ name: "waits", run: (_: unknown, ctx) => untilAborted(ctx.signal) }));
+    worker.handle(
+      defineTask({ name: "waits", run: (_: unknown, ctx) => untilAborted(ctx.signal) }),
+    );
     await worker.handle(defineTask({ name: "strict", input: z.number(), run: (n) => n })).start();
     await expect(run(jobs, "slow")).rejects.toThrow("run timeout");
     await expect(run(jobs, "strict", "seven")).rejects.toThrow("BadInput");
@@ -166,7 +183,11 @@ describe("a hosted worker", () => {
     await jobs.job("waits", id).cancel();
     await expect
       .poll(() => seen.failed.map(({ reason, isLast, input }) => [reason, isLast, input]))
-      .toEqual([["run_timeout", true, null], ["bad_input", true, "seven"], ["cancelled", true, null]]);
+      .toEqual([
+        ["run_timeout", true, null],
+        ["bad_input", true, "seven"],
+        ["cancelled", true, null],
+      ]);
     expect(seen.succeeded).toEqual([]);
   });
 
@@ -175,7 +196,11 @@ describe("a hosted worker", () => {
     const gate = defer<void>();
     const talk = defineTask({
       name: "talk",
-      run: async (_: unknown, { log }) => (log.info("before"), await gate.promise, log.info("after")),
+      run: async (_: unknown, { log }) => (
+        log.info("before"),
+        await gate.promise,
+        log.info("after")
+      ),
     });
     await worker.handle(talk).start();
     const { jobId } = await jobs.enqueue("talk");
@@ -188,12 +213,48 @@ describe("a hosted worker", () => {
     expect(text).toMatch(/^.*before.*\n.*after.*\n$/);
   });
 
+  test("starts each job outside the AsyncLocalStorage contexts of the caller of start and of other jobs", async () => {
+    const tenant = new AsyncLocalStorage<string>();
+    const { worker, jobs } = watched(await stage.newApp());
+    const inherited = new Set<string | undefined>();
+    const look = () => void inherited.add(tenant.getStore());
+    const enters = defineTask({
+      name: "enters",
+      setup: () => tenant.enterWith("setup"),
+      run: async (_: unknown, { log }) => {
+        look();
+        tenant.enterWith("job");
+        await setImmediate();
+        log.info("entered");
+      },
+    });
+    await tenant.run("request", () => worker.handle(enters).on("succeeded", look).start());
+    await Promise.all(Array.from({ length: 50 }, () => run(jobs, "enters")));
+    tenant.disable();
+    expect([...inherited]).toEqual([undefined]);
+  });
+
+  test("reports a thrown value that is not an error, even if it cannot be converted to a string", async () => {
+    const { worker, jobs, seen } = watched(await stage.newApp());
+    const reject = () => Promise.reject(Object.create(null));
+    await worker
+      .handle(defineTask({ name: "odd", run: reject }))
+      .on("failed", reject)
+      .start();
+    await expect(run(jobs, "odd")).rejects.toMatchObject({ code: "task_failed" });
+    await expect.poll(() => seen.problem).toMatchObject([{ kind: "listener" }]);
+    expect(seen.failed).toMatchObject([{ error: expect.any(Error) }]);
+  });
+
   test("is not affected by a listener that throws or rejects", async () => {
     const { worker, jobs, seen } = watched(await stage.newApp());
     const fail = () => {
       throw new Error("in a listener");
     };
-    worker.on("started", fail).on("succeeded", async () => fail()).on("problem", fail);
+    worker
+      .on("started", fail)
+      .on("succeeded", async () => fail())
+      .on("problem", fail);
     await worker.handle(defineTask({ name: "calm", run: () => 1 })).start();
     expect(await run(jobs, "calm")).toBe(1);
     await expect.poll(() => seen.problem.map(({ kind }) => kind)).toEqual(["listener", "listener"]);
@@ -203,6 +264,7 @@ describe("a hosted worker", () => {
 describe("without a disk", () => {
   test("a file can be read and passed on, but not stored, mapped to a path, or read above 16 MiB", async () => {
     const huge = () => "x".repeat(limits.hostedValueBytesMax);
+    let forgotten: Promise<unknown>[] = [];
     const files = defineTask({
       name: "files",
       retry: { attempts: 5, backoff: 1 },
@@ -210,7 +272,13 @@ describe("without a disk", () => {
         if (act === "put") return ctx.put(new Uint8Array(1));
         if (act === "step") return (await ctx.step("huge", huge)).length;
         if (act === "checkpoint") return ctx.checkpoint(1, huge());
-        const file = (await ctx.kept<StoredFile>(act === "large" ? "large" : "small")) as StoredFile;
+        const file = (await ctx.kept<StoredFile>(
+          act === "large" ? "large" : "small",
+        )) as StoredFile;
+        if (act === "forget")
+          return void setImmediate().then(
+            () => (forgotten = [file.text(), file.bytes(), file.arrayBuffer()]),
+          );
         return act === "path" ? file.path() : [await file.slice(1, 3).text(), file];
       },
     });
@@ -222,11 +290,23 @@ describe("without a disk", () => {
     await skein.keep("large", await skein.put(Buffer.alloc(limits.hostedValueBytesMax + 1)));
     expect(await run(operator.jobs, "files", "read")).toMatchObject(["el", { size: 5 }]);
     for (const act of ["put", "path", "large"]) {
-      await expect(run(operator.jobs, "files", act)).rejects.toMatchObject({ hint: expect.stringContaining("--app") });
+      await expect(run(operator.jobs, "files", act)).rejects.toMatchObject({
+        hint: expect.stringContaining("--app"),
+      });
     }
     for (const act of ["step", "checkpoint"])
-      await expect(run(operator.jobs, "files", act)).rejects.toThrow(`${limits.hostedValueBytesMax} bytes`);
+      await expect(run(operator.jobs, "files", act)).rejects.toThrow(
+        `${limits.hostedValueBytesMax} bytes`,
+      );
     expect(operator.seen.started).toHaveLength(6);
+
+    // An unhandled rejection would end the application, and fails this run.
+    await run(operator.jobs, "files", "forget");
+    await expect.poll(() => forgotten).toHaveLength(3);
+    await setImmediate();
+    expect(await Promise.allSettled(forgotten)).toMatchObject(
+      Array(3).fill({ reason: { name: "AbortError" } }),
+    );
   });
 });
 
@@ -235,9 +315,13 @@ describe("a refusal", () => {
 
   test("rejects start", async () => {
     const app = await stage.newApp();
-    await watched(await stage.newApp()).worker.handle(noop("taken")).start();
+    await watched(await stage.newApp())
+      .worker.handle(noop("taken"))
+      .start();
     const start = (options: object, task = noop("free")) =>
-      watched({ ...app, ...options }).worker.handle(task).start();
+      watched({ ...app, ...options })
+        .worker.handle(task)
+        .start();
     await expect(start({ token: "wrong" })).rejects.toMatchObject({ code: "unauthorized" });
     await expect(start({ app: "other" })).rejects.toMatchObject({ code: "forbidden" });
     await expect(start({}, noop("taken"))).rejects.toMatchObject({ code: "forbidden" });
@@ -248,7 +332,9 @@ describe("a refusal", () => {
   });
 
   test("undoes a late handle, and the worker keeps its other tasks and its running jobs", async () => {
-    await watched(await stage.newApp()).worker.handle(noop("owned")).start();
+    await watched(await stage.newApp())
+      .worker.handle(noop("owned"))
+      .start();
     const { worker, jobs, seen } = watched(await stage.newApp());
     const gate = defer<string>();
     await worker.start();
@@ -263,8 +349,33 @@ describe("a refusal", () => {
     expect(await run(jobs, "next")).toBe("next");
     gate.resolve("done");
     expect([await running, seen.started.length]).toEqual(["done", 2]);
-    const refused = { kind: "refused", message: expect.stringContaining("the task owned"), error: { code: "forbidden" } };
+    const refused = {
+      kind: "refused",
+      message: expect.stringContaining("the task owned"),
+      error: { code: "forbidden" },
+    };
     expect(seen.problem).toMatchObject([refused, refused]);
     await expect(jobs.enqueue("owned")).rejects.toMatchObject({ code: "forbidden" });
   });
+
+  test.each(["first", "later"])(
+    "of one among the %s tasks keeps the other changes of that turn",
+    async (when) => {
+      const { worker, jobs, seen } = watched(await stage.newApp());
+      if (when === "later") worker.handle(noop("early"));
+      await worker.start();
+      const [before, after, stopped] = [`${when}-1`, `${when}-2`, `${when}-3`];
+      worker
+        .handle(noop(before))
+        .handle(noop("eager", { priority: 5_000 }))
+        .handle(noop(after));
+      worker.handle(noop(stopped)).setConcurrency({ task: stopped }, 0);
+      await jobs.enqueue(stopped);
+      expect([await run(jobs, before), await run(jobs, after)]).toEqual([before, after]);
+      expect(seen.started).toHaveLength(2);
+      expect(seen.problem).toMatchObject([
+        { kind: "refused", message: expect.stringContaining("dropped the task eager, because") },
+      ]);
+    },
+  );
 });

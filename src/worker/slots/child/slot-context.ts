@@ -263,7 +263,7 @@ export class SlotSetupContext {
 
   constructor(job: SlotJob, { files, scope }: AttemptHost) {
     this.#scope = scope;
-    this.kept = (name) => files.kept(name);
+    this.kept = (name) => handledIfOver(files.kept(name));
     this.worker = job.worker;
   }
 

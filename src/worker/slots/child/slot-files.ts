@@ -4,6 +4,7 @@
 
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import { type FileAccess, StoredFile } from "../../../files/stored-file.ts";
+import { handledIf } from "../../../lib/handled.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -74,8 +75,13 @@ export class SlotFiles implements FileAccess, Asker {
   readonly makeFile = (ref: FileRef): StoredFile => new StoredFile(ref, this);
 
   async *read(ref: FileRef, from: number, to: number): AsyncGenerator<Uint8Array> {
-    if (this.#host.scope.folder !== undefined) yield* readWith(this.#ofThisAttempt(), ref, from, to);
+    if (this.#host.scope.folder !== undefined)
+      yield* readWith(this.#ofThisAttempt(), ref, from, to);
     else yield await this.ask({ kind: "bytes", file: fieldsOf(ref), from, to });
+  }
+
+  guard<T>(call: Promise<T>): Promise<T> {
+    return handledIf(call, (error) => error instanceof Unanswered);
   }
 
   async save(...what: Parameters<FileAccess["save"]>): Promise<void> {
