@@ -35,7 +35,8 @@ function checkHostable(name: string, { gang, retry, needs }: PolicySpec): void {
   if (gang) throw needsProcess(name, "is a gang");
   if (retry?.memoryMax !== undefined) throw needsProcess(name, "has retry.memoryMax");
   for (const [what, amount] of Object.entries(needs?.amounts ?? {}))
-    if (amount > 0 && what !== "cpu" && what !== "memory") throw needsProcess(name, `needs ${what}`);
+    if (amount > 0 && what !== "cpu" && what !== "memory")
+      throw needsProcess(name, `needs ${what}`);
 }
 
 /** `perSlot` means nothing here, but a worker with `--app` may run the same jobs. */

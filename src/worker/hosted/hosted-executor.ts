@@ -37,7 +37,12 @@ export class HostedExecutor implements Executor, SteppingSlots {
       onTaking: () => {},
       onInspector: clock.heard,
     };
-    this.#slot = new SharedSlot(id, own, clock, (slot) => new PortLink(job, this.#o, support, slot));
+    this.#slot = new SharedSlot(
+      id,
+      own,
+      clock,
+      (slot) => new PortLink(job, this.#o, support, slot),
+    );
     return this.#slot;
   }
 

@@ -33,7 +33,8 @@ async function begin(protocol = hostedProtocol) {
     rows: new RowBuffer().shared,
   };
   const life = new HostedLife(start, { address: "", clock, post: (one) => posted.push(one) });
-  const until = (kind: FromThread["kind"]) => master.until(() => posted.some((one) => one.kind === kind));
+  const until = (kind: FromThread["kind"]) =>
+    master.until(() => posted.some((one) => one.kind === kind));
   onTestFinished(async () => {
     life.receive({ kind: "leave", graceMs: 0 });
     clock.pass(60_000);

@@ -54,5 +54,11 @@ export async function hostedTrial(options: TrialOptions): Promise<HostedTrial> {
     thread.postMessage({ kind: "ping" });
     return once(thread, "message");
   };
-  return Object.assign(trial, { answered, loop, ignored, release, isBlocked: () => Atomics.load(gate, 1) === 1 });
+  return Object.assign(trial, {
+    answered,
+    loop,
+    ignored,
+    release,
+    isBlocked: () => Atomics.load(gate, 1) === 1,
+  });
 }

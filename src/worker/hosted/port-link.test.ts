@@ -74,7 +74,10 @@ test("an attempt that blocks beyond its timeout is charged once it ends, and one
   expect(trial.events).toEqual(["succeeded 0"]);
   trial.release();
   await trial.until(() => trial.events.length === 3);
-  expect([trial.events.toSorted(), trial.ignored]).toEqual([["dropped 2", "run_timeout 1", "succeeded 0"], []]);
+  expect([trial.events.toSorted(), trial.ignored]).toEqual([
+    ["dropped 2", "run_timeout 1", "succeeded 0"],
+    [],
+  ]);
 });
 
 test("a setup that hangs fails each attempt that waits for it, and the slot stays", async () => {

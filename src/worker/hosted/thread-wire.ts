@@ -41,7 +41,13 @@ export type ToThread =
   | { readonly kind: "leave"; readonly graceMs: number };
 
 /** An attempt's outcome as the worker reports it. `error` is the JSON of a `TaskError`. */
-export type FinalOutcome = readonly [job: string, task: number, attempt: number, code: number, error?: string];
+export type FinalOutcome = readonly [
+  job: string,
+  task: number,
+  attempt: number,
+  code: number,
+  error?: string,
+];
 
 export type ToRunner =
   | ToSlot
@@ -64,7 +70,11 @@ export type FromThread =
   | { readonly kind: "refused"; readonly refusal: SessionRefusal }
   /** `url` has stopped responding. */
   | { readonly kind: "locate"; readonly url: string }
-  | { readonly kind: "problem"; readonly type: "warning" | "abortIgnored"; readonly message: string }
+  | {
+      readonly kind: "problem";
+      readonly type: "warning" | "abortIgnored";
+      readonly message: string;
+    }
   | { readonly kind: "exit"; readonly exit: ThreadExit };
 
 /** Whether a refusal is about what the worker offers, so that asking again cannot help. */

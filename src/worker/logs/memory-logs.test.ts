@@ -37,7 +37,11 @@ function begin() {
       world.isHeld = false;
     },
     flush: () => logs.flush(["leader"], 60_000),
-    follow: () => logs.read({ ...address, stream: "both", from: 0, follow: true }, (part) => void parts.push(part)),
+    follow: () =>
+      logs.read(
+        { ...address, stream: "both", from: 0, follow: true },
+        (part) => void parts.push(part),
+      ),
   });
 }
 
@@ -58,7 +62,10 @@ test("a follower and the masters get every line once, also across an outage", as
   await world.flush();
   await expect.poll(() => world.parts.at(-1)?.end).toBe(true);
   expect([textOf(world.parts), world.parts.at(-1)?.problem]).toEqual(["one\ntwo\n", undefined]);
-  expect([textOf(world.stored), world.stored.at(-1)?.flags]).toEqual(["one\ntwo\n", pieceFlags.ends]);
+  expect([textOf(world.stored), world.stored.at(-1)?.flags]).toEqual([
+    "one\ntwo\n",
+    pieceFlags.ends,
+  ]);
 });
 
 test("a flood keeps only its newest output, and neither the masters nor a reader miss the gap", async () => {

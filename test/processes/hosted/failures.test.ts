@@ -34,7 +34,10 @@ test("close lets jobs finish, hands flows over between steps, and restarts the r
   const [old, next] = [watched(app), watched(app)];
   const gate = defer<void>();
   const steps: string[] = [];
-  for (const [{ worker }, name] of [[old, "old"], [next, "next"]] as const) {
+  for (const [{ worker }, name] of [
+    [old, "old"],
+    [next, "next"],
+  ] as const) {
     const acts: Record<string, (ctx: Required<TaskContext>) => unknown> = {
       finishes: () => gate.promise,
       obeys: ({ signal }) => name === "next" || untilAborted(signal),
@@ -44,7 +47,10 @@ test("close lets jobs finish, hands flows over between steps, and restarts the r
         await ctx.step("two", () => steps.push(`two ${name}`));
       },
     };
-    const run = async (act: string, ctx: Required<TaskContext>) => (await acts[act]?.(ctx), [name, ctx.failures]);
+    const run = async (act: string, ctx: Required<TaskContext>) => (
+      await acts[act]?.(ctx),
+      [name, ctx.failures]
+    );
     worker.handle(defineTask({ name: "work", run }));
   }
   await old.worker.start();
@@ -61,7 +67,11 @@ test("close lets jobs finish, hands flows over between steps, and restarts the r
     ["next", 0],
     ["next", 0],
   ]);
-  expect([steps, old.seen.failed, kinds(old.seen)]).toEqual([["one old", "two next"], [], ["abortIgnored"]]);
+  expect([steps, old.seen.failed, kinds(old.seen)]).toEqual([
+    ["one old", "two next"],
+    [],
+    ["abortIgnored"],
+  ]);
 });
 
 test("start waits out an outage, until the worker is closed", async () => {
@@ -69,7 +79,9 @@ test("start waits out an outage, until the worker is closed", async () => {
   Object.assign(relay, { target: stage.url, isCut: true });
   const app = { ...(await stage.newApp()), url: relay.url };
   const [patient, closed] = [watched(app), watched(app)];
-  const starts = [patient, closed].map(({ worker }) => worker.handle(hangsOnce("patient").task).start());
+  const starts = [patient, closed].map(({ worker }) =>
+    worker.handle(hangsOnce("patient").task).start(),
+  );
   const rejected = expect(starts[1]).rejects.toThrow("closed");
   await expect.poll(() => patient.seen.problem[0]?.message).toContain("unreachable");
   await Promise.all([closed.worker.close(), rejected]);
@@ -123,7 +135,11 @@ test("a worker that an operator has drained says so, and can start again", async
 
 test("after a partition the first recorded success counts, although both workers have emitted one", async () => {
   const relay = await openRelay();
-  await using own = await Stage.start({ journalUrl: "memory:", advertise: relay.url, lostAfterMs: 3_500 });
+  await using own = await Stage.start({
+    journalUrl: "memory:",
+    advertise: relay.url,
+    lostAfterMs: 3_500,
+  });
   relay.target = own.url;
   const app = await own.newApp();
   const [cutOff, other] = [watched({ ...app, url: relay.url }), watched(app)];
@@ -138,7 +154,10 @@ test("after a partition the first recorded success counts, although both workers
   relay.isCut = false;
   await Promise.all([cutOff.worker.close(), other.worker.close()]);
   expect(await job.result()).toBe("recorded");
-  expect([cutOff, other].map(({ seen }) => seen.succeeded[0]?.result)).toEqual(["late", "recorded"]);
+  expect([cutOff, other].map(({ seen }) => seen.succeeded[0]?.result)).toEqual([
+    "late",
+    "recorded",
+  ]);
 });
 
 test("after a backup is restored, the attempts abort and a new incarnation starts", async () => {

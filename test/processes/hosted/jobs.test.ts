@@ -41,7 +41,8 @@ describe("a hosted worker", () => {
       retry: { attempts: 3, backoff: 1 },
       setup: ({ signal }) => {
         order.push("setup");
-        signal.addEventListener("abort", () => setImmediate().then(() => order.push("flushed")));
+        const flush = (): unknown => setImmediate().then(() => order.push("flushed"));
+        signal.addEventListener("abort", flush);
       },
       run: (to: string, ctx) => {
         if (ctx.failures === 0) throw new RangeError("not yet");

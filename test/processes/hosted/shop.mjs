@@ -112,10 +112,11 @@ if (isInspecting) {
   const kept = files.map((file) => readFileSync(file, "utf8"));
   appendFileSync(`${trail}.report`, JSON.stringify({ results, changed, kept }));
 } else {
-  process.on("message", async ({ task, id }) => {
+  const order = async ({ task, id }) => {
     await worker.jobs.enqueue(task, id, { id });
     note(`${id} enqueued`);
-    note(`${id} returned ${await worker.jobs.job(task, id).result()}`);
-  });
+    note(`${id} returned ${String(await worker.jobs.job(task, id).result())}`);
+  };
+  process.on("message", (message) => void order(message));
   note("started");
 }
