@@ -16,8 +16,6 @@ export interface FileAccess {
   ): Promise<void>;
   /** Returns a read-only local file or folder. Only tasks have this. */
   path?(ref: FileRef): Promise<string>;
-  /** Wraps each read, so that one that fails only because its attempt is over is not an unhandled rejection. */
-  guard?<T>(read: Promise<T>): Promise<T>;
 }
 
 /** Each bundle has its own copy of the class, so a global symbol identifies the instances. */
@@ -84,8 +82,7 @@ export class StoredFile {
    */
   save(path: string): Promise<void> {
     const isFolder = this.encoding === "tar";
-    const save = () => this.#access.save(this.slice(), path, isFolder, this.mode);
-    return guarded(this.#access, againIfDamaged(save));
+    return againIfDamaged(() => this.#access.save(this.slice(), path, isFolder, this.mode));
   }
 
   /** In a task, returns the path of a read-only local copy of the file or directory. */
@@ -115,11 +112,7 @@ export class FileSlice implements AsyncIterable<Uint8Array> {
     return this.#to - this.#from;
   }
 
-  bytes(): Promise<Uint8Array<ArrayBuffer>> {
-    return guarded(this.#access, this.#read());
-  }
-
-  async #read(): Promise<Uint8Array<ArrayBuffer>> {
+  async bytes(): Promise<Uint8Array<ArrayBuffer>> {
     this.#checkFits(2 ** 32, "array");
     const all = new Uint8Array(this.size);
     await againIfDamaged(async () => {
@@ -132,17 +125,13 @@ export class FileSlice implements AsyncIterable<Uint8Array> {
     return all;
   }
 
-  arrayBuffer(): Promise<ArrayBuffer> {
-    const read = async () => (await this.#read()).buffer;
-    return guarded(this.#access, read());
+  async arrayBuffer(): Promise<ArrayBuffer> {
+    return (await this.bytes()).buffer;
   }
 
-  text(): Promise<string> {
-    const read = async () => {
-      this.#checkFits(2 ** 29 - 24, "string");
-      return new TextDecoder().decode(await this.#read());
-    };
-    return guarded(this.#access, read());
+  async text(): Promise<string> {
+    this.#checkFits(2 ** 29 - 24, "string");
+    return new TextDecoder().decode(await this.bytes());
   }
 
   stream(): ReadableStream<Uint8Array> {
@@ -167,7 +156,7 @@ export class FileSlice implements AsyncIterable<Uint8Array> {
   }
 
   save(path: string): Promise<void> {
-    return guarded(this.#access, this.#access.save(this, path, false));
+    return this.#access.save(this, path, false);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array, void, undefined> {
@@ -189,10 +178,6 @@ export class FileSlice implements AsyncIterable<Uint8Array> {
     const message = `${this.size} bytes of ${this.#file.name} do not fit in a single ${what}.`;
     throw new SkeinError("too_large", message, { hint: "Use stream(), slice() or save()." });
   }
-}
-
-function guarded<T>(access: FileAccess, read: Promise<T>): Promise<T> {
-  return access.guard?.(read) ?? read;
 }
 
 /** The cluster sets a damaged copy aside when it notices it, so a second try reads another copy. */

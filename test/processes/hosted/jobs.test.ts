@@ -278,7 +278,7 @@ describe("without a disk", () => {
         )) as StoredFile;
         if (act === "forget")
           return void setImmediate().then(
-            () => (forgotten = [file.text(), file.bytes(), file.arrayBuffer()]),
+            () => (forgotten = [file.text(), file.slice(1).bytes(), file.arrayBuffer()]),
           );
         return act === "path" ? file.path() : [await file.slice(1, 3).text(), file];
       },

@@ -3,7 +3,7 @@
 // works in every later attempt.
 
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
-import { type FileAccess, StoredFile } from "../../../files/stored-file.ts";
+import { type FileAccess, type FileSlice, StoredFile } from "../../../files/stored-file.ts";
 import { handledIf } from "../../../lib/handled.ts";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import type { FileRef } from "../../../protocol/data/values.ts";
@@ -72,16 +72,16 @@ export class SlotFiles implements FileAccess, Asker {
     this.#host = host;
   }
 
-  readonly makeFile = (ref: FileRef): StoredFile => new StoredFile(ref, this);
+  readonly makeFile = (ref: FileRef): StoredFile => {
+    const file = new StoredFile(ref, this);
+    if (this.#host.scope.folder === undefined) guardReads(file);
+    return file;
+  };
 
   async *read(ref: FileRef, from: number, to: number): AsyncGenerator<Uint8Array> {
     if (this.#host.scope.folder !== undefined)
       yield* readWith(this.#ofThisAttempt(), ref, from, to);
     else yield await this.ask({ kind: "bytes", file: fieldsOf(ref), from, to });
-  }
-
-  guard<T>(call: Promise<T>): Promise<T> {
-    return handledIf(call, (error) => error instanceof Unanswered);
   }
 
   async save(...what: Parameters<FileAccess["save"]>): Promise<void> {
@@ -204,6 +204,25 @@ export class SlotFiles implements FileAccess, Asker {
     this.#host.spoil();
     return new Unanswered(seq, reason);
   }
+}
+
+/**
+ * Keeps an unawaited read that fails with its attempt from crashing an application. A slot's own process has a handler
+ * for that. The classes stay as they are, because every bundle contains them.
+ */
+function guardReads(file: StoredFile | FileSlice): void {
+  for (const name of ["bytes", "arrayBuffer", "text", "save"] as const) {
+    const read: (path: string) => Promise<unknown> = file[name].bind(file);
+    const value = (path: string) => handledIf(read(path), (error) => error instanceof Unanswered);
+    Object.defineProperty(file, name, { value, writable: true, configurable: true });
+  }
+  const slice = file.slice.bind(file);
+  const value: typeof slice = (from, to) => {
+    const part = slice(from, to);
+    guardReads(part);
+    return part;
+  };
+  Object.defineProperty(file, "slice", { value, writable: true, configurable: true });
 }
 
 async function* readWith(asker: Asker, ref: FileRef, from: number, to: number) {
