@@ -1,7 +1,6 @@
 // Emits the events of one incarnation's attempts. `succeeded` and `failed` wait for the thread's verdict, because a
 // timeout or a failed upload overrides what the function has returned.
 
-import { asError } from "../../lib/as-error.ts";
 import type { LogFields, LogLevel } from "../../lib/log.ts";
 import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
@@ -90,9 +89,9 @@ export class AttemptEvents implements RunnerWatcher {
 
   #failed({ event, end, isLastAttempt: isLastTry }: Ended, code: number, json: string): void {
     const { name, retry, charged } = endReason(code);
-    const isThrown = end && "error" in end && thrownCodes.includes(code);
+    const thrown = end && "error" in end && thrownCodes.includes(code) ? end.error : undefined;
     // The worker wrote this text.
-    const failure = isThrown ? asError(end.error) : errorOf(JSON.parse(json) as TaskError);
+    const failure = thrown instanceof Error ? thrown : errorOf(JSON.parse(json) as TaskError);
     const isLast = !retry || (charged && isLastTry);
     this.#listeners.emit("failed", { ...event, error: failure, reason: name, isLast });
   }

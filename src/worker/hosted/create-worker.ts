@@ -7,6 +7,7 @@ import { setImmediate } from "node:timers";
 import { delay, unlessAborted } from "../../lib/abort.ts";
 import { asError } from "../../lib/as-error.ts";
 import { backoffMs } from "../../lib/backoff.ts";
+import { inRootContext } from "../../lib/root-context.ts";
 import { version } from "../../lib/version.ts";
 import { createProducer, type Producer } from "../../producer/producer.ts";
 import { workerIdPrefix } from "../../protocol/access/app-scope.ts";
@@ -68,6 +69,10 @@ function checkOptions(options: HostedWorkerOptions | undefined): void {
   checkNames("", options ?? {}, optionNames);
   if (typeof data !== "string" || data === "")
     throw refuse("The option data is not a path.", 'Pass a directory, such as ".skein".');
+  for (const name of ["url", "token"] as const) {
+    if (typeof (options?.[name] ?? "") === "string") continue;
+    throw refuse(`The option ${name} is not a string.`, "Pass what `skein token create` prints.");
+  }
   for (const [name, value] of Object.entries(options?.labels ?? {})) {
     if (typeof value !== "string")
       throw refuse(`The label ${name} is not a string.`, "Convert it with String().");
@@ -151,8 +156,13 @@ class Host implements AsyncDisposable {
     }
   }
 
-  async close({ grace = "10s" }: { readonly grace?: Duration | undefined } = {}): Promise<void> {
-    return (this.#closed ??= this.#close(parseDuration(grace, "grace")));
+  async close(options: { readonly grace?: Duration | undefined } = {}): Promise<void> {
+    if (typeof options !== "object" || options === null) {
+      const hint = 'Use close() or close({ grace: "30s" }).';
+      throw new SkeinError("invalid", "The argument of close is not an object.", { hint });
+    }
+    checkNames("", options, ["grace"]);
+    return (this.#closed ??= this.#close(parseDuration(options.grace ?? "10s", "grace")));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -204,17 +214,17 @@ class Host implements AsyncDisposable {
     } else {
       // From here on, `start` and `jobs` wait for the registration.
       this.#offers.first();
-      this.#running ??= this.#run();
+      // The thread's messages, and so all events, would otherwise arrive in the context of this caller.
+      this.#running ??= inRootContext(() => this.#run());
     }
   }
 
-  #undo(error: SkeinError): boolean {
-    const undone = this.#offers.undo(error);
-    if (undone.length === 0) return false;
-    const message = `The worker has dropped ${listed(undone)}, because the cluster rejected the change: ${error.message}`;
-    this.#listeners.emit("problem", { kind: "refused", message, error });
+  #undo(error: SkeinError): void {
+    const dropped = this.#offers.undo(error);
     this.#syncSoon();
-    return true;
+    if (dropped.length === 0) return;
+    const message = `The worker has dropped ${listed(dropped)}, because the cluster rejected the change: ${error.message}`;
+    this.#listeners.emit("problem", { kind: "refused", message, error });
   }
 
   // ── incarnations ───────────────────────────────────────────────────────────────────────
@@ -269,7 +279,7 @@ class Host implements AsyncDisposable {
         this.#offers.accept();
         this.#sync();
       },
-      onRefused: (refusal) => void this.#undo(errorOf(refusal)),
+      onRefused: (refusal) => this.#undo(errorOf(refusal)),
     });
     this.#sync();
     const exit = await this.#thread.exited;
@@ -286,9 +296,11 @@ class Host implements AsyncDisposable {
       });
     if (exit.kind === "refused") {
       const error = errorOf(exit.refusal);
-      // The first task of a started worker is as late a change as any other.
-      if (this.#starts === 0 && isAboutOffer(exit.refusal) && this.#undo(error)) return false;
-      throw error;
+      // The first task of a started worker is as late a change as any other. An old master is no task's fault.
+      const isLate = this.#starts === 0 && this.#offers.isChanging;
+      if (!isLate || !isAboutOffer(exit.refusal) || error.code === "not_yet") throw error;
+      this.#undo(error);
+      return false;
     }
     const error = exit.kind === "died" ? exit.error : new SkeinError("older_copy", exit.reason);
     if (!this.#wasAccepted) throw error;

@@ -1,5 +1,6 @@
 // A hosted worker in this process runs jobs as a worker with `--app` does.
 
+import { AsyncLocalStorage } from "node:async_hooks";
 import { setImmediate } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { z } from "zod";
@@ -40,7 +41,8 @@ describe("a hosted worker", () => {
       retry: { attempts: 3, backoff: 1 },
       setup: ({ signal }) => {
         order.push("setup");
-        signal.addEventListener("abort", () => setImmediate().then(() => order.push("flushed")));
+        const flush = (): unknown => setImmediate().then(() => order.push("flushed"));
+        signal.addEventListener("abort", flush);
       },
       run: (to: string, ctx) => {
         if (ctx.failures === 0) throw new RangeError("not yet");
@@ -212,6 +214,39 @@ describe("a hosted worker", () => {
     expect(text).toMatch(/^.*before.*\n.*after.*\n$/);
   });
 
+  test("starts each job outside the AsyncLocalStorage contexts of the caller of start and of other jobs", async () => {
+    const tenant = new AsyncLocalStorage<string>();
+    const { worker, jobs } = watched(await stage.newApp());
+    const inherited = new Set<string | undefined>();
+    const look = () => void inherited.add(tenant.getStore());
+    const enters = defineTask({
+      name: "enters",
+      setup: () => tenant.enterWith("setup"),
+      run: async (_: unknown, { log }) => {
+        look();
+        tenant.enterWith("job");
+        await setImmediate();
+        log.info("entered");
+      },
+    });
+    await tenant.run("request", () => worker.handle(enters).on("succeeded", look).start());
+    await Promise.all(Array.from({ length: 50 }, () => run(jobs, "enters")));
+    tenant.disable();
+    expect([...inherited]).toEqual([undefined]);
+  });
+
+  test("reports a thrown value that is not an error, even if it cannot be converted to a string", async () => {
+    const { worker, jobs, seen } = watched(await stage.newApp());
+    const reject = () => Promise.reject(Object.create(null));
+    await worker
+      .handle(defineTask({ name: "odd", run: reject }))
+      .on("failed", reject)
+      .start();
+    await expect(run(jobs, "odd")).rejects.toMatchObject({ code: "task_failed" });
+    await expect.poll(() => seen.problem).toMatchObject([{ kind: "listener" }]);
+    expect(seen.failed).toMatchObject([{ error: expect.any(Error) }]);
+  });
+
   test("is not affected by a listener that throws or rejects", async () => {
     const { worker, jobs, seen } = watched(await stage.newApp());
     const fail = () => {
@@ -230,6 +265,7 @@ describe("a hosted worker", () => {
 describe("without a disk", () => {
   test("a file can be read and passed on, but not stored, mapped to a path, or read above 16 MiB", async () => {
     const huge = () => "x".repeat(limits.hostedValueBytesMax);
+    let forgotten: Promise<unknown>[] = [];
     const files = defineTask({
       name: "files",
       retry: { attempts: 5, backoff: 1 },
@@ -240,6 +276,10 @@ describe("without a disk", () => {
         const file = (await ctx.kept<StoredFile>(
           act === "large" ? "large" : "small",
         )) as StoredFile;
+        if (act === "forget")
+          return void setImmediate().then(
+            () => (forgotten = [file.text(), file.slice(1).bytes(), file.arrayBuffer()]),
+          );
         return act === "path" ? file.path() : [await file.slice(1, 3).text(), file];
       },
     });
@@ -260,6 +300,14 @@ describe("without a disk", () => {
         `${limits.hostedValueBytesMax} bytes`,
       );
     expect(operator.seen.started).toHaveLength(6);
+
+    // An unhandled rejection would end the application, and fails this run.
+    await run(operator.jobs, "files", "forget");
+    await expect.poll(() => forgotten).toHaveLength(3);
+    await setImmediate();
+    expect(await Promise.allSettled(forgotten)).toMatchObject(
+      Array(3).fill({ reason: { name: "AbortError" } }),
+    );
   });
 });
 
@@ -310,4 +358,25 @@ describe("a refusal", () => {
     expect(seen.problem).toMatchObject([refused, refused]);
     await expect(jobs.enqueue("owned")).rejects.toMatchObject({ code: "forbidden" });
   });
+
+  test.each(["first", "later"])(
+    "of one among the %s tasks keeps the other changes of that turn",
+    async (when) => {
+      const { worker, jobs, seen } = watched(await stage.newApp());
+      if (when === "later") worker.handle(noop("early"));
+      await worker.start();
+      const [before, after, stopped] = [`${when}-1`, `${when}-2`, `${when}-3`];
+      worker
+        .handle(noop(before))
+        .handle(noop("eager", { priority: 5_000 }))
+        .handle(noop(after));
+      worker.handle(noop(stopped)).setConcurrency({ task: stopped }, 0);
+      await jobs.enqueue(stopped);
+      expect([await run(jobs, before), await run(jobs, after)]).toEqual([before, after]);
+      expect(seen.started).toHaveLength(2);
+      expect(seen.problem).toMatchObject([
+        { kind: "refused", message: expect.stringContaining("dropped the task eager, because") },
+      ]);
+    },
+  );
 });
