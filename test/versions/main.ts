@@ -58,7 +58,12 @@ const steps: readonly Step[] = [
   },
   {
     name: "unit",
-    args: [...vitest, "--project=unit", ...(isUnitEverywhere ? [] : [withoutVite]), ...layerFolders],
+    args: [
+      ...vitest,
+      "--project=unit",
+      ...(isUnitEverywhere ? [] : [withoutVite]),
+      ...layerFolders,
+    ],
     on: isUnitEverywhere ? "others" : "newest",
   },
   {

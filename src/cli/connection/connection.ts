@@ -175,6 +175,7 @@ async function findMasters(
   const { leftAddresses, mastersDir } = await addressFiles();
   const left = leftAddresses(dir).map(({ url }) => url);
   // An application's master has an arbitrary port. After a reboot or a copy, its address may lead to any other.
+  const { launcherDir } = await import("./project.ts");
   if (existsSync(launcherDir(dir))) {
     const { holdersIn } = await import("./local-masters.ts");
     if (holdersIn(dir).length === 0) throw noLaunchedMaster(dir);

@@ -8,7 +8,7 @@
  * worker.handle(defineTask({ name: "send", run: (to: string) => mailer.send(to) }));
  * await worker.start();
  * await worker.jobs.enqueue("send", "ada");
- * process.once("SIGTERM", () => worker.close());
+ * process.on("SIGTERM", () => worker.close());
  */
 export { createWorker } from "./create-worker.ts";
 export type {

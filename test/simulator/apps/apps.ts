@@ -86,6 +86,10 @@ export class SimApps {
 
   // ── the user ───────────────────────────────────────────────────────────────────────────
 
+  burst(count: number): void {
+    this.#producers[0]?.burst(count);
+  }
+
   #repeat(meanMs: number, act: () => unknown): void {
     this.world.timeline.after(2 * meanMs * this.random.float(), "user of the app", () => {
       act();

@@ -23,7 +23,11 @@ export const foreverMs = 3 * 86_400_000;
 /** The producers send these. The event "never" is only ever raced with one of them. */
 export const eventNames = ["paid", "packed", "signed"] as const;
 
+/** The seed of a function that returns at once. */
+export const emptyFlow = "empty";
+
 export function drawStages(seed: string, isChild: boolean): Stage[] {
+  if (seed === emptyFlow) return [];
   const random = new Random(seed);
   const events: string[] = [...eventNames];
   let n = 0;

@@ -17,7 +17,7 @@ import type { SimApps } from "../world.ts";
 import { isRepeated, SimCaller, type Route } from "./caller.ts";
 import { callOf } from "./context.ts";
 import { startsAnew } from "./id-checker.ts";
-import { eventNames } from "./plans.ts";
+import { emptyFlow, eventNames } from "./plans.ts";
 
 const tasks = ["order", "order", "order", "mail", "mail", "legacy", "fresh"];
 /** The refusals that a correct cluster has for a producer. */
@@ -84,6 +84,16 @@ export class SimProducer {
       ...(reusesIds &&
         random.chance(0.8) && { reuseId: true, callKey: `${this.#name}-${this.#n}` }),
     }));
+  }
+
+  /** Enqueues many short jobs with new ids, which are sent ahead once their kind has been measured. */
+  burst(count: number): void {
+    const members = Array.from({ length: count }, () => ({
+      task: "legacy",
+      id: `${this.#name}-${++this.#n}`,
+      input: { n: this.#n, run: 0, flow: emptyFlow },
+    }));
+    this.#begin(this.#enqueue(members));
   }
 
   /** With `reuseId`, it repeats the call later, because a resend seldom comes after the job's end. */

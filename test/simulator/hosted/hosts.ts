@@ -22,6 +22,7 @@ export class SimHosts {
   readonly #crashPercent: number;
   /** Otherwise an application keeps its id, as it does when only its thread restarts. */
   readonly #hasNewIds: boolean;
+  readonly #hasBursts: boolean;
 
   constructor(apps: SimApps) {
     const { world } = apps;
@@ -30,6 +31,7 @@ export class SimHosts {
     this.#apps = apps;
     this.#crashPercent = world.knobs.profile === "everything" ? random.pick([0, 5, 10]) : 0;
     this.#hasNewIds = random.chance(0.8);
+    this.#hasBursts = random.chance(0.5);
     const [ordinary, ...hosted] = world.workers.map(({ plan }) => plan.id);
     const first = apps.installed.get(ordinary ?? "");
     for (const node of hosted) if (first) apps.installed.set(node, first);
@@ -60,6 +62,7 @@ export class SimHosts {
   #keepActing(): void {
     this.world.timeline.after(this.random.float() * 2_000, "an application acts", () => {
       this.#keepActing();
+      if (this.#hasBursts && !this.world.calm && this.random.chance(0.25)) this.#apps.burst(20);
       for (const { life, node } of this.world.workers) {
         const host = life?.host;
         if (!life || !host || life.leaves) continue;
