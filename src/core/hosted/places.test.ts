@@ -116,8 +116,9 @@ describe("very short jobs", () => {
   test("are sent ahead, and take the places in order", () => {
     const { cluster, worker, jobs, counts } = withBacklog(3);
     expect([cluster.all(jobs), counts()]).toEqual(["aaaaa", [2, 3]]);
-    cluster.report(worker, jobs[1]!, [{ task: 0, micros: 100 }]);
-    expect([...cluster.workerOf(worker).active.keys()]).toEqual([jobs[0]!.number, jobs[2]!.number]);
+    for (const job of jobs.slice(1, 2)) cluster.report(worker, job, [{ task: 0, micros: 100 }]);
+    const { active } = cluster.workerOf(worker);
+    expect(jobs.map(({ number }) => active.has(number))).toEqual([true, false, true, false, false]);
   });
 
   test("hold up no job of other places", () => {

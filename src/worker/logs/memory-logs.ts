@@ -7,7 +7,7 @@
 import { crc32 } from "node:zlib";
 import { delay } from "../../lib/abort.ts";
 import { backoffMs } from "../../lib/backoff.ts";
-import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { cutRecords, encodePieces, pieceBytes, pieceBytesMax } from "../../protocol/log-push.ts";
@@ -48,7 +48,7 @@ export class MemoryLogs {
   #dropped = 0;
   #pushed = 0;
   #tries = 0;
-  #timer: CancelTimer | undefined;
+  #isPushScheduled = false;
   #pushing: Promise<number> | undefined;
 
   constructor(options: MemoryLogsOptions) {
@@ -119,9 +119,11 @@ export class MemoryLogs {
   }
 
   #pushAfter(ms: number): void {
-    this.#timer ??= this.#o.clock.after(ms, () => {
+    if (this.#isPushScheduled) return;
+    this.#isPushScheduled = true;
+    this.#o.clock.after(ms, () => {
       void this.#push(this.#o.masters()).then((waitMs) => {
-        this.#timer = undefined;
+        this.#isPushScheduled = false;
         if (!this.#isPushed) this.#pushAfter(waitMs);
       });
     });

@@ -87,7 +87,9 @@ export class StepChecker {
       const flow = this.#flowOf(entry.job);
       // A cancelled attempt records the values of running steps until it is released (Q12).
       const isHeld = this.#apps.world.checker.shadow.jobs.get(entry.job)?.tasks.held === 1;
-      const isLate = isHeld && entry.records.every(({ type }) => type === "value");
+      // The beginning of a concurrent step, and an input's defaults, are sent along with the next record.
+      const late = ["value", "began", "defaults"];
+      const isLate = isHeld && entry.records.every(({ type }) => late.includes(type));
       const isCurrent = (flow.isRunning || isLate) && flow.attempts === entry.attempt;
       this.#check(
         isCurrent,

@@ -5,7 +5,7 @@ import { failureText, runAnySeed } from "../run.ts";
 import { firstHostedSeed } from "./knobs.ts";
 
 /** The first two meet them all. */
-const seeds = [6, 1, ...Array.from({ length: 40 }, (_, i) => 7 + i)].map(
+const seeds = [30, 5, ...Array.from({ length: 40 }, (_, i) => 31 + i)].map(
   (n) => firstHostedSeed + n,
 );
 

@@ -8,6 +8,9 @@ import { HostedChecker } from "./checker.ts";
 import { drawLimits } from "./knobs.ts";
 import { HostProcess } from "./process.ts";
 
+/** Each takes up to a minute to fail, and a run must settle within five. */
+const crashersMax = 4;
+
 export class SimHosts {
   readonly world: World;
   readonly random: Random;
@@ -20,6 +23,7 @@ export class SimHosts {
   };
   readonly #apps: SimApps;
   readonly #crashPercent: number;
+  readonly #crashers = new Set<string>();
   /** Otherwise an application keeps its id, as it does when only its thread restarts. */
   readonly #hasNewIds: boolean;
   readonly #hasBursts: boolean;
@@ -55,7 +59,9 @@ export class SimHosts {
   /** How long each attempt of the job runs before it crashes its application. Undefined for most jobs. */
   crashesAfterMs(job: string): number | undefined {
     const hash = hashText(job);
-    if (hash % 100 >= this.#crashPercent) return undefined;
+    if (hash % 100 < this.#crashPercent && this.#crashers.size < crashersMax)
+      this.#crashers.add(job);
+    if (!this.#crashers.has(job)) return undefined;
     return hash % 3 === 0 ? 400 : 0;
   }
 
