@@ -18,6 +18,7 @@ export function withFigures(page: string): string {
   const tables = {
     jobs: jobsTable(),
     apps: table(["BullMQ"], appLines()),
+    hosted: table(["BullMQ"], hostedLines()),
     tasks: table(["BullMQ", "graphile-worker"], taskLines()),
     postgres: table(["graphile-worker", "pg-boss"], postgresLines()),
     compute: table([], computeLines()),
@@ -87,6 +88,17 @@ function appLines(): Line[] {
     own("step latency, p99", /^a step, p99/),
     own("event to resumed code, p99", /^event .* p99/),
     own("file saved, until a job runs the new code", /file saved/),
+  ];
+}
+
+function hostedLines(): Line[] {
+  const rates = ["64 callers, fire-and-forget", "a backlog of 15,000 jobs"].flatMap((load) =>
+    [10, 200].map((atOnce) => `${load}, concurrency ${atOnce}`),
+  );
+  const costs = ["from the import until registered", "memory added to the host, after 1,000 jobs"];
+  return [
+    ...rates.map((what): Line => [what, ...sides("hosted", new RegExp(`^${what} ÷`))]),
+    ...costs.map((what): Line => [what, find("hosted", new RegExp(`^${what}`))]),
   ];
 }
 

@@ -25,6 +25,7 @@ export async function startBullmq(open: Closer, setup: Setup): Promise<Servers |
     address: connection,
     host,
     pids: () => [started.server.pid, worker.pid],
+    setPaused: (paused) => (paused ? queue.pause() : queue.resume()),
     missing: async (sent) => sent - ((await queue.getJobCounts(state))[state] ?? 0) / jobsEach,
   };
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- hosted [--only rate-10,rate-200,cost] [--quick] [--no-peers] [--save]`
+ * `npm run bench -- hosted [--only rate-10,rate-200,backlog-10,backlog-200,cost] [--quick] [--no-peers] [--save]`
  *
  * A worker inside the application's process, beside a BullMQ worker with the same concurrency. Both sync every
  * commit to disk. `--quick` only shows that it all runs.
@@ -13,6 +13,7 @@ import type { Shape } from "./shapes.ts";
 import type { SystemName } from "./system.ts";
 
 const firstJobs = 1_000;
+const backlogJobs = 15_000;
 
 export function runHosted(args: readonly string[]): Promise<void> {
   return runSuite("hosted", args, (quick, withPeers) => {
@@ -20,9 +21,13 @@ export function runHosted(args: readonly string[]): Promise<void> {
       ? { rounds: 1, seconds: 0.2, warmSeconds: 0.1 }
       : { rounds: 5, seconds: 6, warmSeconds: 3 };
     const plan: Plan = { ...sizes, scale: 1, withPeers, withGraphile: false, named: "plain" };
+    // Filling the queue takes longer than emptying it.
+    const backlogPlan = { ...plan, warmSeconds: sizes.warmSeconds / 3, scale: quick ? 0.02 : 1 };
     return {
       "rate-10": () => compare(shapeOf(10), plan),
       "rate-200": () => compare(shapeOf(200), plan),
+      "backlog-10": () => compare(backlogOf(10), backlogPlan),
+      "backlog-200": () => compare(backlogOf(200), backlogPlan),
       cost: () => measureCost(plan),
     };
   });
@@ -32,6 +37,11 @@ function shapeOf(atOnce: number): Shape {
   const what = `64 callers, fire-and-forget, concurrency ${atOnce}`;
   const goal = { atLeast: 1 };
   return { what, work: "plain", callers: 64, atOnce, named: "plain", isHosted: true, goal };
+}
+
+function backlogOf(atOnce: number): Shape {
+  const what = `a backlog of ${figure(backlogJobs)} jobs, concurrency ${atOnce}`;
+  return { ...shapeOf(atOnce), what, isBacklog: true, jobs: backlogJobs };
 }
 
 async function measureCost(plan: Plan): Promise<Row[]> {

@@ -14,6 +14,8 @@ export interface Load extends Setup {
   /** The callers in each program. */
   readonly callers: number;
   readonly programs?: number;
+  /** The queue is paused until all jobs are in it, and the clock starts only then. This measures the worker alone. */
+  readonly isBacklog?: boolean;
 }
 
 export interface Run {
@@ -78,15 +80,24 @@ export class Side {
   async run(jobs: number): Promise<Run> {
     const { programs, sent } = this;
     const edge = (at: number) => sent + Math.round((jobs * at) / programs.length);
-    const began = performance.now();
-    await Promise.all(
-      programs.map((one, at) => one.call("send", edge(at), edge(at + 1), this.#load.callers)),
-    );
+    const { callers, isBacklog } = this.#load;
+    if (isBacklog) await this.#setPaused(true);
+    let began = performance.now();
+    await Promise.all(programs.map((one, at) => one.call("send", edge(at), edge(at + 1), callers)));
+    if (isBacklog) {
+      began = performance.now();
+      await this.#setPaused(false);
+    }
     this.sent += jobs;
     await this.#drained(jobs, began);
     const seconds = (performance.now() - began) / 1_000;
     this.rate = jobs / seconds;
     return { jobs, seconds };
+  }
+
+  #setPaused(paused: boolean): Promise<unknown> {
+    if (!this.servers.setPaused) throw new Error("this system's queue cannot be paused");
+    return this.servers.setPaused(paused);
   }
 
   /** Reads back a sample of the jobs since the last check. */

@@ -57,6 +57,7 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
     address: { url: cluster.url, token: cluster.token, schema },
     host: hosted?.cost,
     pids: () => [cluster.master.pid ?? 0, (hosted ?? cluster.worker("w1")).pid ?? 0],
+    setPaused: (paused) => client.setQueue("default", { paused }),
     missing: async (sent) => sent - ((await count()) - before) / each,
   };
 }

@@ -33,6 +33,7 @@ export interface Servers<Address = unknown> {
    * all others. It is negative if there are too many. One call is one cheap request.
    */
   missing(sent: number): Promise<number>;
+  setPaused?(paused: boolean): Promise<unknown>;
   /** Throws if the work was not done, where `missing` and the callers cannot tell. */
   check?(sent: number): Promise<void>;
 }

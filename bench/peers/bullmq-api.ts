@@ -37,6 +37,8 @@ export interface BullmqQueue<Data = Indexed> {
   getJob(id: string): Promise<BullmqJob<Data> | undefined>;
   getJobLogs(id: string): Promise<{ readonly logs: readonly string[] }>;
   setMaxListeners(most: number): this;
+  pause(): Promise<void>;
+  resume(): Promise<void>;
   getJobCounts(...states: string[]): Promise<Readonly<Record<string, number>>>;
   waitUntilReady(): Promise<unknown>;
   close(): Promise<void>;
