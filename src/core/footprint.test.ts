@@ -1,6 +1,6 @@
 import { getHeapCodeStatistics, getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { expect, test } from "vitest";
+import { beforeAll, expect, test } from "vitest";
 import { lines, plainSpec } from "./cluster.fixture.ts";
 import { bytesOfState, roomIn } from "./footprint.ts";
 import type { SubmitRequest } from "./jobs/create.ts";
@@ -18,6 +18,11 @@ const mib = 2 ** 20;
 const parts = (length: number) => [{ ...lines(1), bytes: new Uint8Array(length).fill(10, -1) }];
 const spec = (more: Partial<SubmitRequest["spec"]>) => ({ spec: { ...plainSpec, ...more } });
 const name = (n: number) => n.toString(16).padStart(16, "0");
+
+// V8 frees the caches and the unused functions of earlier test files only once they are several collections old.
+beforeAll(() => {
+  for (let age = 0; age < 8; age++) collect();
+});
 
 test.each<[string, (n: number) => Partial<SubmitRequest>]>([
   ["short inputs", () => ({ parts: parts(200) })],
