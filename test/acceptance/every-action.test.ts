@@ -76,6 +76,7 @@ const withoutPage: Readonly<Record<string, string>> = {
   removeName: "deleted data does not come back, so it is deleted in a terminal",
   freeResults: "the same",
   removeSchedule: "the same",
+  removeApp: "enqueues of its tasks fail afterward, so it is typed in a terminal",
   deleteJobs: "the page deletes one job at a time, because a wrong filter cannot be taken back",
   markTask: "it overrules what a task has done, so it is typed in a terminal",
   setHook: "the secrets of a webhook are typed in a terminal",

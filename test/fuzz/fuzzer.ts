@@ -202,6 +202,7 @@ export class Fuzzer {
   async #targetFor(name: string): Promise<Json> {
     if (["changeJob", "sendEvent"].includes(name) || /Named(Job|Event)$/.test(name))
       return this.#namedTarget(name);
+    if (name === "removeApp") return { app: "retired" };
     if (!["part", "retryJob", "retryTask"].includes(name)) return {};
     const onFailure = name === "retryTask" ? "ask" : "continue";
     const spec = { task: "t", code: { kind: "command", argv: ["false"] }, needs: tiny, onFailure };

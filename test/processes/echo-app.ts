@@ -13,11 +13,12 @@ export async function startEchoApp(
   id: string,
   names: readonly string[],
   run = "(input) => input",
+  app = "echo",
 ): Promise<string> {
-  const project = join(cluster.dir, "app");
+  const project = join(cluster.dir, app === "echo" ? "app" : app);
   await mkdir(join(project, "node_modules"), { recursive: true });
   await symlink(root, join(project, "node_modules/skein"));
-  await writeFile(join(project, "package.json"), '{"name": "echo", "type": "module"}');
+  await writeFile(join(project, "package.json"), JSON.stringify({ name: app, type: "module" }));
   const tasks = names.map(
     (name, i) => `export const t${i} = defineTask({ name: "${name}", perSlot: 50, run: ${run} });`,
   );
