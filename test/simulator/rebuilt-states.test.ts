@@ -127,7 +127,8 @@ async function prove({ batches, digests }: Noted, random: Random) {
 
 /** Asks one reader for these moments in turn, and returns the batches that it refuses. */
 async function refusedOf(folder: MasterFolder, noted: readonly [number, string][]) {
-  const moments = await folder.moments();
+  // With a real clock, the rebuild would pause on a busy machine.
+  const moments = await folder.moments({ now: () => 0, freeBytes: () => Infinity });
   const refused: number[] = [];
   for (const [index, digest] of noted) {
     const moment = await moments.at({ index }).catch((error: unknown) => {
