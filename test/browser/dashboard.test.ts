@@ -115,7 +115,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["events", "/events", "Events"],
   ];
 
-  test.each(variants<Look>({ always: [{ dark: true }, { width: 390 }], release: [{}] }))(
+  test.each(variants<Look>({ always: [{ width: 390 }], release: [{ dark: true }, {}] }))(
     "has no screen that axe finds fault with, or that scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);

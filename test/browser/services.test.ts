@@ -193,7 +193,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     expect(await main.innerText()).not.toContain(":services");
   });
 
-  test("only the owner of a service and operators are offered its actions", async () => {
+  test("only the owner of a service and operators are offered its actions (release only)", async () => {
     const ana = await dashboard.token("ana", "submitter");
     await createClient({ masters: dashboard.cluster.urls, token: ana }).setService("hers", nowhere);
     const tokens = {

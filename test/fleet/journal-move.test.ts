@@ -25,7 +25,7 @@ import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { tsx } from "../tools/machine.ts";
 import { eventually } from "./fleet.ts";
-import { variants } from "../tools/run-mode.ts";
+import { repeats, variants } from "../tools/run-mode.ts";
 
 const { answers, lastBatch } = recordedFor("0.1.0");
 const killedMove = ["--import", tsx, join(import.meta.dirname, "move-killed.ts")];
@@ -73,7 +73,10 @@ async function run(args: readonly string[], env = {}, script?: readonly string[]
 describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an etcd)", () => {
   beforeAll(async () => {
     scratch = mkdtempSync(join(tmpdir(), "skein-move-"));
-    etcd = await EtcdCluster.start({ electionMs: 1_000 });
+    etcd = await EtcdCluster.start({
+      members: repeats({ always: 1, release: 3 }),
+      electionMs: 1_000,
+    });
   });
   afterAll(async () => {
     await etcd[Symbol.asyncDispose]();
@@ -82,12 +85,10 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
 
   test.each(
     variants({
-      always: [
-        { step: "prepared", isClosed: false, hasBegun: false },
-        { step: "begun", isClosed: true, hasBegun: true },
-      ],
+      always: [{ step: "begun", isClosed: true, hasBegun: true }],
       release: [
         { step: "checked", isClosed: false, hasBegun: false },
+        { step: "prepared", isClosed: false, hasBegun: false },
         { step: "closed", isClosed: true, hasBegun: false },
         { step: "noted", isClosed: true, hasBegun: true },
       ],

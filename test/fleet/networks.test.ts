@@ -96,15 +96,17 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     ]);
   });
 
-  test.skipIf(!mayDelay()).concurrent("work with a round trip of 400 ms (needs VDE)", async () => {
-    await using network = await Network.make();
-    const [a, b] = [await network.add("atlas"), await network.add("borealis")];
-    delayWire(network, b, 200);
-    await listenPatiently(a);
-    await joinAsWorker(b, await invite(a));
-    await expectTransfer(a);
-    expect((await doctor(b))["large packets"]).toMatch(/^ok/);
-  });
+  test
+    .skipIf(!mayDelay())
+    .concurrent("work with a round trip of 400 ms (needs VDE) (release only)", async () => {
+      await using network = await Network.make();
+      const [a, b] = [await network.add("atlas"), await network.add("borealis")];
+      delayWire(network, b, 200);
+      await listenPatiently(a);
+      await joinAsWorker(b, await invite(a));
+      await expectTransfer(a);
+      expect((await doctor(b))["large packets"]).toMatch(/^ok/);
+    });
 
   test
     .skipIf(!mayFakeTime)

@@ -52,7 +52,9 @@ async function start(body: string, options: Partial<WorkerApp> = {}, env = "") {
   return { cluster, skein, project, run, ownerOf, rows, output: () => output };
 }
 
-test.each([1, 8])("an app enqueues at any time, with perSlot %i", async (perSlot) => {
+const perSlots = variants({ always: [8], release: [1] });
+
+test.each(perSlots)("an app enqueues at any time, with perSlot %i", async (perSlot) => {
   const { skein, run, ownerOf } = await start(`
     export default defineApp({ perSlot: ${perSlot} });
     const later = (id) => void setTimeout(() => jobs.enqueue("note", 0, { id }), 150);
@@ -259,9 +261,7 @@ test("a trace crosses the enqueue, and its spans go to the provider that `setup`
   }
 });
 
-const sizes = variants({ always: [8], release: [1] });
-
-test.each(sizes)("a breakpoint outlasts the run timeout, with perSlot %i", async (perSlot) => {
+test.each(perSlots)("a breakpoint outlasts the run timeout, with perSlot %i", async (perSlot) => {
   const { run, output } = await start(
     `export const halt = defineTask({
       name: "halt",

@@ -46,7 +46,7 @@ test("masters that are killed go on from snapshots, and no result is lost with t
   );
 });
 
-test("a damaged snapshot is named, and the one before it is used; without either the master says what is missing", async () => {
+test("a damaged snapshot is named, and the one before it is used; without either the master says what is missing (release only)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1, env: often });
   await using skein = await cluster.connect();
   const jobs = await untilTrimmed(cluster, skein);
@@ -67,7 +67,7 @@ test("a damaged snapshot is named, and the one before it is used; without either
   expect(said).toContain("restore");
 });
 
-test("a journal with a byte that was not written halts the master, which says so", async () => {
+test("a journal with a byte that was not written halts the master, which says so (release only)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
   await runJobs(cluster, skein, new Map(), 20);

@@ -109,7 +109,7 @@ test("a paused worker is suspect, and when it is heard again its task has not be
 
 const lostSoon = () => ({ SKEIN_LOST_AFTER_MS: "4000" });
 
-test("a late success of a lost worker is the outcome, and the attempt that took its place ends (K5)", async () => {
+test("a late success of a lost worker is the outcome, and the attempt that took its place ends (K5) (release only)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2, env: lostSoon });
   await using skein = await cluster.connect();
   const { task, gate, ledger } = await startTwice(cluster, skein, { fenced: false });

@@ -23,6 +23,8 @@ export interface DurableBench {
   readonly options: OpenJournalOptions;
   /** A directory for the suite's own files, separate from the journal's. */
   readonly scratch: string;
+  /** How often an appending process is killed. Default: 20. */
+  readonly kills?: number;
   /** Whether the engine is configured to fsync. Only used if fsyncs cannot be counted. */
   claimsToSync(): Promise<boolean>;
   /** The engine's own count of commit fsyncs. Only for engines that run as separate processes. */

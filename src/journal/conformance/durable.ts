@@ -12,7 +12,7 @@ import type { DurableBench, JournalBench, JournalCase } from "./bench.ts";
 import type { Journal } from "../journal.ts";
 import { syncCounter, type WrappedCommand, type SyncCounter } from "./sync-count.ts";
 
-const kills = 20;
+const defaultKills = 20;
 const commits = 50;
 
 export const durableCases: readonly JournalCase[] = [
@@ -31,7 +31,9 @@ export const durableCases: readonly JournalCase[] = [
 async function killed(bench: JournalBench): Promise<string> {
   const durable = demandDurable(bench);
   let acknowledged = 0;
-  for (let round = 0; round < kills; round++) {
+  let kills = 0;
+  // On a busy machine, the first children may all die before their first append.
+  for (; kills < (acknowledged > 0 ? (durable.kills ?? defaultKills) : defaultKills); kills++) {
     const child = startChild(durable, { appends: 1_000_000 });
     const lines: string[] = [];
     const ready = new Promise<void>((resolve) => {

@@ -105,7 +105,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     expect(await cluster.rows()).toHaveLength(2);
   });
 
-  test("after trims, an empty master and a new worker have the cache and the files of layers", async () => {
+  test("after trims, an empty master and a new worker have the cache and the files of layers (release only)", async () => {
     const cluster = new CheckpointCluster(postgres);
     const workerOf = ({ url, token }: Started, id: string) =>
       startWorker({ id, dataDir: cluster.newFolder(), version, log, masters: [url], token });
@@ -210,7 +210,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     }
   });
 
-  test("a running standby that a trim overtakes gets the archive and the history, and leads with them", async () => {
+  test("a running standby that a trim overtakes gets the archive and the history, and leads with them (release only)", async () => {
     const cluster = new CheckpointCluster(postgres);
     const leader = await cluster.start({ snapshotEvery: { batches: 5 } });
     await cluster.work(leader);
@@ -230,7 +230,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await untilWholeHistory({ client }, missed);
   });
 
-  test("a leader that is deposed during its upload leaves only garbage", async () => {
+  test("a leader that is deposed during its upload leaves only garbage (release only)", async () => {
     const bucket = new MemoryStore();
     const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
     const old = await cluster.startAndTrim();
@@ -332,7 +332,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await cluster.expectAllWork(await cluster.start({ dataDir }));
   });
 
-  test("after a move, an empty master waits for the checkpoint that the old disk stores at once", async () => {
+  test("after a move, an empty master waits for the checkpoint that the old disk stores at once (release only)", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.start({ journalUrl: undefined, archiveBytes: 50_000 * mib });
     await cluster.work(old);
@@ -351,7 +351,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       .toBe(50_000 * mib);
   });
 
-  test("when the database goes back, a surviving disk brings all back, and without one callers get older_copy", async () => {
+  test("when the database goes back, a surviving disk brings all back, and without one callers get older_copy (release only)", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.startAndTrim();
     const kept = await cluster.work(old);
@@ -408,7 +408,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     },
   );
 
-  test("a name and the history outlast empty masters whose clocks are a year ahead", async () => {
+  test("a name and the history outlast empty masters whose clocks are a year ahead (release only)", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.startAndTrim();
     await old.client.keep("model", "1", { forMs: 90 * dayMs });

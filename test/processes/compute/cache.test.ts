@@ -50,7 +50,7 @@ test("the cache sees stdin, {#}, and the content of an input without --out", asy
   expect(await printed(`echo z > a.txt; ${map}`)).toBe("1 z\n2 y\n");
 });
 
-test("a script that reads its task's number gets it, also when the inputs are equal or move", async () => {
+test("a script that reads its task's number gets it, also when the inputs are equal or move (release only)", async () => {
   await terminal.write("shard.sh", "echo $1$((SKEIN_TASK))");
   const map = (lines: string) =>
     `printf '${lines}' | skein map --input - --in shard.sh --cache -- sh shard.sh`;
@@ -92,7 +92,7 @@ test("a second run with fewer outputs names the old ones, and leaves them", asyn
   expect(stdout).toBe("1.part\n2.part\n");
 });
 
-test("the next leader has the same results", async () => {
+test("the next leader has the same results (release only)", async () => {
   const run = "skein run -n --cache -- sh -c 'echo $SKEIN_JOB'";
   await using pair = await Terminal.open();
   await pair.up("--masters 2");

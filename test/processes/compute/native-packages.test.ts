@@ -36,10 +36,10 @@ const installers = variants<[name: string, install: string]>({
   always: [["pnpm", "npx --yes pnpm@10.34.10 install"]],
   release: [["npm", "npm install --no-audit"]],
 });
-const workers = variants<[id: string, flags: string, layers: number]>({
-  always: [["sandboxed", "--sandbox", 1]],
-  release: [["near", "", 0]],
-});
+const workers: [id: string, flags: string, layers: number][] = [
+  ["sandboxed", "--sandbox", 1],
+  ["near", "", 0],
+];
 
 let terminal: Terminal;
 let url: string;
@@ -138,7 +138,7 @@ describe.skipIf(!mayHide)("native packages (skipped without mount namespaces)", 
   });
 
   test.skipIf(!maySandbox).each(workers)(
-    "children and served modules get sharp on a %s worker (needs bubblewrap)",
+    "children and served modules get sharp on a %s worker (needs bubblewrap) (release only)",
     async (id, more, layers) => {
       write("flow", {
         "package.json": {

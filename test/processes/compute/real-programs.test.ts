@@ -191,7 +191,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
     expect(stderr).toMatch(/skein-no-such-package.* does not exist/);
   });
 
-  test("ends a map after few requests if the registry is down", async () => {
+  test("ends a map after few requests if the registry is down (release only)", async () => {
     let requests = 0;
     await using registry = createServer((_, response) => {
       requests++;

@@ -12,7 +12,7 @@ import { hashOf, linesOf, Machines, on } from "./machines.ts";
 const slow = { workerArgs: ["--data-rate", "500KB"] };
 
 // This test and the next mostly wait, so the others run beside them.
-test.concurrent("nothing is lost with a zone, and the copies are made again on the remaining workers (B8)", async (context) => {
+test.concurrent("nothing is lost with a zone, and the copies are made again on the remaining workers (B8) (release only)", async (context) => {
   const machines = await Machines.start(context, ["a1", "b1", "b2"]);
   const task = await machines.made("b1", { word: "zone" });
   const hash = hashOf("zone");
@@ -24,7 +24,7 @@ test.concurrent("nothing is lost with a zone, and the copies are made again on t
   expect(await reader.result()).toBe(100_000);
 });
 
-test.concurrent("a task waits while both holders restart, and masters take the copies when the last workers drain (B10, B11)", async (context) => {
+test.concurrent("a task waits while both holders restart, and masters take the copies when the last workers drain (B10, B11) (release only)", async (context) => {
   const machines = await Machines.start(context, ["w1", "w2"]);
   const { cluster, skein } = machines;
   const task = await machines.made("w1", { word: "away" });
@@ -103,7 +103,7 @@ test.concurrent("a copy goes on without any master, and the next leader orders n
   expect([await machines.holders(hash), linesOf(making.runs)]).toEqual([before, ["w1"]]);
 });
 
-test.concurrent("bytes that are freed and made again at once stay, and so does a replaced file that is being read (B6)", async (context) => {
+test.concurrent("bytes that are freed and made again at once stay, and so does a replaced file that is being read (B6) (release only)", async (context) => {
   const ids = ["w1", "w2"];
   const machines = await Machines.start(context, ids);
   const { skein } = machines;

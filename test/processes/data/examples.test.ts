@@ -51,7 +51,7 @@ async function withKill<T>(
 }
 
 describe.each(seeds)("while a worker is killed (seed %i)", { timeout: 240_000 }, (seed) => {
-  test("the data set example finds each image's twin", async () => {
+  test("the data set example finds each image's twin (release only)", async () => {
     const numbers = Array.from({ length: 24 }, (_, n) => n);
     const names = numbers.map((n) => `${n}.pgm`);
     const lines = await withKill(seed, 12, (cluster) =>

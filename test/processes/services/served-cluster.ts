@@ -21,16 +21,22 @@ export class ServedCluster implements AsyncDisposable {
   readonly cluster: ProcessCluster;
   readonly client: Client;
   readonly gateways = new Map<string, { child: ChildProcess; port: number }>();
+  readonly #callMs: number;
   #load: CallLoad | undefined;
 
-  private constructor(cluster: ProcessCluster) {
+  private constructor(cluster: ProcessCluster, callMs: number) {
+    this.#callMs = callMs;
     this.cluster = cluster;
     this.client = createClient({ masters: cluster.urls, token: cluster.token, retryMs: 120_000 });
   }
 
-  static async start(env: Readonly<Record<string, string>> = {}): Promise<ServedCluster> {
-    const options = { workers: workers.length, masters: 3, env: () => env };
-    const served = new ServedCluster(await ProcessCluster.start(options));
+  /** A replica takes `callMs` for each call. */
+  static async start(
+    env: Readonly<Record<string, string>> = {},
+    { masters = 3, callMs = 15 } = {},
+  ): Promise<ServedCluster> {
+    const options = { workers: workers.length, masters, env: () => env };
+    const served = new ServedCluster(await ProcessCluster.start(options), callMs);
     try {
       await Promise.all(["g1", "g2"].map((id) => served.startGateway(id)));
       await served.outcome(await served.deploy("good"));
@@ -69,7 +75,12 @@ export class ServedCluster implements AsyncDisposable {
   async deploy(kind: Kind): Promise<number> {
     const { version } = await this.client.setService("web", {
       code: { kind: "command", argv: [process.execPath, server] },
-      env: { KIND: kind, LEDGER: this.#ledger, TEST_CLUSTER: this.cluster.dir },
+      env: {
+        KIND: kind,
+        CALL_MS: String(this.#callMs),
+        LEDGER: this.#ledger,
+        TEST_CLUSTER: this.cluster.dir,
+      },
       replicas: { min: replicas, max: replicas },
       routes: ["/"],
       restart: true,

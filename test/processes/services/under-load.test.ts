@@ -9,7 +9,10 @@ import { ServedCluster, workers } from "./served-cluster.ts";
 let served: ServedCluster;
 
 beforeAll(async () => {
-  served = await ServedCluster.start();
+  served = await ServedCluster.start(
+    {},
+    { masters: repeats({ always: 2, release: 3 }), callMs: repeats({ always: 40, release: 15 }) },
+  );
 });
 afterAll(() => served[Symbol.asyncDispose]());
 afterEach(() => {

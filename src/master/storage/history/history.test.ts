@@ -14,6 +14,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { HistoryGone, openHistory, type History, type HistoryOptions } from "./history.ts";
 import type { RecentSnapshot } from "./kept-snapshots.ts";
+import { repeats } from "../../../../test/tools/run-mode.ts";
 
 let dir = "";
 const opened: History[] = [];
@@ -284,6 +285,6 @@ test("any cut of adding, reopening and reading gives every batch once, in order"
       await history[Symbol.asyncDispose]();
       rmSync(dir, { recursive: true, force: true });
     }),
-    { numRuns: 40 },
+    { numRuns: repeats({ always: 10, release: 40 }) },
   );
 });
