@@ -8,25 +8,29 @@ import type { NemesisName } from "./nemeses.ts";
 import { postgresNemeses } from "./postgres-nemeses.ts";
 import { runRound, type RoundOptions } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
-import { isRelease, variants } from "../tools/run-mode.ts";
+import { variants } from "../tools/run-mode.ts";
 
 const names = <Name extends NemesisName>(of: Readonly<Record<Name, unknown>>) =>
   Object.keys(of) as Name[];
 
 test("masters killed, stopped, told to end and to step down: nothing is lost, doubled or restarted (P1, P2, P3, P5)", async () => {
   const nemeses = variants<NemesisName>({
-    always: ["kill-leader", "pause-leader", "kill-masters", "end-leader", "step-down"],
-    release: ["kill-standby", "pause-standby", "end-standby", "step-down-to"],
+    always: [
+      "kill-leader",
+      "kill-standby",
+      "pause-leader",
+      "kill-masters",
+      "end-leader",
+      "step-down",
+    ],
+    release: ["pause-standby", "end-standby", "step-down-to"],
   });
   await keeps({ seed: 1, nemeses });
 });
 
 test("workers killed, stopped and told to end, with the leader and with all: every task ends once, elsewhere (P1, P2, P4)", async () => {
-  const nemeses = variants<NemesisName>({
-    always: ["kill-leader-and-worker", "pause-worker", "end-worker", "kill-all"],
-    release: ["kill-worker"],
-  });
-  await keeps({ seed: 2, nemeses });
+  const some = ["kill-worker", "kill-leader-and-worker", "pause-worker", "end-worker", "kill-all"];
+  await keeps({ seed: 2, nemeses: some as NemesisName[] });
 });
 
 test("masters, workers and standbys cut off from each other, also one way: every promise holds (P1 to P5)", async () => {
@@ -51,17 +55,13 @@ test.skipIf(findEtcd() === undefined)(
 test.skipIf(!hasPostgres())(
   "all disks deleted, and PostgreSQL crashed, cut off and replaced by its standby: every promise holds (P1 to P5; skipped without PostgreSQL)",
   async () => {
-    const nemeses: NemesisName[] = isRelease
-      ? [...names(postgresNemeses), "pause-leader", "delete-all"]
-      : ["crash-postgres", "promote-standby", "cut-leader-postgres", "delete-all"];
+    const nemeses: NemesisName[] = [...names(postgresNemeses), "pause-leader", "delete-all"];
     await keeps({ seed: 6, engine: "postgres", masters: 2, nemeses });
   },
 );
 
 async function keeps(options: Omit<RoundOptions, "seconds">): Promise<void> {
-  // Busier clients find rarer races, and cost more CPU time.
-  const pace = isRelease ? {} : { paceMs: [40, 160] as const };
-  const round = await runRound({ ...options, ...pace, seconds: 1 });
+  const round = await runRound({ ...options, seconds: 1 });
   const { violations, history, strikes, tasks, terms, kept } = round;
   expect(violations, `history and data are kept in ${kept}`).toEqual([]);
   expect(tasks).toBeGreaterThan(0);
