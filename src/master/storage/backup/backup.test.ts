@@ -98,7 +98,9 @@ test("no master starts on a restore that was killed, and the next restore starts
   for (const image of images) {
     await expect(start(image)).rejects.toThrow("has not finished");
     await restore({ file, dataDir: image, id: "m1" });
-    expect(readdirSync(image)).toEqual(readdirSync(dataDir));
+    // The WAL is part of the journal, and SQLite does not always remove it on closing.
+    const names = readdirSync(image).filter((name) => !/-(wal|shm)$/.test(name));
+    expect(names).toEqual(["journal.db", "masters"]);
   }
   await expect(restore({ file, dataDir, id: "m1" })).rejects.toThrow("is not empty");
 });
