@@ -34,6 +34,7 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
   const load = new Load(cluster, { ledger, longMs: 2_000 });
   using probe = open(join(cluster.dir, "journal.db"));
 
+  await load.passed();
   const brief = await settled(cluster);
   const { term } = (await brief.status())?.master ?? {};
   await stopInCommit(brief, probe.db);
@@ -89,6 +90,8 @@ async function stopInCommit(leader: MasterProcess, probe: DatabaseSyncInstance):
     await until(() => everyThreadStands(leader.child.pid ?? 0));
     if (!mayWrite(probe)) return;
     leader.resume();
+    // On a busy machine, the pauses could otherwise add up to a whole lease.
+    await leader.status();
   }
 }
 
