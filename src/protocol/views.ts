@@ -96,7 +96,7 @@ export const jobSchema = z.object({
   asleep: z.int().optional(),
   /** The suspended tasks, and up to 10 waits of one of them. `counts` includes them under `backoff`. */
   suspended: z.object({ tasks: z.int(), task: z.int(), waits: z.array(waitSchema) }).optional(),
-  /** The delay that it was submitted with, and the time at which that ends. Both are absent if there is no delay. */
+  /** The requested delay, which ends at `due`. Both are absent if the job has no delay. */
   delayMs: z.int().optional(),
   due: z.string().optional(),
   unique: z.string().optional(),

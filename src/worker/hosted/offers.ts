@@ -122,7 +122,7 @@ export class Offers {
     if (later.length === 0) return batch;
     for (const [key] of later) batch.changes.delete(key);
     this.#unsent.changes = new Map(later);
-    // Whoever waits for the batch also waits for the rest.
+    // Callers waiting for this batch must also wait for the deferred changes.
     [this.#unsent.done, batch.done] = [batch.done, this.#unsent.done];
     return batch;
   }
