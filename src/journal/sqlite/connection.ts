@@ -32,11 +32,10 @@ const schemaVersion = 1;
 /** The layout of a journal that has moved (end.ts). It stays above every real one, so no version opens it. */
 export const movedLayout = 1_000;
 /**
- * Measured (p50 ms at 256 B / 64 KiB / 512 KiB): 4 KiB 0.25 / 0.62 / 2.2, 16 KiB 0.31 / 0.40 / 2.8,
- * 64 KiB 0.26 / 0.44 / 1.4, within the noise of the disk. A small commit writes one whole page, so
- * 64 KiB quadruples what is written and checkpointed for it and makes its p99 five times as long.
+ * A commit writes at least one whole page, and most batches have only a few hundred bytes. Larger pages would
+ * save system calls for large batches, which are rare. An existing journal keeps its page size.
  */
-const pageBytesWanted = 16384;
+const pageBytesWanted = 4096;
 
 const schema = `
   CREATE TABLE IF NOT EXISTS meta (key TEXT PRIMARY KEY, value NOT NULL) WITHOUT ROWID;
