@@ -8,17 +8,17 @@ import { PastClient } from "./past-client.ts";
 
 let clock: HandClock;
 let client: PastClient;
-let written: number;
+let writing: Promise<void>;
 
 beforeEach(() => {
   clock = new HandClock();
-  written = 7;
+  writing = Promise.resolve();
   client = new PastClient({
     owner: { master: "m1", dir: "", journalId: "j" },
     clock,
     log: silentLog,
     present: () => ({ index: 7, wall: 0, isCurrent: true }),
-    written: () => written,
+    write: () => writing,
     main: new URL("./answers.fixture.ts", import.meta.url),
   });
 });
@@ -135,10 +135,18 @@ test("a question that gets no turn is refused before its client gives up", async
 });
 
 test("a question waits until the newest batch is in a file", async () => {
-  written = 6;
+  let written = () => {};
+  writing = new Promise((resolve) => (written = resolve));
   const answer = ask("answer");
   await new Promise(setImmediate);
   expect(client.pid).toBeUndefined();
-  written = 7;
+  written();
+  expect((await answer).pid).toBe(client.pid);
+});
+
+test("a question waits only a second for a disk that hangs", async () => {
+  writing = new Promise(() => {});
+  const answer = ask("answer");
+  clock.pass(1_000);
   expect((await answer).pid).toBe(client.pid);
 });

@@ -7,7 +7,6 @@
 import { fork, type ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { constants, setPriority } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
 import { asError } from "../../lib/as-error.ts";
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
@@ -28,14 +27,14 @@ export interface PastClientOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly present: () => Present;
-  /** The last batch that is in a file of the history. */
-  readonly written: () => number;
+  /** Writes the newest batches to the history's files. It never rejects. */
+  readonly write: () => Promise<void>;
   /** The process's module. Tests give their own. */
   readonly main?: URL;
 }
 
 /** How long a question waits for the newest batches to reach the history's files. */
-const writing = { stepMs: 10, stepsMax: 100 };
+const writeMsMax = 1_000;
 const stderrCharsMax = 2_000;
 
 export class PastClient {
@@ -110,11 +109,12 @@ export class PastClient {
 
   /** Waits for the write, but asks for no sync, which would slow down the journal on the same disk. */
   async #present(): Promise<Present> {
-    const { present, written } = this.#options;
+    const { clock, present, write } = this.#options;
     const now = present();
-    for (let step = 0; step < writing.stepsMax && written() < now.index; step++) {
-      await sleep(writing.stepMs);
-    }
+    await new Promise<void>((resolve) => {
+      const cancel = clock.after(writeMsMax, resolve);
+      void write().finally(cancel).then(resolve);
+    });
     return now;
   }
 

@@ -156,7 +156,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     absences: wireAbsences(wiring),
     peers,
     nearest,
-    files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
+    files: new PeerFiles({ ...stores, dir, journalId: stores.journal.journalId }),
     // Workers
     sessions: wireSessions(wiring, blobs, logs),
     logs,
@@ -664,7 +664,7 @@ function wirePast({ identity, loop, dir, stores, log, parts }: Wiring): PastClie
     owner: { master: identity.id, dir, journalId: journal.journalId },
     clock: systemClock,
     log,
-    written: () => history.written,
+    write: () => history.write(),
     present: () => ({
       index: history.added,
       wall: systemClock.wall(),

@@ -13,7 +13,8 @@ test("a finished file of the history is found without listing the thousands besi
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const history = join(dir, "history");
   mkdirSync(history);
-  const files = new PeerFiles({ dir, journalId: "j", archive: {} as Archive });
+  const stores = { archive: {} as Archive, history: { async write() {} } };
+  const files = new PeerFiles({ dir, journalId: "j", ...stores });
   const names = ["0000000000000001-0000000000000009-5-7.gz", "snapshot-0000000000000003-5-7.gz"];
   for (const name of names) {
     expect(await files.historyFile(name)).toBeUndefined();

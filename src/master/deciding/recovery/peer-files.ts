@@ -7,6 +7,7 @@ import { delay } from "../../../lib/abort.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import { listSegments } from "../../storage/history/history-folder.ts";
+import type { History } from "../../storage/history/history.ts";
 import { isKeptName, listKept } from "../../storage/history/kept-snapshots.ts";
 import { isPlainName, sealedSpan } from "../../storage/history/segment.ts";
 import { latestUsableFile } from "../../storage/snapshots/snapshots.ts";
@@ -31,6 +32,7 @@ export interface PeerFilesOptions {
   readonly dir: string;
   readonly journalId: string;
   readonly archive: Archive;
+  readonly history: Pick<History, "write">;
 }
 
 const waitMs = 100;
@@ -71,6 +73,7 @@ export class PeerFiles {
   }
 
   async history(): Promise<readonly HistoryFile[]> {
+    await this.#options.history.write();
     const segments = await listSegments(join(this.#options.dir, "history"));
     return segments.map(({ file, first, last, bytes }) => {
       return { name: basename(file), first, last, bytes };

@@ -12,7 +12,9 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
-import { HistoryGone, openHistory, type History, type HistoryOptions } from "./history.ts";
+import { HandClock } from "../../../lib/hand-clock.fixture.ts";
+import { HistoryGone } from "./history-gone.ts";
+import { openHistory, type History, type HistoryOptions } from "./history.ts";
 import type { RecentSnapshot } from "./kept-snapshots.ts";
 
 let dir = "";
@@ -74,6 +76,34 @@ test("what was added is read at once, from any point, and after it was opened ag
   expect(await indexes(again, 1)).toEqual(range(1, 230));
   expect(again.oldest()).toEqual({ index: 1, wall: 1_001 });
   expect(again.lacks()).toEqual([]);
+});
+
+test("lone batches share one write, and are durable within a second", async () => {
+  const clock = new HandClock();
+  const history = await open({ clock });
+  addAll(history, 1, 1);
+  await history.write();
+  const { bytes } = history.usage();
+  for (let index = 2; index <= 80; index++) {
+    addAll(history, index, index);
+    clock.pass(10);
+    await new Promise(setImmediate);
+  }
+  expect([history.usage().bytes, history.durable]).toEqual([bytes, 0]);
+  clock.pass(200);
+  await expect.poll(() => history.durable).toBe(80);
+});
+
+test("much is written without waiting for more, and so is little if a reader asks", async () => {
+  const history = await open({ clock: new HandClock() });
+  addAll(history, 1, 1);
+  await history.write();
+  history.add(2, 1_002, new Uint8Array(300_000));
+  await expect.poll(() => history.queuedBytes).toBe(0);
+  addAll(history, 3, 3);
+  await history.write();
+  const file = readFileSync(join(dir, "0000000000000001.plain"));
+  expect([file.includes(batch(3)), history.durable]).toEqual([true, 0]);
 });
 
 test("however a crash cuts the last file, whole batches stay and adding goes on", async () => {

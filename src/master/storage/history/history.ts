@@ -2,8 +2,8 @@
 //
 //     loop ──add(index, wall, batch)──▶ queue ──▶ <first>.plain ──sealed──▶ <first>-<last>-….gz
 //
-// A power failure may lose the last second of history, which breaks no promise. Snapshots do not wait for the
-// history, and a trim waits only while the journal has room (see snapshot-keeper.ts).
+// Batches are written and synced about once a second. A crash may lose the rest, which a restart copies from the
+// journal again. A trim waits for the history only while the journal has room (see snapshot-keeper.ts).
 //
 // - `add` never waits. If the write queue overflows, its batches are dropped, logged, and listed in `lacks`.
 // - Indexes up to `added` are ignored. A gap starts a new segment.
@@ -18,8 +18,9 @@ import { writeAt } from "../../../lib/files/write-at.ts";
 import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
 import { silentLog, type Log } from "../../../lib/log.ts";
 import { syncFolder } from "../../../lib/files/whole-file.ts";
-import { diskError, StoreError } from "../store-error.ts";
+import { diskError, type StoreError } from "../store-error.ts";
 import { openFolder } from "./history-folder.ts";
+import { HistoryGone } from "./history-gone.ts";
 import { KeptSnapshots, listKept } from "./kept-snapshots.ts";
 import type { KeptSnapshot, RecentSnapshot } from "./kept-snapshots.ts";
 import { bytesOf, firstMoment, gapsIn, planPruning, roomToKeep } from "./reach.ts";
@@ -49,8 +50,8 @@ export interface History {
   /** `bytes` is written later without being copied, so the caller must not change it. */
   add(index: number, wall: number, bytes: Uint8Array): void;
   readonly added: number;
-  /** Other processes can read the batches up to this index, except those in `lacks`. */
-  readonly written: number;
+  /** Writes the queued batches without a sync, so that the files have them. A failure only sets `trouble`. */
+  write(): Promise<void>;
   /** Batches up to this index survive a power failure, except those in `lacks`. */
   readonly durable: number;
   readonly queuedBytes: number;
@@ -82,23 +83,6 @@ export interface History {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** The requested batches were pruned or never stored. */
-export class HistoryGone extends StoreError {
-  readonly oldest: HistoryPoint | undefined;
-
-  constructor(what: string, oldest: HistoryPoint | undefined) {
-    const since = oldest ? new Date(oldest.wall).toISOString() : "";
-    super("gone", {
-      what,
-      why: oldest
-        ? `the oldest retained index is ${oldest.index}, from ${since}`
-        : "no history is retained",
-      todo: oldest ? `Specify ${since} or later, or query another master` : "Query another master",
-    });
-    this.oldest = oldest;
-  }
-}
-
 export async function openHistory(options: HistoryOptions): Promise<History> {
   const log = options.log ?? silentLog;
   try {
@@ -116,8 +100,10 @@ export const segmentBytesDefault = 8 * 1024 * 1024;
 const segmentMsDefault = 600_000;
 const queueBytesDefault = 64 * 1024 * 1024;
 const writeBytesMax = 1024 * 1024;
-const gatherMs = 20;
-const syncMs = 1_000;
+/** A write of many batches costs hardly more than a write of one, so they gather until either limit is reached. */
+const gatherBytes = 256 * 1024;
+/** This leaves time for the write and the sync to finish within a second. */
+const gatherMs = 900;
 const retryMs = 1_000;
 
 class DiskHistory implements History {
@@ -138,6 +124,8 @@ class DiskHistory implements History {
   #suspect = false;
   #cancelRetry: CancelTimer | undefined;
   #writing: Promise<void> | undefined;
+  /** The batches up to this index are being written. Later ones are still gathering. */
+  #writesUpTo = 0;
   #sealing: Promise<void> = Promise.resolve();
   #cancelSync: CancelTimer | undefined;
   #closed = false;
@@ -159,18 +147,30 @@ class DiskHistory implements History {
     for (const segment of segments.slice(0, -1)) if (!segment.sealed) this.#sealLater(segment);
   }
 
-  get written(): number {
-    return this.#segments.at(-1)?.last ?? 0;
-  }
-
   add(index: number, wall: number, bytes: Uint8Array): void {
     if (index <= this.added || this.#closed) return;
     this.added = index;
     this.#queue.push({ index, wall: Math.max(0, Math.round(wall)), bytes });
     this.queuedBytes += bytes.length + headerBytes;
     if (this.queuedBytes > (this.#options.queueBytesMax ?? queueBytesDefault)) this.#dropQueue();
+    this.#cancelSync ??= this.#clock.after(gatherMs, () => {
+      this.#cancelSync = undefined;
+      void this.#writeAndSync();
+    });
+    // Until the first file is open, a new history would not know where it begins.
+    if (this.queuedBytes >= gatherBytes || !this.#handle) void this.write();
+  }
+
+  write(): Promise<void> {
+    this.#writesUpTo = this.added;
     // After a failed write, only the timer retries.
     if (!this.#cancelRetry) this.#writing ??= this.#writeAll();
+    return this.#writing ?? Promise.resolve();
+  }
+
+  async #writeAndSync(): Promise<void> {
+    await this.write();
+    await this.#sync();
   }
 
   /** Drops the queued records, but not those in flight. */
@@ -185,11 +185,11 @@ class DiskHistory implements History {
     this.#queue = [];
   }
 
-  /** Writes until the queue is empty. After a failure, retries a second later. */
+  /** Writes the batches that are due. After a failure, retries a second later. */
   async #writeAll(): Promise<void> {
-    // Let batches gather: a write of many costs hardly more than a write of one.
-    await new Promise((resolve) => setTimeout(resolve, gatherMs));
-    while (this.#queue.length > 0) {
+    // The caller of `add` finishes its turn first.
+    await Promise.resolve();
+    while ((this.#queue[0]?.index ?? Infinity) <= this.#writesUpTo) {
       this.#inFlight = this.#take();
       try {
         await this.#write(this.#inFlight);
@@ -207,14 +207,13 @@ class DiskHistory implements History {
       }
     }
     this.#writing = undefined;
-    this.#cancelSync ??= this.#clock.after(syncMs, () => void this.#sync());
   }
 
   #retryLater(): void {
     if (this.#closed) return;
     this.#cancelRetry = this.#clock.after(retryMs, () => {
       this.#cancelRetry = undefined;
-      this.#writing ??= this.#writeAll();
+      void this.#writeAndSync();
     });
   }
 
@@ -297,8 +296,6 @@ class DiskHistory implements History {
   }
 
   async #sync(): Promise<void> {
-    this.#cancelSync?.();
-    this.#cancelSync = undefined;
     const last = this.#segments.at(-1)?.last ?? 0;
     if (last <= this.durable) return;
     try {
@@ -422,8 +419,7 @@ class DiskHistory implements History {
   }
 
   async flush(): Promise<void> {
-    while (this.#writing) await this.#writing;
-    await this.#sync();
+    await this.#writeAndSync();
     if (this.trouble) throw this.trouble;
   }
 
@@ -486,7 +482,8 @@ class DiskHistory implements History {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
-    await this.#writing;
+    this.#cancelSync?.();
+    await this.write();
     this.#cancelRetry?.();
     await this.#leave();
     await this.#sealing;

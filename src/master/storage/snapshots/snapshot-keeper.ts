@@ -43,7 +43,7 @@ export interface SnapshotKeeperOptions {
   readonly dir: string;
   readonly journal: Journal;
   readonly archive: Archive;
-  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune">;
+  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune" | "write">;
   readonly log: Log;
   /** Journal bytes and batches after which a snapshot is made. */
   readonly everyBytes?: number | undefined;
@@ -218,6 +218,8 @@ export class SnapshotKeeper implements AsyncDisposable {
     const thread = startSnapshotThread("snapshot");
     let madeIndex = 0;
     try {
+      // A restart replays only the batches after the snapshot, so it could not give the history the earlier ones.
+      await this.#options.history.write();
       // Start from a verified snapshot, never from a damaged file.
       const from = await this.#start().catch((error: unknown) => {
         log.warn("failed to copy a snapshot", { error });

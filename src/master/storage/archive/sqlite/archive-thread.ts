@@ -12,6 +12,7 @@ import { isNeededChild } from "../needed-children.ts";
 import type { Pruning } from "./job-table.ts";
 import { setImmediate as pause, setTimeout as sleep } from "node:timers/promises";
 import { notifyParent, serveCalls, type ThreadHandlers } from "../../../../lib/thread-calls.ts";
+import { pastLimits } from "../../../../protocol/limits/past.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
 import { EndsCache } from "../pictures/ends-cache.ts";
@@ -43,8 +44,10 @@ const commitMs = 100;
 /** A commit rewrites most pages of the newest hashes however few jobs it has, so under load it must be rare. */
 const commitGapMs = 1_000;
 const commitBytes = 4 * 1024 * 1024;
-/** Batches without events only move the watermark, which does not need ten fsyncs a second. */
-const idleCommitMs = 2_000;
+/** The gap while few batches are uncommitted. The journal has them, and a restart replays them in no time. */
+const quietCommitGapMs = 5_000;
+/** This is far below the lag at which an archive is reported as behind. */
+const quietBatchesMax = pastLimits.archiveBehindBatches / 5;
 const retryMs = 500;
 /** A slice of pruning takes a few milliseconds, even with blocks of a megabyte. */
 const sliceRows = 64;
@@ -207,7 +210,7 @@ function accept(piece: Pending): void {
   if ("bytes" in piece) pendingBytes += sizeOf(piece);
   if (trouble || !tryWrite(() => write(opened().store, piece))) return;
   if (pendingBytes >= commitBytes) commit();
-  else commitSoon();
+  else commitSoon(opened().store.uncommitted < quietBatchesMax ? quietCommitGapMs : commitGapMs);
   eraseSoon();
 }
 
@@ -216,11 +219,10 @@ function flush(): void {
   if (trouble) throw trouble;
 }
 
-function commitSoon(): void {
+/** Schedules a commit for `gapMs` after the last one, unless an earlier one is scheduled. */
+function commitSoon(gapMs: number): void {
   const now = performance.now();
-  const ms = opened().store.idle
-    ? idleCommitMs
-    : Math.max(commitMs, committedAt + commitGapMs - now);
+  const ms = Math.max(commitMs, committedAt + gapMs - now);
   const at = now + ms;
   if (timer && timerAt <= at) return;
   clearTimeout(timer);
@@ -352,7 +354,7 @@ async function inSlices(step: () => boolean): Promise<void> {
       do more = step();
       while (more && performance.now() < until);
     });
-    if (!store.idle) commitSoon();
+    if (!store.idle) commitSoon(commitGapMs);
     if (!more) return;
   }
 }

@@ -53,8 +53,10 @@ async function opened(options: ArchiveOptions): Promise<SqliteArchive> {
 
 /** The buffer is sent to the thread as soon as it reaches this size. */
 const packBytesMax = 1024 * 1024;
+/** It is also sent at this many batches and events, because a read waits until the thread has inserted them. */
+const packItemsMax = 512;
 /** A smaller buffer waits this long for more, because waking the thread costs more than a small batch. */
-const gatherMs = 5;
+const gatherMs = 1_000;
 
 class SqliteArchive implements ArchiveFile {
   readonly #file: ArchiveOptions;
@@ -62,6 +64,7 @@ class SqliteArchive implements ArchiveFile {
   readonly #onWatermark = new Set<(watermark: number) => void>();
   readonly #onTrouble = new Set<(trouble: StoreError | undefined) => void>();
   #packed = new PackWriter();
+  #packedItems = 0;
   #ids = new IdFilter(() => this.#call("idFilter"));
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
@@ -179,7 +182,8 @@ class SqliteArchive implements ArchiveFile {
       if (hasRow && event.facts.caller) this.#ids.add(event.facts.caller);
     }
     if (this.#isDead()) return;
-    if (this.#packed.size >= packBytesMax) this.#send();
+    this.#packedItems += 1 + events.length;
+    if (this.#packed.size >= packBytesMax || this.#packedItems >= packItemsMax) this.#send();
     else this.#sending ??= setTimeout(() => this.#send(), gatherMs);
   }
 
@@ -204,6 +208,7 @@ class SqliteArchive implements ArchiveFile {
   #send(): void {
     clearTimeout(this.#sending);
     this.#sending = undefined;
+    this.#packedItems = 0;
     if (this.#packed.size === 0) return;
     const pack = this.#packed.take();
     this.#sentBytes += sizeOf(pack);

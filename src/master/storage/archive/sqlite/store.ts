@@ -118,6 +118,11 @@ export class ArchiveStore {
     begin(this.connection);
   }
 
+  /** The number of batches by which a commit would move the watermark. */
+  get uncommitted(): number {
+    return this.#added - this.#committed;
+  }
+
   /** True if a commit would only move the watermark. */
   get idle(): boolean {
     return !this.connection.db.isTransaction;
