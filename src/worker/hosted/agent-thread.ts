@@ -4,6 +4,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { Worker } from "node:worker_threads";
 import { asError } from "../../lib/as-error.ts";
 import type { SessionRefusal } from "../sessions/session.ts";
+import { cell } from "../slots/common/rows.ts";
 import { AttemptEvents } from "./attempt-events.ts";
 import type { ClusterFinder } from "./cluster-finder.ts";
 import type { Listeners } from "./listeners.ts";
@@ -35,7 +36,9 @@ export class AgentThread {
 
   constructor(options: AgentThreadOptions) {
     this.#o = options;
-    this.#events = new AttemptEvents(options.listeners);
+    this.#events = new AttemptEvents(options.listeners, () =>
+      Atomics.store(this.#runner.rows.cells, cell.hasListener, 1),
+    );
     const post = (bytes: Uint8Array<ArrayBuffer>) =>
       this.#post({ kind: "frame", bytes }, [bytes.buffer]);
     this.#runner = new HostedRunner(options.tasks, post, this.#events);

@@ -27,11 +27,14 @@ const silentCodes = (
 
 export class AttemptEvents implements RunnerWatcher {
   readonly #listeners: Listeners;
+  readonly #askForVerdicts: () => void;
   readonly #running = new Map<RunnerAttempt, { readonly input: unknown; end?: FunctionEnd }>();
   /** The attempts that wait for the verdict, by `keyOf`. */
   readonly #ended = new Map<string, Ended>();
 
-  constructor(listeners: Listeners) {
+  /** The thread says nothing about successes until `askForVerdicts` is called. */
+  constructor(listeners: Listeners, askForVerdicts: () => void) {
+    this.#askForVerdicts = askForVerdicts;
     this.#listeners = listeners;
   }
 
@@ -62,6 +65,7 @@ export class AttemptEvents implements RunnerWatcher {
 
   ended(attempt: RunnerAttempt): void {
     if (this.#listeners.has("succeeded") || this.#listeners.has("failed")) {
+      this.#askForVerdicts();
       this.#ended.set(keyOf(attempt.job.job, attempt.task, attempt.attempt), {
         event: this.#eventOf(attempt),
         end: this.#running.get(attempt)?.end,

@@ -2,6 +2,7 @@
 
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { storedBit } from "../../protocol/outcome-block.ts";
+import { cell, cellBytes } from "../slots/common/rows.ts";
 import type { Executor, Slot, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import type { SteppingSlots } from "../slots/executor.ts";
 import { PausingClock } from "../slots/parent/pausing-clock.ts";
@@ -17,10 +18,12 @@ export interface HostedExecutorOptions extends MainThread {
 
 export class HostedExecutor implements Executor, SteppingSlots {
   readonly #o: HostedExecutorOptions;
+  readonly #cells: Int32Array;
   #slot: SharedSlot<PortLink> | undefined;
 
   constructor(options: HostedExecutorOptions) {
     this.#o = options;
+    this.#cells = new Int32Array(options.rows, 0, cellBytes / 4);
   }
 
   start(job: JobDescriptor, id: number, handlers: SlotHandlers): Slot {
@@ -31,7 +34,7 @@ export class HostedExecutor implements Executor, SteppingSlots {
       ...handlers,
       onOutcomes: (outcomes) => {
         handlers.onOutcomes(outcomes);
-        this.#o.onOutcomes(outcomes.map(finalOutcome));
+        if (this.#mayBeAwaited(outcomes)) this.#o.onOutcomes(outcomes.map(finalOutcome));
       },
       // The agent would replace a slot that is blocked.
       onTaking: () => {},
@@ -44,6 +47,14 @@ export class HostedExecutor implements Executor, SteppingSlots {
       (slot) => new PortLink(job, this.#o, support, slot),
     );
     return this.#slot;
+  }
+
+  /**
+   * Passing outcomes on wakes the application. It sets the cell before it sends a success that it has a listener for.
+   * A failure may be decided here, before the application has seen the attempt end.
+   */
+  #mayBeAwaited(outcomes: readonly SlotOutcome[]): boolean {
+    return Atomics.load(this.#cells, cell.hasListener) === 1 || !outcomes.every(isSuccess);
   }
 
   receive(frame: Uint8Array): void {
@@ -59,7 +70,12 @@ export class HostedExecutor implements Executor, SteppingSlots {
   }
 }
 
-function finalOutcome({ given: { job }, task, attempt, code, value }: SlotOutcome): FinalOutcome {
-  if ((code & ~storedBit) === 0) return [job.id, task, attempt, 0];
-  return [job.id, task, attempt, code, Buffer.from(value).toString()];
+function isSuccess({ code }: SlotOutcome): boolean {
+  return (code & ~storedBit) === 0;
+}
+
+function finalOutcome(outcome: SlotOutcome): FinalOutcome {
+  const { given, task, attempt, code, value } = outcome;
+  if (isSuccess(outcome)) return [given.job.id, task, attempt, 0];
+  return [given.job.id, task, attempt, code, Buffer.from(value).toString()];
 }

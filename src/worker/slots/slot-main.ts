@@ -45,7 +45,7 @@ const isShared = process.argv.at(-1) === "shared";
 const [threadFile = "", limitMiB] = process.argv.slice(2, isShared ? -1 : undefined);
 const rows = new RowBuffer(rowsFile.fd);
 const thread = new Worker(threadFile, {
-  workerData: { shared: rows.shared, fd: 4 },
+  workerData: { shared: rows.shared, fd: 4, isShared },
   execArgv: [],
   // Keep the thread small, because its memory counts toward the task's limit.
   resourceLimits: { maxYoungGenerationSizeMb: 4, maxOldGenerationSizeMb: 32 },

@@ -8,7 +8,7 @@
 // - It samples the memory of an attempt that has been running for a while.
 //
 // The main thread updates cells in shared memory, which costs almost nothing per task. This thread polls them
-// every 10 ms and sleeps after half a second without work.
+// every 10 ms and sleeps after half a second without work. In a shared slot, its only work is unsent rows.
 
 import { Socket } from "node:net";
 import { parentPort, workerData } from "node:worker_threads";
@@ -18,16 +18,23 @@ import { PeakSampler } from "./child/use-meter.ts";
 import { cell, cellBytes, claim, RowWatch } from "./common/rows.ts";
 import type { FromSlot, SlotWithdraw } from "./common/wire.ts";
 
-const lookMs = 10;
-const idleLooksMax = 50;
+const { shared, fd, isShared } = workerData as {
+  shared: SharedArrayBuffer;
+  fd: number;
+  isShared: boolean;
+};
 
-const { shared, fd } = workerData as { shared: SharedArrayBuffer; fd: number };
+const lookMs = 10;
+/** A shared slot leaves rows unsent only in bursts, so there is no next one to stay awake for. */
+const idleLooksMax = isShared ? 1 : 50;
+
 const cells = new Int32Array(shared, 0, cellBytes / 4);
 const rows = new RowWatch(shared);
 const socket = new Socket({ fd, readable: true, writable: true });
 const reader = new SlotFrameReader();
 const peaks = new PeakSampler(cells);
 
+let timer: NodeJS.Timeout | undefined;
 let idleLooks = 0;
 let seenSeq = 0;
 let seenAt = 0;
@@ -41,6 +48,8 @@ socket.on("data", (chunk) => {
   for (const message of reader.push(chunk)) withdraw(message as SlotWithdraw);
 });
 parentPort?.on("message", () => {
+  // The thread may have noticed the work just before it fell asleep, and still be polling.
+  clearTimeout(timer);
   idleLooks = 0;
   look();
 });
@@ -51,19 +60,22 @@ function withdraw({ seq }: SlotWithdraw): void {
 }
 
 function look(): void {
-  const seq = Atomics.load(cells, cell.seq);
-  idleLooks = seq === 0 ? idleLooks + 1 : 0;
+  idleLooks = hasWork() ? 0 : idleLooks + 1;
   if (idleLooks > idleLooksMax && fallAsleep()) return;
-  lookAtAttempt(seq);
+  lookAtAttempt(Atomics.load(cells, cell.seq));
   const bytes = rows.stuck();
   if (bytes) send({ kind: "rows", bytes });
-  setTimeout(look, lookMs);
+  timer = setTimeout(look, lookMs);
 }
 
-/** Returns false if an attempt just started. Both threads store before they load, so no wakeup is lost. */
+function hasWork(): boolean {
+  return Atomics.load(cells, cell.seq) !== 0 || Atomics.load(cells, cell.pending) !== 0;
+}
+
+/** Returns false if work has just arrived. Both threads store before they load, so no wakeup is lost. */
 function fallAsleep(): boolean {
   Atomics.store(cells, cell.awake, 0);
-  if (Atomics.load(cells, cell.seq) === 0) return true;
+  if (!hasWork()) return true;
   Atomics.store(cells, cell.awake, 1);
   return false;
 }

@@ -79,6 +79,15 @@ export class SlotOutbox {
     if (this.#rows.count > 0) this.#write([{ kind: "rows", bytes: this.#rows.take() }]);
   }
 
+  /** Sends the rows if the pipe has room. Otherwise it returns false and keeps them, so that they can be saved. */
+  tryFlush(): boolean {
+    if (this.backlog > 0) return false;
+    this.#write([{ kind: "rows", bytes: this.#rows.copy() }]);
+    if (this.backlog > 0) return false;
+    this.#rows.clear();
+    return true;
+  }
+
   send(message: Message): void {
     if (message.kind === "value" && !this.#takesOutcomes) return;
     this.#hasPrinted ||= message.kind === "log";

@@ -35,6 +35,8 @@ export const cell = {
   /** The attempt that was sampled last, and its largest sample (use-meter.ts). */
   peakSeq: 8,
   peakKiB: 9,
+  /** 1 once the application of a hosted worker has listened for how an attempt ends. */
+  hasListener: 10,
 } as const;
 
 /**
@@ -159,6 +161,11 @@ export class RowBuffer {
   /** Tells the watchdog thread that an attempt runs. Returns true if the thread sleeps and must be woken. */
   watch(seq: number): boolean {
     Atomics.store(this.cells, cell.seq, seq);
+    return this.needsWaking();
+  }
+
+  /** Returns true if the watchdog thread sleeps. The caller must then wake it. */
+  needsWaking(): boolean {
     if (Atomics.load(this.cells, cell.awake) === 1) return false;
     Atomics.store(this.cells, cell.awake, 1);
     return true;
@@ -191,14 +198,23 @@ export class RowBuffer {
 
   /** Returns a copy of the rows and empties the buffer. */
   take(): Uint8Array {
+    const copy = this.copy();
+    this.clear();
+    return copy;
+  }
+
+  copy(): Uint8Array {
     const copy = new Uint8Array(this.#length);
     copy.set(this.#bytes.subarray(0, this.#length));
+    return copy;
+  }
+
+  clear(): void {
     Atomics.add(this.cells, cell.epoch, 1);
     Atomics.store(this.cells, cell.pending, 0);
     this.#length = 0;
     this.#saved = 0;
     this.count = 0;
-    return copy;
   }
 
   /** Short ASCII, the usual result, is faster by hand than through Buffer. */

@@ -19,6 +19,7 @@ export class LoopWatch {
   readonly #clock: Clock;
   readonly #handlers: LoopHandlers;
   #isAsked = false;
+  #hasEnded = false;
   #timer: CancelTimer | undefined;
 
   constructor(clock: Clock, handlers: LoopHandlers) {
@@ -36,15 +37,27 @@ export class LoopWatch {
     this.silentMs = 0;
   }
 
+  /**
+   * Call this when an attempt ends, which makes the next ping needless. It is no answer to a ping, because the watchdog
+   * may have sent the outcome. Other messages prove nothing: a busy loop can print or report progress forever.
+   */
+  attemptEnded(): void {
+    this.#hasEnded = true;
+  }
+
   stop(): void {
     this.#timer?.();
   }
 
   #tick(): void {
     this.#timer = undefined;
-    if (!this.#isAsked) this.#handlers.ping();
-    else if (!this.#handlers.isPaused()) this.silentMs += tickMs;
-    this.#isAsked = true;
+    if (this.#isAsked) {
+      if (!this.#handlers.isPaused()) this.silentMs += tickMs;
+    } else if (!this.#hasEnded) {
+      this.#handlers.ping();
+      this.#isAsked = true;
+    }
+    this.#hasEnded = false;
     if (this.#handlers.onTick()) this.start();
   }
 }

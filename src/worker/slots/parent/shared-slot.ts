@@ -191,6 +191,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
   #onRow(row: Row): void {
     const entry = this.#end(row.seq);
     if (!entry) return;
+    this.#loop.attemptEnded();
     this.#items.push(rowItem(entry, row));
     this.link.services.followUps.ended(entry, row);
     this.link.services.files.ended(entry);
