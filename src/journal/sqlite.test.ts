@@ -154,6 +154,16 @@ describe("a SQLite journal without space", () => {
   });
 });
 
+describe("a small batch in a new SQLite journal", () => {
+  it("adds less than two 4 KiB pages to the WAL on average", async () => {
+    const path = join(freshFolder(), "journal.db");
+    const journal = await open({ path });
+    const before = statSync(`${path}-wal`).size;
+    await fill(journal, { size: 400, count: 50 });
+    expect((statSync(`${path}-wal`).size - before) / 50).toBeLessThan(2 * 4_096);
+  });
+});
+
 describe("a SQLite journal that meets a limit other than a full disk", () => {
   it.skipIf(process.platform === "win32")("refuses for lack of space, and does not halt", () => {
     const file = runnableFile(new URL("./conformance/child.ts", import.meta.url));

@@ -76,7 +76,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await page.goto(`${dashboard.cluster.url}/jobs/${jobs.charge}`);
     await page.getByRole("button", { name: "Retry 1 task" }).click();
     await page.getByText("Retry of").waitFor();
-    expect(isInArchive()).toBe(true);
+    await expect.poll(isInArchive).toBe(true);
     await remove();
     await page.goto(`${dashboard.cluster.url}/jobs/${jobs.order}`);
     await remove();

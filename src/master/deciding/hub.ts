@@ -41,15 +41,26 @@ export class OutcomeHub {
   #recent = new Map<JobNumber, RecentBlock[]>();
   #older = new Map<JobNumber, RecentBlock[]>();
   #recentBytes = 0;
+  readonly #onListen: () => void;
+
+  /** `onListen` is called for each new listener, because the outcome that it waits for may have arrived already. */
+  constructor(onListen = () => {}) {
+    this.#onListen = onListen;
+  }
 
   /** Returns a function that unsubscribes. */
   listen(job: JobNumber, listener: HubListener): () => void {
     const all = this.#listeners.get(job) ?? new Set();
     this.#listeners.set(job, all.add(listener));
+    this.#onListen();
     return () => {
       all.delete(listener);
       if (all.size === 0 && this.#listeners.get(job) === all) this.#listeners.delete(job);
     };
+  }
+
+  hasListener(job: JobNumber): boolean {
+    return this.#listeners.has(job);
   }
 
   /** Returns a function that unsubscribes. */

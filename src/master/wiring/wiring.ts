@@ -148,7 +148,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Deciding
     loop,
     tail: wireTail(wiring),
-    hub: new OutcomeHub(),
+    hub: new OutcomeHub(() => void loop.hurry()),
     memory: wireMemory(wiring),
     // Other masters
     leadership: wireLeadership(wiring),
@@ -475,6 +475,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     },
     unseal: (name, sealed) => unseal(token, name, sealed),
     recent: (job) => parts().hub.recent(job),
+    hasListener: (job) => parts().hub.hasListener(job),
     token,
     probe: portProbe(wiring),
     workAt: (replica) => parts().services.term?.workAt(replica),

@@ -5,6 +5,7 @@
 // before it can displace the original and cause its tasks to restart.
 
 import type { State } from "../../core/state.ts";
+import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
@@ -70,4 +71,10 @@ function changedLately({ workers, time }: State, worker: number): boolean {
   const changes = workers.get(worker)?.changes ?? [];
   const recent = changes.filter((at) => at > time - limits.incarnationWindowMs);
   return recent.length + 1 >= limits.incarnationChangesMax;
+}
+
+/** The worker's number, or 0 if this incarnation is not the registered one. */
+export function numberOf(state: State, id: string, incarnation: string): number {
+  const known = state.workers.get(state.workerNumbers.get(id) ?? 0);
+  return known?.info.incarnation === incarnation ? known.number : 0;
 }

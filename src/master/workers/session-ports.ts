@@ -20,7 +20,8 @@ import type { OrderSecrets } from "./orders.ts";
 /** One connection of a worker. It hides frames, acks and pings. */
 export interface WorkerConnection {
   readonly remote: string;
-  send(messages: readonly SentMessage[]): void;
+  /** The messages may wait for `waitMs` to share a frame with later ones. The order is kept. */
+  send(messages: readonly SentMessage[], waitMs?: number): void;
   /** Writes what was sent at once, instead of after the rest of this turn. */
   flush?(): void;
   close(reason: string): void;
@@ -48,6 +49,8 @@ export interface SessionsPorts extends OrderSecrets {
   readonly probe?: BlobPorts["probe"];
   /** Takes a `replicaId`. Without it, every replica whose checks get no answer is sick. */
   readonly workAt?: (replica: string) => ReplicaWork | undefined;
+  /** Whether a client waits for the job's outcomes. Without it, none does. */
+  readonly hasListener?: (job: number) => boolean;
   /** The term of the journal's last batch. */
   headTerm(done: (term: number | Error) => void): void;
   /** Dials the worker's own port. Reports false only if that proves that its process has exited. */
@@ -76,4 +79,6 @@ export interface WorkerSession {
   /** Messages that arrived behind a registration that is not decided yet. */
   readonly early: WorkerMessage[];
   heardAt: number;
+  /** The last report that was not allowed to wait for another batch. */
+  urgentReport?: number;
 }

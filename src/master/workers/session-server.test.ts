@@ -84,16 +84,20 @@ test("a report that only a newer master takes is refused in words, and none behi
 test("`recorded` shares the frame of the next message, and goes alone if none follows", async () => {
   const recorded = (n: number): MasterMessage => ({ kind: "recorded", term: 1, n, index: n });
   const recall: MasterMessage = { kind: "recall", term: 1, job: 1, count: 1 };
-  connection.send([recorded(1)]);
+  connection.send([recorded(1)], 60_000);
   await new Promise((resolve) => process.nextTick(resolve));
   connection.send([recall]);
   const frames: unknown[] = [];
   worker.on("message", (data: Buffer) => frames.push((decode(data) as unknown[])[2]));
   await expect.poll(() => frames).toContainEqual([recorded(1), recall]);
   for (const n of [2, 3]) {
-    connection.send([recorded(n)]);
+    connection.send([recorded(n)], 2);
     await expect.poll(() => frames).toContainEqual([recorded(n)]);
   }
+  connection.send([recorded(4)], 60_000);
+  connection.send([recorded(5)], 2);
+  connection.send([recorded(6)], 60_000);
+  await expect.poll(() => frames).toContainEqual([4, 5, 6].map(recorded));
 });
 
 test("what is malformed is refused as such", async () => {

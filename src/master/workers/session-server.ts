@@ -52,7 +52,6 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     remote: remoteOf(request),
     check: (raw) => messages.check(raw),
     weight,
-    mayWait: ({ kind }) => kind === "recorded",
   });
   const { nearest } = options;
   const connection = nearest && !("encrypted" in request.socket) ? local(wire, nearest) : wire;
@@ -99,7 +98,7 @@ function local(wire: WorkerConnection, nearest: (address: string) => string): Wo
       : message;
   return {
     remote: wire.remote,
-    send: (messages) => wire.send(messages.map(translate)),
+    send: (messages, waitMs) => wire.send(messages.map(translate), waitMs),
     flush: () => wire.flush?.(),
     close: (reason) => wire.close(reason),
   };

@@ -13,6 +13,7 @@ import { checkToken } from "../../core/tokens/token-table.ts";
 import type { StartedAttempt } from "../../core/workers/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { Recall } from "../../core/placement/recall.ts";
+import type { Answer } from "../../core/refusal.ts";
 import type { State } from "../../core/state.ts";
 import { isBlobNews } from "../../protocol/data/blob-messages.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -26,7 +27,7 @@ import type {
   WorkerRegister,
   WorkerReport,
 } from "../../protocol/messages.ts";
-import { DuplicateWorkers } from "./duplicate-workers.ts";
+import { DuplicateWorkers, numberOf } from "./duplicate-workers.ts";
 import { Conditions, lendWaitingResults } from "./conditions.ts";
 import { addressesOf, checkHello, welcome } from "./greeting.ts";
 import { Hints } from "./hints.ts";
@@ -38,6 +39,7 @@ import type { WorkerConnection, WorkerSession, SessionsPorts } from "./session-p
 import { WorkersAhead } from "./workers-ahead.ts";
 import { cancelMessage, drainMessage, lendMessage, registration } from "./verdict.ts";
 import { isFinalRefusal, verdictMessages, withData } from "./verdict.ts";
+import { mayDelay, recordedDelayMs } from "./report-delay.ts";
 import { journalBytes, reportRequest } from "./report-request.ts";
 import { claimId, withinRights } from "./session-rights.ts";
 
@@ -108,10 +110,10 @@ export class WorkerSessions {
   }
 
   /** False when the worker has no session. */
-  sendTo(worker: number, message: MasterMessage): boolean {
+  sendTo(worker: number, message: MasterMessage, waitMs?: number): boolean {
     const session = this.#bound.get(worker);
     if (session?.phase !== "active") return false;
-    session.connection.send([message]);
+    session.connection.send([message], waitMs);
     return true;
   }
 
@@ -167,6 +169,7 @@ export class WorkerSessions {
   /** No entry records that an end date has passed, and a token may end between the auth check and the hello. */
   #cutIfSpent(session: WorkerSession): void {
     const isAdmitted = (state: State) => this.#isAdmitted(state, session);
+    if (this.#ports.loop.peek(isAdmitted)) return; // a read would hurry the waiting reports
     this.#ports.loop.read(isAdmitted, (admitted) => (admitted ? undefined : this.#cut(session)));
   }
 
@@ -202,8 +205,9 @@ export class WorkerSessions {
         if (order) this.sendTo(effect.worker, order);
       } else if (effect.kind === "drain") this.#drain(state, effect.worker);
       else if (effect.kind === "recorded") {
-        const { index } = state;
-        this.sendTo(effect.worker, { kind: "recorded", term: this.#term, n: effect.n, index });
+        const { worker, n } = effect;
+        const waitMs = recordedDelayMs(this.#bound.get(worker), n);
+        this.sendTo(worker, { kind: "recorded", term: this.#term, n, index: state.index }, waitMs);
       }
     }
     this.#hints.follow(effects);
@@ -455,12 +459,15 @@ export class WorkerSessions {
     const { worker, n, returned } = request;
     // Work that is returned with a registration may have been recalled by an earlier leader.
     if (returned.length > 0 && session.phase === "active") this.recalls.returned(worker);
-    this.#ports.loop.request(request, bytes, (answer) => {
+    const mayWait = session.phase === "active" && mayDelay(this.#ports, request, bytes);
+    if (!mayWait) session.urgentReport = n;
+    const done = (answer: Answer) => {
       // The entry's effect sends `recorded`. If the term has ended, the worker reports to the next leader.
       if (answer.ok || answer.code === "not_leading") return;
       this.#ports.log.warn("report rejected", { worker, n, why: answer.message });
       session.connection.close(answer.message);
-    });
+    };
+    this.#ports.loop.request(request, bytes, done, mayWait);
   }
 
   #progress({ worker, incarnation }: WorkerSession, message: WorkerProgress): void {
@@ -486,10 +493,4 @@ export class WorkerSessions {
     this.#ports.blobs?.term?.closed(session.connection);
     session.connection.close(reason);
   }
-}
-
-/** The worker's number, or 0 if this incarnation is not the registered one. */
-function numberOf(state: State, id: string, incarnation: string): number {
-  const known = state.workers.get(state.workerNumbers.get(id) ?? 0);
-  return known?.info.incarnation === incarnation ? known.number : 0;
 }

@@ -134,6 +134,12 @@ export const workerLimits = {
    */
   unrecordedBytesMax: 16 * mib,
   /**
+   * Maximum time for which the leader delays the success of a named job that nothing waits for, so that it shares a
+   * commit with the next request.
+   * @reached The outcome is committed on its own.
+   */
+  outcomeDelayMs: 50,
+  /**
    * Maximum size of a recorded error, including its message, stack and output tail.
    * @reached The error is truncated, and `cut` is set.
    * @user

@@ -10,6 +10,9 @@ import type { LoopState } from "./port-link.ts";
 export interface HostedTrial extends Trial {
   readonly loop: LoopState[];
   readonly ignored: string[];
+  /** The kinds of the messages that the application was sent. */
+  readonly posted: string[];
+  readonly cells: Int32Array;
   /** Ends a call of the module's `blockUntilReleased`. */
   release(): void;
   isBlocked(): boolean;
@@ -31,16 +34,20 @@ export async function hostedTrial(options: TrialOptions): Promise<HostedTrial> {
   const [rows] = await once(thread, "message");
   const loop: LoopState[] = [];
   const ignored: string[] = [];
+  const posted: string[] = [];
   const trial = new Trial({
     ...options,
     slots: (support) => {
       const executor = new HostedExecutor({
         support,
         rows,
-        post: (message) => thread.postMessage(message),
+        post(message) {
+          posted.push(message.kind);
+          thread.postMessage(message);
+        },
         onLoop: (state) => loop.push(state),
         onAbortIgnored: (message) => ignored.push(message),
-        onOutcomes() {},
+        onOutcomes: () => posted.push("outcomes"),
       });
       thread.on("message", (frame: Uint8Array) => executor.receive(frame));
       return { start: (...given) => executor.start(...given), close: () => thread.terminate() };
@@ -58,6 +65,8 @@ export async function hostedTrial(options: TrialOptions): Promise<HostedTrial> {
     answered,
     loop,
     ignored,
+    posted,
+    cells: new Int32Array(rows),
     release,
     isBlocked: () => Atomics.load(gate, 1) === 1,
   });

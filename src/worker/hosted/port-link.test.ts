@@ -4,6 +4,7 @@ import { expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
+import { cell } from "../slots/common/rows.ts";
 import { hostedTrial } from "./hosted-trial.fixture.ts";
 
 const module = `
@@ -31,6 +32,21 @@ async function hosted(job = {}) {
   return Object.assign(trial, { clock });
 }
 
+test("a lone job wakes the application once, and needs neither a ping nor a watchdog", async () => {
+  await using trial = await hosted();
+  trial.give("ignores");
+  await trial.one("quick");
+  trial.posted.length = 0;
+  for (let i = 0; i < 10; i++) {
+    await trial.one("quick");
+    trial.clock.pass(100);
+  }
+  expect(trial.posted).toEqual(Array.from({ length: 10 }, () => "give"));
+  expect(Atomics.load(trial.cells, cell.awake)).toBe(0);
+  trial.clock.pass(100);
+  expect(trial.posted.at(-1)).toBe("ping");
+});
+
 test("an ignored abort keeps its place for 30 s, and then its result and its steps are dropped", async () => {
   await using trial = await hosted();
   trial.give("ignores");
@@ -52,16 +68,18 @@ test("an ignored abort keeps its place for 30 s, and then its result and its ste
 test("a block loses no outcome and ends no attempt, however long it lasts", async () => {
   await using trial = await hosted();
   await trial.one("quick");
-  trial.give("quick", "blocks");
+  // The first outcomes of a burst are sent immediately, and the block holds up the others.
+  trial.give("quick", "quick", "quick", "quick", "blocks");
   await trial.until(() => trial.isBlocked());
   trial.clock.pass(2 * limits.blockedMs);
-  await trial.until(() => trial.ends.length === 2);
-  expect([trial.events, trial.loop]).toEqual([["succeeded 0", "succeeded 1"], ["blocked"]]);
+  await trial.until(() => trial.ends.length === 5);
+  const succeeded = [0, 1, 2, 3, 4].map((task) => `succeeded ${task}`);
+  expect([trial.events.toSorted(), trial.loop]).toEqual([succeeded, ["blocked"]]);
   trial.clock.pass(limits.hostedBlockMs);
   expect(trial.loop).toEqual(["blocked", "stuck"]);
   trial.release();
-  await trial.until(() => trial.ends.length === 3 && trial.loop.length === 3);
-  expect([trial.events.at(-1), trial.loop.at(-1)]).toEqual(["succeeded 2", "responsive"]);
+  await trial.until(() => trial.ends.length === 6 && trial.loop.length === 3);
+  expect([trial.events.at(-1), trial.loop.at(-1)]).toEqual(["succeeded 5", "responsive"]);
 });
 
 test("an attempt that blocks beyond its timeout is charged once it ends, and one behind it is not", async () => {

@@ -23,6 +23,7 @@ const acts = {
   rejects: (ctx) => { Promise.reject(new RangeError("unawaited")); return aborted(ctx); },
   exits: () => process.exit(3),
   blocks: () => { for (;;); },
+  chatters: () => { for (;;) { console.log("busy"); block(2); } },
   fills: () => { for (const all = []; ; ) all.push(new Array(1e6).fill(1.5)); },
 };
 export const t = task("t", (act, ctx) => acts[act](ctx), { setup: async () => void setups++ });
@@ -158,6 +159,22 @@ describe("a shared slot that has its own process", () => {
     await trial.until(() => trial.exit !== undefined);
     expect(reasons(trial)).toEqual(["succeeded", "succeeded", "slot_died", "slot_died"]);
     expect([trial.takes.at(-1), trial.exit]).toEqual([false, expect.stringContaining("blocked")]);
+  });
+
+  test.each(["blocks", "exits"])("loses no outcome of a burst to a job that %s", async (act) => {
+    await using trial = await ready(sharing());
+    await trial.one("go");
+    trial.giveJobs(["go", "go", "go", "go", "go", act]);
+    await trial.until(() => trial.ends.length >= 6);
+    expect(reasons(trial).slice(0, 6)).toEqual(Array.from({ length: 6 }, () => "succeeded"));
+  });
+
+  test("counts as blocked by a busy loop that prints", async () => {
+    await using trial = await ready(sharing({ executor: { clock: fast } }));
+    await trial.one("go");
+    trial.give("chatters");
+    await trial.until(() => trial.exit !== undefined);
+    expect(trial.exit).toContain("blocked");
   });
 
   test("is recycled without a deadline", async () => {

@@ -13,15 +13,11 @@ export interface WireOptions<Sent, Received> {
   readonly check: (messages: readonly unknown[]) => readonly Received[];
   /** Estimates a message's size in bytes. Only large messages need a good estimate. */
   readonly weight?: (message: Sent) => number;
-  /** Whether a message may wait a moment to share a frame with the next one. The order is kept. */
-  readonly mayWait?: (message: Sent) => boolean;
 }
 
 /** With more than this unsent, the other side is not reading and is disconnected. */
 const unsentBytesMax = 64 * 1024 * 1024;
 const weightDefault = 256;
-/** The longest that a message waits for company. A frame of its own costs a write and wakes the other side. */
-const waitMsMax = 2;
 const encoder = new Encoder();
 
 export class Wire<Sent, Received> {
@@ -34,6 +30,7 @@ export class Wire<Sent, Received> {
   #queue: Sent[] = [];
   #flushing = false;
   #waitTimer: NodeJS.Timeout | undefined;
+  #waitsUntil = Infinity;
   closing = false;
 
   constructor(socket: WebSocket, options: WireOptions<Sent, Received>) {
@@ -42,20 +39,25 @@ export class Wire<Sent, Received> {
     this.remote = options.remote;
   }
 
-  /** An empty list sends a ping, unless other messages are already queued. */
-  send(messages: readonly Sent[]): void {
+  /**
+   * An empty list sends a ping, unless other messages are already queued. The messages may wait for `waitMs` to share
+   * a frame with later ones, because a frame of their own costs a write and wakes the other side.
+   */
+  send(messages: readonly Sent[], waitMs = 0): void {
     if (messages.length === 0 && this.#queue.length === 0) return this.#write([]);
     for (const message of messages) this.#queue.push(message);
     if (this.#flushing) return;
-    const { mayWait } = this.#options;
-    if (mayWait && messages.every(mayWait)) {
-      if (this.#queue.length > messages.length) return;
-      this.#waitTimer ??= setTimeout(() => this.flush(), waitMsMax).unref();
-      this.#waitTimer.refresh();
-      return;
-    }
+    if (waitMs > 0) return this.#flushWithin(waitMs);
     this.#flushing = true;
     process.nextTick(() => this.flush());
+  }
+
+  #flushWithin(ms: number): void {
+    const until = performance.now() + ms;
+    if (until >= this.#waitsUntil) return;
+    this.#waitsUntil = until;
+    clearTimeout(this.#waitTimer);
+    this.#waitTimer = setTimeout(() => this.flush(), ms).unref();
   }
 
   close(reason: string): void {
@@ -104,6 +106,8 @@ export class Wire<Sent, Received> {
   /** Writes the queued messages now, in frames well below the limit; one message is at most about 1 MiB. */
   flush(): void {
     this.#flushing = false;
+    this.#waitsUntil = Infinity;
+    clearTimeout(this.#waitTimer);
     const queue = this.#queue;
     if (queue.length === 0) return;
     this.#queue = [];

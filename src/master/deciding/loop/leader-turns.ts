@@ -8,6 +8,7 @@
 // - One append is in flight at a time. Requests that arrive meanwhile form the next batch, which gives group commit.
 // - The state is at most that one batch ahead of the journal. Responses, effects, reads and digests that saw the
 //   batch are held until it is durable.
+// - A turn that is due while a batch is in flight follows that batch. So does one after any batch that is not routine.
 // - No caller is told "failed" while the result of an append is unknown (appender.ts).
 
 import { noteAsked, type Actor } from "../../../core/audit.ts";
@@ -27,6 +28,7 @@ import type { StateMachine } from "../state-machine/state-machine.ts";
 import { Appender } from "./appender.ts";
 import { redirect, type Inbox, type Waiting } from "./inbox.ts";
 import { noBatch, type LoopPorts } from "./loop-ports.ts";
+import { isRoutine } from "./routine-turn.ts";
 import { TurnTimer } from "./turn-timer.ts";
 import { wallLookMs, WallWatch } from "./wall-watch.ts";
 
@@ -79,6 +81,8 @@ export class LeaderTurns {
   #resigning: PendingResignation | null = null;
   /** The journal's head is beyond this leader's last batch. The next append will show why. */
   #headIsAhead = false;
+  /** A turn was due while the batch was in flight. */
+  #hasMissedTurn = false;
   /** When the last append began, and when the last successful one began. */
   #appendAt = 0;
   #goodAt = 0;
@@ -131,6 +135,14 @@ export class LeaderTurns {
     this.#timer.soon();
   }
 
+  later(): void {
+    this.#timer.within(limits.outcomeDelayMs);
+  }
+
+  hurry(): boolean {
+    return this.#timer.hurry();
+  }
+
   resign(to: string | null, done: (done: boolean) => void, actor?: Actor): void {
     if (!this.#leads || this.#resigning !== null || this.#flight?.resigns) return done(false);
     this.#resigning = { to, done, actor };
@@ -148,9 +160,11 @@ export class LeaderTurns {
   #turn(): void {
     const refusal = this.#leads ? this.#ports.refusal?.() : undefined;
     if (refusal !== undefined) return this.#refuseUndecided(refusal);
+    this.#hasMissedTurn = this.#flight !== null;
     if (this.#flight !== null || !this.#leads || this.#owner.paused()) return;
     const turn = this.#openTurn();
     if (this.#resigning !== null) return this.#resign(turn, this.#resigning);
+    this.#timer.clearDeadline();
     const taken = this.#inbox.take();
     const answers: Settle[] = [];
     let recalls: readonly Recall[] = [];
@@ -319,7 +333,7 @@ export class LeaderTurns {
     for (const read of flight.reads) read.durable();
     resigns?.(true);
     if (resigns !== null) this.#ports.deposed();
-    this.#timer.soon();
+    if (this.#hasMissedTurn || !isRoutine(flight.turn)) this.#timer.soon();
   }
 
   // ── failures ───────────────────────────────────────────────────────────────────────────

@@ -143,11 +143,20 @@ export class Loop {
 
   /** Hands over once the batch in flight is durable. Calls `done(false)` if this master cannot resign. */
   resign(to: string | null, done: (done: boolean) => void, actor?: Actor): void {
-    this.#turns.resign(to, done, actor);
+    if (this.hurry()) this.#ports.defer(() => this.resign(to, done, actor));
+    else this.#turns.resign(to, done, actor);
   }
 
-  /** Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. */
-  request<R extends Request>(request: R, bytes: number, done: (answer: AnswerOf<R>) => void): void {
+  /**
+   * Calls `done` once the decision is durable or refused. `bytes` estimates its size in a batch. With `mayWait`, the
+   * request keeps its place in the order, but waits briefly to share the batch of a later one (L12).
+   */
+  request<R extends Request>(
+    request: R,
+    bytes: number,
+    done: (answer: AnswerOf<R>) => void,
+    mayWait = false,
+  ): void {
     if (this.#halted) return done(stopped() as AnswerOf<R>);
     if (!this.leads) {
       const refusal = this.#inbox.whyNotHeld(request, bytes, this.#ports.leaderElsewhere());
@@ -155,8 +164,14 @@ export class Loop {
     }
     const since = this.#ports.clock.now();
     this.#inbox.push({ request, bytes, since, done: done as (answer: object) => void });
-    if (this.leads) this.#turns.soon();
-    else this.#inbox.expelOld();
+    if (!this.leads) this.#inbox.expelOld();
+    else if (mayWait) this.#turns.later();
+    else this.#turns.soon();
+  }
+
+  /** Schedules a turn for the requests that wait to share a batch. Returns false if there are none. */
+  hurry(): boolean {
+    return this.#turns.hurry();
   }
 
   /**
@@ -168,6 +183,7 @@ export class Loop {
       this.#afterRebuild.push(() => this.read(look, done));
       return;
     }
+    if (this.hurry()) return this.#ports.defer(() => this.read(look, done));
     const seen = look(this.#state, this.time());
     const { heldReads } = this.#turns;
     if (heldReads === undefined) done(seen);

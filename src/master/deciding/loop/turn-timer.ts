@@ -1,4 +1,4 @@
-// Schedules the loop's next turn: soon, after a delay, or after a back-off.
+// Schedules the loop's next turn: soon, by a deadline, after a delay, or after a back-off.
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 
@@ -17,6 +17,7 @@ export class TurnTimer {
   /** The number of back-offs in a row. Each one doubles the delay. */
   #backOffs = 0;
   #cancelTimer: CancelTimer = () => {};
+  #cancelDeadline: CancelTimer | undefined;
 
   constructor(clock: Clock, defer: (fire: () => void) => void, turn: () => void) {
     this.#clock = clock;
@@ -32,6 +33,24 @@ export class TurnTimer {
       this.#scheduled = false;
       if (!this.#backingOff && !this.#stopped) this.#turn();
     });
+  }
+
+  /** Makes sure that a turn follows within `ms`. An earlier deadline stays, and `sleep` does not replace it. */
+  within(ms: number): void {
+    this.#cancelDeadline ??= this.#clock.after(ms, () => this.hurry());
+  }
+
+  /** If there is a deadline, schedules its turn now and returns true. */
+  hurry(): boolean {
+    if (!this.#cancelDeadline) return false;
+    this.clearDeadline();
+    this.soon();
+    return true;
+  }
+
+  clearDeadline(): void {
+    this.#cancelDeadline?.();
+    this.#cancelDeadline = undefined;
   }
 
   /** Schedules a turn in `ms`, replacing the previous timer. */
@@ -63,6 +82,7 @@ export class TurnTimer {
 
   stop(): void {
     this.#stopped = true;
+    this.clearDeadline();
     this.#cancelTimer();
   }
 }

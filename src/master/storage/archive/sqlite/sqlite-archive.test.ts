@@ -10,7 +10,8 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { Worker } from "node:worker_threads";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import { encodeOutcomes } from "../../../../protocol/outcome-block.ts";
 import { openArchiveConnection, single } from "./connection.ts";
@@ -102,6 +103,25 @@ test("damage inside the file is a trouble that says what to do, not a wrong answ
     code: "data_unusable",
     hint: expect.stringContaining("move the file elsewhere"),
   });
+});
+
+test("a second of lone jobs wakes the thread once, and a read never has many to wait for", async () => {
+  const archive = await open();
+  const wakeUps = vi.spyOn(Worker.prototype, "postMessage");
+  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  onTestFinished(() => wakeUps.mockRestore());
+  try {
+    for (let index = 1; index <= 100; index++) {
+      archive.add(index, 5, [jobEvent(index)]);
+      vi.advanceTimersByTime(10);
+    }
+    expect(wakeUps).toHaveBeenCalledTimes(1);
+    for (let index = 101; index <= 400; index++) archive.add(index, 5, [jobEvent(index)]);
+    expect(wakeUps).toHaveBeenCalledTimes(2);
+  } finally {
+    vi.useRealTimers();
+  }
+  expect((await archive.jobs(newest)).total).toBe(400);
 });
 
 test("a full disk stops the watermark, refuses reads, and loses nothing", async () => {

@@ -1,0 +1,33 @@
+// Decides whether the leader may sleep after a batch, instead of taking another turn that would find nothing to do.
+//
+// Many decisions rely on the turn after their batch, such as those that work in slices. So this lists what is known
+// not to, and any other batch gets that turn.
+
+import type { Entry } from "../../../core/entry.ts";
+import type { Turn } from "../../../core/turn.ts";
+
+/** The entries of a job that is enqueued, runs and ends, and those of an idle leader. */
+const routineKinds: ReadonlySet<Entry["kind"]> = new Set([
+  "jobAdded",
+  "partAdded",
+  "jobClosed",
+  "assigned",
+  "outcomes",
+  "reported",
+  "retired",
+  "digest",
+  "renewed",
+]);
+
+/** This is far below the size of any slice. A larger batch pays for the next turn anyway. */
+const entriesMax = 32;
+
+export function isRoutine({ state, entries, effects }: Turn): boolean {
+  // Ready tasks may have been held back by a limit of this turn.
+  if (state.classes.size > 0 || entries.length > entriesMax) return false;
+  if (!entries.every(({ kind }) => routineKinds.has(kind))) return false;
+  // A job cannot retire in the batch in which it ends, and a large one may have to free its memory in the next.
+  return effects.every(
+    (effect) => effect.kind !== "jobEnded" || state.jobs.get(effect.job)?.tasks.count === 1,
+  );
+}

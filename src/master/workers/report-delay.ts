@@ -1,0 +1,60 @@
+// Decides whether a report may wait for the next batch, and its `recorded` for the next order (L12). A lone job then
+// costs one commit instead of two.
+//
+// A delay loses nothing: an outcome is not visible before it is durable, and the worker keeps it until then (W6). It
+// only must not hold anything up. So this lists the cases in which nothing waits, and any other report is urgent.
+
+import type { ReportedBlock, ReportRequest } from "../../core/jobs/report.ts";
+import type { Job, State } from "../../core/state.ts";
+import { hasOnlyInlineSuccesses } from "../../protocol/outcome-block.ts";
+import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
+
+/** A larger batch is worth a commit of its own. */
+const waitingBytesMax = 32 * 1024;
+/** How long `recorded` waits for an order. Even the longer wait ends well before the worker spools its report. */
+const recordedWaitMs = { urgent: 2, other: 250 };
+
+export function mayDelay(
+  { loop, hasListener }: Pick<SessionsPorts, "loop" | "hasListener">,
+  { worker, blocks, returned, followUps = [] }: ReportRequest,
+  bytes: number,
+): boolean {
+  if (returned.length + followUps.length > 0) return false;
+  if (loop.inboxBytes + bytes > waitingBytesMax) return false;
+  return loop.peek(
+    (state) =>
+      state.classes.size === 0 &&
+      state.workers.get(worker)?.state === "active" &&
+      blocks.every((block) => isPlainSuccess(state, block) && !hasListener?.(block.job)) &&
+      !isWatchedByHook(state) &&
+      !hasAttemptsAhead(state),
+  );
+}
+
+/** A worker may wait for `recorded` before it exits, frees a result or sends more. */
+export function recordedDelayMs(session: WorkerSession | undefined, report: number): number {
+  return report <= (session?.urgentReport ?? 0) ? recordedWaitMs.urgent : recordedWaitMs.other;
+}
+
+function isPlainSuccess(state: State, { job, bytes, payloads = [] }: ReportedBlock): boolean {
+  const found = state.jobs.get(job);
+  return !!found && standsAlone(found) && payloads.length === 0 && hasOnlyInlineSuccesses(bytes);
+}
+
+/** Whether this is a named job whose end starts or ends nothing else. */
+function standsAlone({ callerId, stopping, dependents, flow, steps, spec }: Job): boolean {
+  if (callerId === "" || stopping || dependents.size > 0 || flow || steps) return false;
+  const { childOf, undoOf, unique, scheduled, hook, gang } = spec;
+  return (childOf ?? undoOf ?? unique ?? scheduled ?? hook ?? gang) === undefined;
+}
+
+function isWatchedByHook({ hooks }: State): boolean {
+  for (const { settings } of hooks.values()) if (settings.on.includes("job.succeeded")) return true;
+  return false;
+}
+
+/** The leader recalls such attempts for a worker that it knows to be idle (W8). */
+function hasAttemptsAhead({ workers }: State): boolean {
+  for (const { aheadCount } of workers.values()) if (aheadCount > 0) return true;
+  return false;
+}
