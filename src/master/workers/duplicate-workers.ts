@@ -5,7 +5,6 @@
 // before it can displace the original and cause its tasks to restart.
 
 import type { State } from "../../core/state.ts";
-import type { State } from "../../core/state.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { SessionsPorts, WorkerSession } from "./session-ports.ts";
 
