@@ -26,6 +26,8 @@ const info = workerInfo("w1", { cpu: 2_000 });
 beforeEach(async () => {
   world = await ApiWorld.open();
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
+  // The archive on disk knows from its filter that an id is new. A lookup would be a read, which ends the delay.
+  vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   [reports, recordedWaits] = [0, []];
   const { sessions, loop } = world.master;
   sessions.opened(connection);
