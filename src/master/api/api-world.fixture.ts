@@ -125,7 +125,9 @@ export class ApiWorld {
     };
     const logs = new InlineLogs(join(folder, "logs"));
     // No snapshots are kept, and a history only for tests that look back.
-    const history = keepsHistory ? await historyIn(folder, journal) : { add() {}, begins() {}, async write() {} };
+    const history = keepsHistory
+      ? await historyIn(folder, journal)
+      : { add() {}, begins() {}, async write() {} };
     const snapshots = { serve() {}, appended() {} };
     const stores = { journal, archive, payloads, logStore: logs, history, snapshots, objects: {} };
     const wall = () => systemClock.wall();
