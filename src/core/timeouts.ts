@@ -235,10 +235,7 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
   let retired = 0;
   for (const number of state.retirable) {
     const job = state.jobs.get(number);
-    const crowded =
-      state.finished.size > limits.finishedJobsMax ||
-      state.finishedTasks > limits.finishedTasksMax ||
-      hasTooManyFinished(turn);
+    const crowded = isCrowdedByFinished(turn);
     const old = job !== undefined && turn.time - job.endedTime > limits.finishedMs;
     if (!job || retired >= 256 + fresh.size) return;
     if (!crowded && !old) {
@@ -251,6 +248,12 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
     emit(turn, { kind: "retired", v: 1, job: number });
     retired++;
   }
+}
+
+export function isCrowdedByFinished(turn: Turn): boolean {
+  const { finished, finishedTasks } = turn.state;
+  if (finished.size > limits.finishedJobsMax) return true;
+  return finishedTasks > limits.finishedTasksMax || hasTooManyFinished(turn);
 }
 
 /** Releases the payloads of retired jobs once the archive may forget them. Retention uses the wall clock. */

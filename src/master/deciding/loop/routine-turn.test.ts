@@ -13,8 +13,8 @@ function clusterWith(slots: number): Cluster {
   return cluster;
 }
 
-function wasRoutine({ state, entries, effects }: Cluster): boolean {
-  return isRoutine({ ...openTurn(state, 1, 0, 0), entries: [...entries], effects: [...effects] });
+function wasRoutine({ state, entries }: Cluster): boolean {
+  return isRoutine({ ...openTurn(state, 1, 0, 0), entries: [...entries] });
 }
 
 test("a job that starts immediately needs no further turn, and one that is left ready does", () => {
@@ -22,6 +22,13 @@ test("a job that starts immediately needs no further turn, and one that is left 
   cluster.submit();
   expect(wasRoutine(cluster)).toBe(true);
   cluster.submit();
+  expect(wasRoutine(cluster)).toBe(false);
+});
+
+test("a batch is followed by a turn while finished jobs take too much memory", () => {
+  const cluster = clusterWith(2);
+  cluster.submit();
+  cluster.state.finishedTasks = Infinity;
   expect(wasRoutine(cluster)).toBe(false);
 });
 

@@ -4,6 +4,7 @@
 // not to, and any other batch gets that turn.
 
 import type { Entry } from "../../../core/entry.ts";
+import { isCrowdedByFinished } from "../../../core/timeouts.ts";
 import type { Turn } from "../../../core/turn.ts";
 
 /** The entries of a job that is enqueued, runs and ends, and those of an idle leader. */
@@ -22,12 +23,11 @@ const routineKinds: ReadonlySet<Entry["kind"]> = new Set([
 /** This is far below the size of any slice. A larger batch pays for the next turn anyway. */
 const entriesMax = 32;
 
-export function isRoutine({ state, entries, effects }: Turn): boolean {
+export function isRoutine(turn: Turn): boolean {
+  const { state, entries } = turn;
   // Ready tasks may have been held back by a limit of this turn.
   if (state.classes.size > 0 || entries.length > entriesMax) return false;
   if (!entries.every(({ kind }) => routineKinds.has(kind))) return false;
-  // A job cannot retire in the batch in which it ends, and a large one may have to free its memory in the next.
-  return effects.every(
-    (effect) => effect.kind !== "jobEnded" || state.jobs.get(effect.job)?.tasks.count === 1,
-  );
+  // A job cannot retire in the batch in which it ends, so it may have to in the next.
+  return state.deleting.size === 0 && !turn.isArchiveCrowded && !isCrowdedByFinished(turn);
 }
