@@ -148,7 +148,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     // Deciding
     loop,
     tail: wireTail(wiring),
-    hub: new OutcomeHub(),
+    hub: new OutcomeHub(() => void loop.hurry()),
     memory: wireMemory(wiring),
     // Other masters
     leadership: wireLeadership(wiring),
@@ -156,7 +156,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     absences: wireAbsences(wiring),
     peers,
     nearest,
-    files: new PeerFiles({ dir, journalId: stores.journal.journalId, archive: stores.archive }),
+    files: new PeerFiles({ ...stores, dir, journalId: stores.journal.journalId }),
     // Workers
     sessions: wireSessions(wiring, blobs, logs),
     logs,
@@ -475,6 +475,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     },
     unseal: (name, sealed) => unseal(token, name, sealed),
     recent: (job) => parts().hub.recent(job),
+    hasListener: (job) => parts().hub.hasListener(job),
     token,
     probe: portProbe(wiring),
     workAt: (replica) => parts().services.term?.workAt(replica),
@@ -664,7 +665,7 @@ function wirePast({ identity, loop, dir, stores, log, parts }: Wiring): PastClie
     owner: { master: identity.id, dir, journalId: journal.journalId },
     clock: systemClock,
     log,
-    written: () => history.written,
+    write: () => history.write(),
     present: () => ({
       index: history.added,
       wall: systemClock.wall(),

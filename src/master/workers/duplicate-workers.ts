@@ -71,3 +71,9 @@ function changedLately({ workers, time }: State, worker: number): boolean {
   const recent = changes.filter((at) => at > time - limits.incarnationWindowMs);
   return recent.length + 1 >= limits.incarnationChangesMax;
 }
+
+/** The worker's number, or 0 if this incarnation is not the registered one. */
+export function numberOf(state: State, id: string, incarnation: string): number {
+  const known = state.workers.get(state.workerNumbers.get(id) ?? 0);
+  return known?.info.incarnation === incarnation ? known.number : 0;
+}
