@@ -5,10 +5,11 @@ import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
 import { isAsking } from "./flows/asks.ts";
 import { armProbation } from "./hosted/suspects.ts";
+import { isPacked, wholeJob } from "./packing/scanned.ts";
 import { armPauses } from "./rates/key-pauses.ts";
 import { armRates } from "./rates/rates.ts";
 import type { Job, State } from "./state.ts";
-import { addTimer } from "./timers.ts";
+import { addTimer, clearTimers } from "./timers.ts";
 import { armWallWaits } from "./wall-waits.ts";
 import { armSteps } from "./steps/snapshot.ts";
 import { isSuspended } from "./steps/steps.ts";
@@ -32,21 +33,21 @@ export function dropStaleTimers(state: State, kept: number): number {
 /** Replaces all timers with exactly those that the state requires. */
 export function armTimers(state: State): void {
   const { timers } = state;
-  timers.heap.length = 0;
-  state.wallTimers.heap.length = 0;
-  for (const job of state.jobs.values()) {
+  clearTimers(timers);
+  clearTimers(state.wallTimers);
+  for (const job of state.jobs.scan()) {
     if (job.ended !== "") continue;
     // The timer is needed even after the delay has passed, because the tasks may not have been woken yet.
     if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
       addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
-    armTasks(state, job);
+    if (!isPacked(job)) armTasks(state, job);
     armWallWaits(state, job);
-    if (job.steps) armSteps(state, job);
+    armSteps(state, job);
     if (job.flow?.asking)
       addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
-    const { queuedMs } = job.spec.timeouts;
+    const { queuedMs } = job.kind.spec.timeouts;
     if (queuedMs === 0) continue;
-    for (const { createdTime, first, count } of job.parts) {
+    for (const { createdTime, first, count } of wholeJob(job).parts) {
       const at = createdTime + queuedMs;
       addTimer(timers, { at, kind: "queued", job: job.number, first, count });
     }

@@ -108,12 +108,12 @@ export function oneTask(isReady: boolean): Columns {
 }
 
 /** Sharing only saves memory, so this cache may be emptied at any time. */
-const parked = new Map<string, Columns>();
+const parked = new Map<number, Columns>();
 const parkedMax = 4_096;
 
 /** The columns of a job whose only task is suspended (see steps/hold.ts). */
 export function parkedColumns(attempt: number, failures: number): Columns {
-  const key = `${attempt} ${failures}`;
+  const key = attempt * 0x1_0000 + failures;
   const known = parked.get(key);
   if (known) return known;
   if (parked.size >= parkedMax) parked.clear();

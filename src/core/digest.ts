@@ -6,7 +6,7 @@ import { byText } from "./classes.ts";
 import { isLean } from "./columns.ts";
 import { appsLevel } from "./masters/feature-level.ts";
 import { storedPaces } from "./rates/rates.ts";
-import type { Job, KeptValue, State, Token, Worker } from "./state.ts";
+import type { Job, KeptValue, PackedJob, State, Token, Worker } from "./state.ts";
 import { describeGang } from "./gangs/gang.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { sumKey } from "./sums.ts";
@@ -43,9 +43,9 @@ export function renewDigestMemory(state: State): DigestMemory {
   return createDigestMemory();
 }
 
-/** Makes the next digest rehash everything, so that it can be taken with an empty memory. */
+/** Makes the next digest rehash everything, so that it can be taken with an empty memory. A row keeps its hash. */
 export function touchAll(state: State): void {
-  for (const number of state.jobs.keys()) state.touched.jobs.add(number);
+  for (const { number } of state.jobs.unpacked()) state.touched.jobs.add(number);
   for (const number of state.workers.keys()) state.touched.workers.add(number);
   for (const hash of state.tokens.keys()) state.touched.tokens.add(hash);
   for (const name of state.names.keys()) state.touched.names.add(name);
@@ -119,6 +119,16 @@ function renewJob(state: State, number: number): void {
   const hash = hashJob(job);
   [job.hashA, job.hashB] = hash;
   addHash(state.sums, hash, 1);
+}
+
+/** Called before a job is packed, because its row must have the current hash. */
+export function settleHash(state: State, { number }: Job): void {
+  if (state.touched.jobs.delete(number)) renewJob(state, number);
+}
+
+/** Called when a packed job is loaded. */
+export function restoreHash({ sums }: State, { hashA, hashB }: PackedJob): void {
+  addHash(sums, [hashA, hashB], 1);
 }
 
 /** Called when a job leaves the state. */

@@ -2,10 +2,12 @@
 //
 // `state.bytes` is the base, and columns.ts has its prices. It is part of the digest, so those prices never change.
 // This file adds what they leave out. Nothing here is journaled, so a later version may change any of it.
+// A packed job counts as the object that it becomes when it wakes, so the estimate is then an upper bound.
 
 import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
-import type { ClientKeys, Footprint, Job, Part, State } from "./state.ts";
+import { isPacked } from "./packing/scanned.ts";
+import type { ClientKeys, Footprint, Part, ScannedJob, State } from "./state.ts";
 
 /** The memory of one master. */
 export interface MasterMemory {
@@ -112,14 +114,14 @@ export function growthBy(parts: readonly { bytes: Uint8Array; count: number }[])
 // ── keeping `state.footprint` ────────────────────────────────────────────────────────────
 
 /** Counts a job as it enters or leaves the state. Its labels may take two bytes per character. */
-export function countJob({ footprint }: Counted, job: Job, sign: 1 | -1): void {
+export function countJob({ footprint }: Counted, job: ScannedJob, sign: 1 | -1): void {
   footprint.extra += sign * job.labels.length;
   countTasks({ footprint }, job, sign * job.tasks.count);
-  for (const part of job.parts) countInputs({ footprint }, part, sign);
+  if (!isPacked(job)) for (const part of job.parts) countInputs({ footprint }, part, sign);
 }
 
 /** A task's run columns count from the start, because an accepted job must be able to run. */
-export function countTasks({ footprint }: Counted, { tasks }: Job, count: number): void {
+export function countTasks({ footprint }: Counted, { tasks }: ScannedJob, count: number): void {
   footprint.offHeap += count * bytesPerTask;
   if (tasks.run === null) footprint.extra += count * runBytesPerTask;
 }
@@ -141,7 +143,7 @@ export function countClient({ footprint }: Counted, { recent }: ClientKeys, sign
 /** Counts everything from scratch. */
 export function footprintOf(state: State): Footprint {
   const counted = { footprint: { extra: 0, keys: 0, offHeap: 0 } };
-  for (const job of state.jobs.values()) countJob(counted, job, 1);
+  for (const job of state.jobs.scan()) countJob(counted, job, 1);
   for (const key of state.userKeys.keys()) countUserKey(counted, key, 1);
   for (const client of state.clients.values()) countClient(counted, client, 1);
   return counted.footprint;

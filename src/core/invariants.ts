@@ -20,7 +20,7 @@ export function present<T>(value: T | undefined | null, what: string): T {
 
 /** The job that an entry names. This builds no message unless it fails, because every entry calls it. */
 export function jobNumbered<Job>(
-  state: { readonly jobs: ReadonlyMap<number, Job> },
+  state: { readonly jobs: { get(number: number): Job | undefined } },
   job: number,
 ): Job {
   return state.jobs.get(job) ?? broken(`job ${job} is missing`);

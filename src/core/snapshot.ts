@@ -6,6 +6,8 @@ import { servicesQueue } from "../protocol/model/services.ts";
 import { countAttempts } from "./accounting.ts";
 import { armTimers } from "./arm-timers.ts";
 import { readyChanged, reserve, setApart } from "./classes.ts";
+import { isParked } from "./columns.ts";
+import { present } from "./invariants.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
 import { countPhase } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
@@ -13,13 +15,16 @@ import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels, appsLevel } from "./masters/feature-level.ts";
+import { featureLevels, appsLevel, stepsLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
+import { isRun } from "./packing/job-table.ts";
+import { packWaiting } from "./packing/pack.ts";
+import { RowRun } from "./packing/rows.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
 import { isAway } from "./workers/worker.ts";
-import { touchAll } from "./digest.ts";
+import { restoreHash, touchAll } from "./digest.ts";
 import { deriveFlow } from "./flows/snapshot.ts";
 import { restorePaces, storedPaces } from "./rates/rates.ts";
 import { deriveGang } from "./gangs/life.ts";
@@ -28,7 +33,7 @@ import { restoreSchedules } from "./schedules/records.ts";
 import { decodeTickets } from "./tenants.ts";
 import { recomputeSums, sumKey } from "./sums.ts";
 import { createState, idleWorker } from "./state.ts";
-import type { Election, Job, State, Worker } from "./state.ts";
+import type { Election, Job, ScannedJob, State, Worker } from "./state.ts";
 import { isWallDoubted } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
@@ -46,6 +51,7 @@ import { footprintOf } from "./footprint.ts";
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
  * services. Version 5 adds flows, schedules, rates, gangs and saves. Version 6 adds troubles.
  * Version 7 adds the workers that hold data, the wall-clock times of waits, kinds, and the store's list.
+ * Version 8 adds runs of packed jobs, which are binaries among the other jobs.
  * A state is written in the lowest version that can hold it (L11).
  */
 const snapshotVersion = featureLevels[1];
@@ -91,7 +97,21 @@ export type { Plain };
 
 /** The result shares the memory of columns and inputs. Serialize or clone it before the state changes. */
 export function encodeState(state: State): Plain {
-  return { ...encodeWithoutJobs(state), jobs: Array.from(state.jobs.values(), encodeJob) };
+  return { ...encodeWithoutJobs(state), jobs: [...encodeJobs(state).items] };
+}
+
+/** The items of a snapshot's `jobs`, in order. Each is encoded when it is taken, and packed rows are not copied. */
+export function encodeJobs(state: State): { count: number; items: Iterable<Plain> } {
+  const stored = storesRows(state) ? [...state.jobs.items()] : undefined;
+  function* items() {
+    for (const item of stored ?? state.jobs.values()) yield isRun(item) ? item.rows : encodeJob(item);
+  }
+  return { count: stored?.length ?? state.jobs.size, items: items() };
+}
+
+/** Older masters cannot read packed rows, so they get each packed job in the form that they know. */
+function storesRows({ jobs, featureLevel }: State): boolean {
+  return jobs.packedCount > 0 && featureLevel >= stepsLevel;
 }
 
 /**
@@ -206,7 +226,8 @@ function encodeServices(state: State) {
 /** The version is the highest feature level that a part of the state needs: that of the entry which makes it. */
 function versionFor(state: State): number {
   const hostedLevel = levelOf("workerRegistered", 2);
-  let version = 1;
+  const hasRows = storesRows(state);
+  let version = hasRows ? stepsLevel : 1;
   const needs = (level: number) => (version = Math.max(version, level));
   for (const { role, shared } of state.tokens.values())
     needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
@@ -236,7 +257,7 @@ function versionFor(state: State): number {
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));
   }
-  for (const job of state.jobs.values()) {
+  for (const job of hasRows ? state.jobs.unpacked() : state.jobs.values()) {
     if (job.spec !== job.kind.spec) needs(specLevel(job.spec));
     if (job.data !== null) needs(levelOf("partAdded", 2));
     if (job.flow !== null) needs(levelOf("childAdded"));
@@ -313,9 +334,13 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain>): State {
   for (const worker of state.workers.values())
     state.workerNumbers.set(worker.info.id, worker.number);
   if (loose["kinds"]) decodeKinds(state, loose["kinds"] as Loose);
-  for (const item of jobs ?? (loose["jobs"] as Plain[])) restoreJob(state, decodeJob(state, item));
+  for (const item of jobs ?? (loose["jobs"] as Plain[])) {
+    if (item instanceof Uint8Array) restoreRun(state, item);
+    else restoreJob(state, decodeJob(state, item));
+    packWaiting(state);
+  }
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
-  for (const job of state.jobs.values()) if (job.ended === "") pairUp(state, job);
+  for (const job of state.jobs.unpacked()) if (job.ended === "") pairUp(state, job);
   for (const worker of state.workers.values()) deriveSlots(state, worker);
   restoreClasses(state, loose["classes"] as StoredClass[]);
   const away = [...state.workers.values()].filter(isAway);
@@ -328,13 +353,10 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain>): State {
 }
 
 function restoreJob(state: State, job: Job): void {
-  state.jobs.set(job.number, job);
-  state.jobNumbers.set(job.id, job.number);
-  holdCallerId(state, job);
+  state.jobs.add(job);
+  state.touched.jobs.add(job.number);
+  indexJob(state, job);
   noteUnderway(state, job);
-  holdKind(state, job.kind);
-  countPhase(job, 1);
-  noteKindRuns(job.kind, job.runMicros, job.runCount);
   recomputeSums(job);
   derive(state, job);
   deriveTasksOn(state, job);
@@ -342,6 +364,31 @@ function restoreJob(state: State, job: Job): void {
   deriveFlow(state, job);
   if (job.steps) deriveSteps(state, job);
   if (job.flow?.hasSlept) job.kind.sleeps = true;
+}
+
+/** The bytes are copied, because they may be a view of a whole chunk of the file. */
+function restoreRun(state: State, rows: Uint8Array): void {
+  const run = new RowRun(state, new Uint8Array(rows));
+  const jobs = run.jobs();
+  state.jobs.addRun(run, jobs.length);
+  for (const job of jobs) {
+    indexJob(state, job);
+    restoreHash(state, job);
+    if (isParked(job)) {
+      const queue = present(state.queues.get(job.kind.spec.queue), "queue");
+      queue.suspended++;
+      queue.parked++;
+    } else if (job.wakeTime <= state.time) state.unsettled.set(job.number, 0);
+  }
+}
+
+function indexJob(state: State, job: ScannedJob): void {
+  const { kind } = job;
+  state.jobNumbers.set(job.id, job.number);
+  holdCallerId(state, job);
+  holdKind(state, kind);
+  countPhase(job, 1);
+  noteKindRuns(kind, job.runMicros, job.runCount);
 }
 
 function deriveSlots(state: State, worker: Worker): void {

@@ -7,6 +7,8 @@ import type { EndState, JobSpec } from "../protocol/model.ts";
 import type { QueueSettings } from "../protocol/model/cluster.ts";
 import type { Hosted, WorkerInfo } from "../protocol/model/workers.ts";
 import type { InvitationTerms, ProcessId, TokenEnded, TokenMade } from "./entry.ts";
+import { callerKey, JobIndex } from "./packing/job-index.ts";
+import { JobTable } from "./packing/job-table.ts";
 import type { Service } from "./services/service.ts";
 import { createTimers, type StepTimer, type Timers } from "./timers.ts";
 import type { Schedule } from "./schedules/schedule.ts";
@@ -43,8 +45,9 @@ export interface State {
   moved: { readonly cluster: string; readonly prefix: string; readonly index: number } | null;
 
   readonly kinds: Kinds;
-  readonly jobs: Map<JobNumber, Job>;
-  readonly jobNumbers: Map<string, JobNumber>;
+  readonly jobs: JobTable<Job, PackedJob>;
+  /** Derived: the jobs by their ids. */
+  readonly jobNumbers: JobIndex;
   nextJob: JobNumber;
   /** Finished jobs in the order they ended: the first is the first to be retired. */
   readonly finished: Set<JobNumber>;
@@ -130,8 +133,8 @@ export interface State {
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */
   readonly definitions: Map<string, Definition>;
-  /** Derived: task name → caller's id → the job in the state that has it. */
-  readonly callerIds: Map<string, Map<string, JobNumber>>;
+  /** Derived: `callerKey` → the job in the state that has this caller's id. */
+  readonly callerIds: JobIndex;
   /** Derived: the id of a job → the unfinished jobs that come after it (see deletion/readers.ts). */
   readonly readers: Map<string, Set<Job>>;
   /** Derived: the gangs that are ready, and the one that reserves. */
@@ -327,6 +330,25 @@ export interface Job {
   hashA: number;
   hashB: number;
 }
+
+/**
+ * A delayed or suspended job that is stored as a row of bytes (see packing/pack.ts). Every read of a field decodes it.
+ * Prefer `kind.spec` to `spec`, which may have to parse the rare fields.
+ */
+export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
+  /** Whether the text occurs in its ids, or in the JSON of its labels or rare fields. */
+  mentions(text: string): boolean;
+  toJob(): Job;
+}
+
+// oxfmt-ignore
+type PackedField =
+  | "number" | "id" | "callerId" | "kind" | "spec" | "labels" | "payloads" | "tasks" | "steps" | "flow"
+  | "createdTime" | "createdWall" | "delayMs" | "wakeTime" | "ended" | "endedWall" | "runMicros" | "runCount"
+  | "hashA" | "hashB" | "retriedBy" | "idReusedBy" | "ignoresWall" | "backoffWalls";
+
+/** A job as `jobs.scan` yields it. */
+export type ScannedJob = Job | PackedJob;
 
 export interface JobData {
   /** Some input lines name blobs. */
@@ -669,8 +691,7 @@ export function createState(journalId: string): State {
       unnumbered: new Map(),
       lately: new Map(),
     },
-    jobs: new Map(),
-    jobNumbers: new Map(),
+    ...createJobs(journalId),
     nextJob: 1,
     finished: new Set(),
     finishedTasks: 0,
@@ -703,6 +724,16 @@ export function createState(journalId: string): State {
   };
 }
 
+function createJobs(journalId: string) {
+  const jobs = new JobTable<Job, PackedJob>();
+  const jobNumbers = new JobIndex(journalId, (number) => jobs.peek(number)?.id);
+  const callerIds = new JobIndex(journalId, (number) => {
+    const job = jobs.peek(number);
+    return job && callerKey(job.kind.spec.task, job.callerId);
+  });
+  return { jobs, jobNumbers, callerIds };
+}
+
 function createDerived() {
   return {
     sums: { jobsA: 0, jobsB: 0, keysA: 0, keysB: 0 },
@@ -728,7 +759,6 @@ function createDerived() {
     undosReady: new Map(),
     unique: new Map(),
     definitions: new Map(),
-    callerIds: new Map(),
     readers: new Map(),
     gangs: createGangs(),
     touched: {

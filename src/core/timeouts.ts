@@ -23,7 +23,8 @@ import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
 import { isRoundOver } from "./gangs/ends.ts";
 import type { Job, Part } from "./state.ts";
-import { addTimer, nextTimerAt, takeTimer, type QueuedTimer, type Timer } from "./timers.ts";
+import { addTimer, nextTimerAt, takeTimer, timerIn } from "./timers.ts";
+import type { QueuedTimer, Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
 import { delayEndWall, hasWallWaits } from "./wall-waits.ts";
 import { wholeIfGang } from "./gangs/gang.ts";
@@ -113,7 +114,7 @@ function endWaitsByWall(turn: Turn): boolean {
   const { jobs, wallTimers } = turn.state;
   if (!hasWallWaits(turn.state)) return false;
   for (let left = timersPerTurn; left > 0; left--) {
-    const [timer] = wallTimers.heap;
+    const timer = timerIn(wallTimers, 0);
     if (timer?.kind === "step") {
       if (timer.at > turn.wall || !endWaitsAtWall(turn, timer)) return false;
       takeTimer(wallTimers, turn.wall);

@@ -46,52 +46,78 @@ export interface StepTimer {
   readonly task: number;
 }
 
+/**
+ * Each waiting job has two timers, so the usual ones are not objects: `2 * job` stands for the end of a job's delay,
+ * and `2 * job + 1` for a deadline of its first task.
+ */
+type Stored = Timer | number;
+
 export interface Timers {
-  readonly heap: Timer[];
+  readonly heap: Stored[];
+  /** When each timer in `heap` is due. */
+  readonly times: number[];
 }
 
 export function createTimers(): Timers {
-  return { heap: [] };
+  return { heap: [], times: [] };
 }
 
-export function addTimer(timers: Timers, timer: Timer): void {
-  const heap = timers.heap;
+export function clearTimers({ heap, times }: Timers): void {
+  heap.length = times.length = 0;
+}
+
+export function addTimer({ heap, times }: Timers, timer: Timer): void {
   let i = heap.length;
-  heap.push(timer);
   while (i > 0) {
     const parent = (i - 1) >> 1;
-    const above = heap[parent];
-    if (above === undefined || above.at <= timer.at) break;
-    heap[i] = above;
+    const above = times[parent] ?? 0;
+    if (above <= timer.at) break;
+    heap[i] = heap[parent] ?? 0;
+    times[i] = above;
     i = parent;
   }
-  heap[i] = timer;
+  heap[i] = storedOf(timer);
+  times[i] = timer.at;
 }
 
-export function nextTimerAt(timers: Timers): number {
-  return timers.heap[0]?.at ?? Number.MAX_SAFE_INTEGER;
+function storedOf(timer: Timer): Stored {
+  if (timer.kind === "wake") return 2 * timer.job;
+  return timer.kind === "step" && timer.task === 0 ? 2 * timer.job + 1 : timer;
+}
+
+export function nextTimerAt({ times }: Timers): number {
+  return times[0] ?? Number.MAX_SAFE_INTEGER;
+}
+
+/** The timer at a place in the heap. The earliest one is at 0. */
+export function timerIn({ heap, times }: Timers, place: number): Timer | undefined {
+  const stored = heap[place];
+  if (typeof stored !== "number") return stored;
+  const [at, job] = [times[place] ?? 0, Math.floor(stored / 2)];
+  return stored % 2 === 0 ? { at, kind: "wake", job } : { at, kind: "step", job, task: 0 };
 }
 
 /** Takes the earliest timer due at `time`, or undefined. */
 export function takeTimer(timers: Timers, time: number): Timer | undefined {
-  const heap = timers.heap;
-  const first = heap[0];
-  if (first === undefined || first.at > time) return undefined;
-  const last = heap.pop();
-  if (last !== undefined && heap.length > 0) sink(heap, last);
+  if (nextTimerAt(timers) > time) return undefined;
+  const first = timerIn(timers, 0);
+  const [last = 0, at = 0] = [timers.heap.pop(), timers.times.pop()];
+  if (timers.heap.length > 0) sink(timers, last, at);
   return first;
 }
 
-function sink(heap: Timer[], timer: Timer): void {
+function sink({ heap, times }: Timers, timer: Stored, at: number): void {
   let i = 0;
   for (;;) {
     let child = 2 * i + 1;
     if (child >= heap.length) break;
-    if ((heap[child + 1]?.at ?? Number.MAX_SAFE_INTEGER) < (heap[child]?.at ?? 0)) child++;
-    const below = heap[child];
-    if (below === undefined || below.at >= timer.at) break;
-    heap[i] = below;
+    if ((times[child + 1] ?? Number.MAX_SAFE_INTEGER) < (times[child] ?? 0)) child++;
+    const below = times[child] ?? 0;
+    if (below >= at) break;
+    heap[i] = heap[child] ?? 0;
+    times[i] = below;
     i = child;
   }
   heap[i] = timer;
+  times[i] = at;
 }

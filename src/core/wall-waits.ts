@@ -4,7 +4,7 @@
 
 import { limits } from "../protocol/limits.ts";
 import { mayWrite } from "./masters/level-table.ts";
-import type { Job, State } from "./state.ts";
+import type { Job, ScannedJob, State } from "./state.ts";
 import { addTimer } from "./timers.ts";
 
 /** Waits go by the wall clock once every master can read the entry that ends them (L11). */
@@ -29,7 +29,7 @@ export function isWallDoubted(state: State): boolean {
 }
 
 /** The wall-clock time at which the job's delay ends, if it goes by that clock too. */
-export function delayEndWall({ delayMs, createdWall, ignoresWall }: Job): number | undefined {
+export function delayEndWall({ delayMs, createdWall, ignoresWall }: ScannedJob): number | undefined {
   return delayMs === 0 || ignoresWall ? undefined : createdWall + delayMs;
 }
 
@@ -55,7 +55,7 @@ export function endBackoff(job: Job, task: number): void {
   if (job.backoffWalls?.delete(task) && job.backoffWalls.size === 0) delete job.backoffWalls;
 }
 
-export function armWallWaits({ wallTimers, time }: State, job: Job): void {
+export function armWallWaits({ wallTimers, time }: State, job: ScannedJob): void {
   const end = job.wakeTime > time ? delayEndWall(job) : undefined;
   if (end !== undefined) addTimer(wallTimers, { at: end, kind: "wake", job: job.number });
   for (const [task, at] of job.backoffWalls ?? []) {

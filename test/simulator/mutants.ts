@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
   one(
     "back-off timers are not armed again after a snapshot",
     "src/core/arm-timers.ts",
-    "    armTasks(state, job);\n",
+    "    if (!isPacked(job)) armTasks(state, job);\n",
     "",
     14,
   ),

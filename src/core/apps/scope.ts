@@ -5,6 +5,7 @@ import type { JobSpec } from "../../protocol/model.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import { appOfOwner } from "../../protocol/model/cluster.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import { mayHaveValue } from "../packing/scanned.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State } from "../state.ts";
 
@@ -66,7 +67,8 @@ function checkNames(state: State, manifest: Manifest, isScoped: boolean): Refusa
   }
   if (undefinedNames.size === 0 || withToken.size === 0) return undefined;
   // A job can outlast the last version that has its task.
-  for (const { spec, ended } of state.jobs.values()) {
+  for (const { kind, ended } of state.jobs.scan()) {
+    const { spec } = kind;
     const owner = appOfJob(spec);
     if (ended !== "" || !undefinedNames.has(spec.task) || !isGuarded(owner)) continue;
     return refuse("forbidden", `Task "${spec.task}" still has unfinished jobs of app ${owner}.`, {
@@ -89,8 +91,9 @@ export function checkKeyChange(state: State, { by, concurrency }: JobSpec): Refu
   const before = state.keyPaces.get(key)?.rate;
   const keepsRate = !rate || (rate.count === before?.count && rate.perMs === before.perMs);
   if ((limit === use.limit && keepsRate) || !appsWithToken(state).has(app)) return undefined;
-  for (const { spec, ended } of state.jobs.values()) {
-    if (ended !== "" || spec.concurrency?.key !== key || appOfJob(spec) === app) continue;
+  for (const job of state.jobs.scan()) {
+    if (job.ended !== "" || appOfJob(job.kind.spec) === app) continue;
+    if (!mayHaveValue(job, key) || job.spec.concurrency?.key !== key) continue;
     const message = `Jobs outside app ${app} use the concurrency key "${key}" with another limit or rate.`;
     return refuse("forbidden", message, {
       hint: `Keys are shared by the entire cluster. Use another key, or the same limit (${use.limit}) and no rate.`,

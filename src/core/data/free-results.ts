@@ -103,7 +103,7 @@ function storedBy(
 /** Maps the id of each job whose results an unfinished job may still read to the id of such a reader. */
 export function readersOfResults(state: State): Map<string, string> {
   const readers = new Map<string, string>();
-  for (const reader of state.jobs.values()) {
+  for (const reader of state.jobs.unpacked()) {
     // An undo reads the input and the steps of its original.
     if (owesUndo(reader)) readers.set(reader.id, reader.id);
     else if (reader.ended !== "") {

@@ -8,7 +8,7 @@ import type { Effect } from "../effect.ts";
 import type { NameSet, RequestKey } from "../entry.ts";
 import { refuse, type Answer, type Refusal } from "../refusal.ts";
 import type { KeptValue, State } from "../state.ts";
-import { addTimer, takeTimer } from "../timers.ts";
+import { addTimer, takeTimer, clearTimers } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
 import { keepsAudit } from "../audit.ts";
 import { blobsAmong, markBlobs, type NamesBlobs } from "./blobs.ts";
@@ -205,7 +205,7 @@ export function applyNameSet(state: State, entry: NameSet, effects: Effect[]): v
 
 /** Replaces the timers of names with exactly those that the state requires. */
 export function armNames({ names, nameTimers }: State): void {
-  nameTimers.heap.length = 0;
+  clearTimers(nameTimers);
   for (const { name, untilWall } of names.values()) {
     if (untilWall > 0) addTimer(nameTimers, { at: untilWall, kind: "name", name });
   }

@@ -19,7 +19,7 @@ export function* blobUsers(state: State): Generator<PayloadUser & { readonly id:
   for (const [job, { id, endedWall, uses }] of state.kept) {
     if (id !== undefined) yield { job, id, endedWall, uses };
   }
-  for (const { number, id, endedWall, payloads, data } of state.jobs.values()) {
+  for (const { number, id, endedWall, payloads, data } of state.jobs.unpacked()) {
     if (data !== null) yield { job: number, id, endedWall, uses: payloads };
   }
 }
@@ -28,13 +28,17 @@ export function* blobUsers(state: State): Generator<PayloadUser & { readonly id:
 export function jobsUsing(state: State, hashes: readonly PayloadHash[]): PayloadUser[] {
   const wanted = new Set(hashes);
   const found: PayloadUser[] = [];
-  const check = (user: PayloadUser): void => {
-    for (const [hash] of user.uses) if (wanted.has(hash)) return void found.push(user);
+  const isWanted = (uses: PayloadUser["uses"]): boolean => {
+    for (const [hash] of uses) if (wanted.has(hash)) return true;
+    return false;
   };
   if (wanted.size === 0) return found;
-  for (const [job, { id, endedWall, uses }] of state.kept) check({ job, id, endedWall, uses });
-  for (const { number, id, endedWall, payloads } of state.jobs.values()) {
-    check({ job: number, id, endedWall, uses: payloads });
+  for (const [job, { id, endedWall, uses }] of state.kept) {
+    if (isWanted(uses)) found.push({ job, id, endedWall, uses });
+  }
+  for (const job of state.jobs.scan()) {
+    const { number, endedWall, payloads: uses } = job;
+    if (isWanted(uses)) found.push({ job: number, id: job.id, endedWall, uses });
   }
   return found.toSorted((a, b) => b.job - a.job);
 }

@@ -67,7 +67,7 @@ export function failJobsAlike(
   if ([...state.workers.values()].some(mayWork)) return;
   const message = `job ${failed.id} has the same environment, and no worker could build it: ${lastWords(endReasons.noEnvironment, error)}`;
   const value = asciiJson({ name: endReasons.environmentFailed.name, message });
-  for (const job of state.jobs.values()) {
+  for (const job of state.jobs.unpacked()) {
     if (turn.entries.length >= batchEntriesMax) return;
     if (environmentHash(job.spec) !== environmentHash(failed.spec)) continue;
     if (!awaitsFirstRun(state, job) || !hasHadItsRetries(state, job, failed)) continue;

@@ -2,7 +2,8 @@
 
 import { taskState, type JobState, type TaskCounts } from "../../protocol/model.ts";
 import { isParked, unended } from "../columns.ts";
-import type { Job } from "../state.ts";
+import { isPacked } from "../packing/scanned.ts";
+import type { Job, ScannedJob } from "../state.ts";
 
 export function countsOf(job: Job): TaskCounts {
   const { counts } = job.tasks;
@@ -17,9 +18,9 @@ export function countsOf(job: Job): TaskCounts {
   };
 }
 
-export function jobStateOf(job: Job): JobState {
+export function jobStateOf(job: ScannedJob): JobState {
   if (job.ended !== "") return job.ended;
-  if (isParked(job)) return "waiting";
+  if (isPacked(job) || isParked(job)) return "waiting";
   if (job.startedWall !== 0) return job.open && unended(job) === 0 ? "open" : "running";
   return job.open ? "open" : "waiting";
 }

@@ -4,11 +4,11 @@ import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import type { Job } from "../state.ts";
 
-export function isAsking({ tasks }: Job, task: number): boolean {
+export function isAsking({ tasks }: Pick<Job, "tasks">, task: number): boolean {
   return stateOf(tasks, task) === taskState.backoff && (tasks.run?.reason[task] ?? 0) !== 0;
 }
 
 /** How many of the job's tasks ask, and when they end as failed. */
-export function asksOf({ flow }: Job): { tasks: number; untilWall: number } | undefined {
+export function asksOf({ flow }: Pick<Job, "flow">): { tasks: number; untilWall: number } | undefined {
   return flow && flow.asking > 0 ? { tasks: flow.asking, untilWall: flow.askUntilWall } : undefined;
 }

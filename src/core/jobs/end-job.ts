@@ -147,7 +147,7 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   state.retirable.delete(job.number);
   state.finishedTasks -= job.tasks.count;
   state.jobs.delete(job.number);
-  state.jobNumbers.delete(job.id);
+  state.jobNumbers.delete(job.id, job.number);
   dropCallerId(state, job);
   state.bytes -= bytesOfJob(job) + bytesOfColumns(job);
   state.bytes -= (job.data?.lacks.size ?? 0) * bytesPerLack;

@@ -55,7 +55,7 @@ export function encodeJob(job: Job): Plain {
   const { kind, labels, delayMs, data, flow } = job;
   const rare = job.spec === kind.spec ? null : rareOf(job.spec);
   const [part] = job.parts;
-  if (part && typeof part.bytes === "string" && isUntouched(job, part)) {
+  if (part && fitsInRow(job)) {
     const { number, id, createdTime: time, createdWall: wall } = job;
     const own = [number, id, kind.number, labels, delayMs, plain(rare)];
     const row = [
@@ -89,8 +89,10 @@ export function encodeJob(job: Job): Plain {
 }
 
 /** Whether the job is still as its submit made it, so that a row says all about it. */
-function isUntouched(job: Job, part: Part): boolean {
+export function fitsInRow(job: Job): boolean {
   if (!job.tasks.shared || job.open || job.stopping !== null || job.parts.length > 1) return false;
+  const [part] = job.parts;
+  if (typeof part?.bytes !== "string") return false;
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
@@ -133,14 +135,19 @@ export function decodeJob(state: State, item: Plain): Job {
 function decodeParked(state: State, [row, attempt, failures, ...past]: ParkedRow): Job {
   const job = decodeRow(state, row);
   [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount] = past;
-  sumTask(job, 0, -1);
-  job.tasks = parkedColumns(attempt, failures);
-  sumTask(job, 0, 1);
+  park(job, attempt, failures);
   restoreSteps(job, past[5]);
   return job;
 }
 
-function decodeRow(state: State, row: Row): Job {
+/** Gives a job from `decodeRow` the columns of a suspended one. */
+export function park(job: Job, attempt: number, failures: number): void {
+  sumTask(job, 0, -1);
+  job.tasks = parkedColumns(attempt, failures);
+  sumTask(job, 0, 1);
+}
+
+export function decodeRow(state: Pick<State, "kinds">, row: Row): Job {
   const [number, id, of, labels, delayMs, rare, time, wall, ready, sum, bytes, callerId] = row;
   const kind = kindNumbered(state, of);
   const job = newJob(number, id, { kind, labels, delayMs, rare, callerId }, { time, wall });

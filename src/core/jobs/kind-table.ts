@@ -48,7 +48,7 @@ export function addKind({ kinds }: State, number: number, key: string): Kind {
   return kind;
 }
 
-export function kindNumbered({ kinds }: State, number: number): Kind {
+export function kindNumbered({ kinds }: Pick<State, "kinds">, number: number): Kind {
   return kinds.byNumber.get(number) ?? broken(`kind ${number} is missing`);
 }
 

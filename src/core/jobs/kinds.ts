@@ -10,7 +10,7 @@ import { rareNames, type RareFields } from "./rare-fields.ts";
 export type OwnFields = RareFields & Partial<Pick<JobSpec, "labels" | "delayMs">>;
 
 const nothing: readonly never[] = [];
-const noLabels = "{}";
+export const noLabels = "{}";
 
 const commonNames = fieldNames({ scope: "kind" });
 const ownNames: ReadonlySet<string> = new Set(fieldNames({ scope: "job" }));

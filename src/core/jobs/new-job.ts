@@ -62,7 +62,7 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   if (spec.gang) job.gang = createGang();
   holdKind(state, job.kind);
   countPhase(job, 1);
-  state.jobs.set(job.number, job);
+  state.jobs.add(job);
   state.jobNumbers.set(job.id, job.number);
   holdCallerId(state, job);
   noteUnderway(state, job);

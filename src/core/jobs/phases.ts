@@ -2,11 +2,13 @@
 // the counts of a queue must not visit them.
 
 import { jobPhases, taskState, type JobPhase } from "../../protocol/model.ts";
-import type { Job, Kind } from "../state.ts";
+import { isParked } from "../columns.ts";
+import { isChild, isPacked } from "../packing/scanned.ts";
+import type { Kind, ScannedJob } from "../state.ts";
 import { suspendedIn } from "../steps/steps.ts";
 
 /** Returns undefined for a job that has ended. */
-export function phaseOf(job: Job): JobPhase | undefined {
+export function phaseOf(job: ScannedJob): JobPhase | undefined {
   return job.ended === "" ? jobPhases[placeOf(job)] : undefined;
 }
 
@@ -16,10 +18,11 @@ export function noPhases(): number[] {
 }
 
 /** Call this with -1 before anything changes that decides a job's phase or kind, and with 1 afterward. */
-export function countPhase(job: Job, sign: 1 | -1): void {
+export function countPhase(job: ScannedJob, sign: 1 | -1): void {
   if (job.ended !== "") return;
-  const place = placeOf(job) + (job.spec.childOf ? jobPhases.length : 0);
-  job.kind.phases[place] = (job.kind.phases[place] ?? 0) + sign;
+  const place = placeOf(job) + (isChild(job) ? jobPhases.length : 0);
+  const { phases } = job.kind;
+  phases[place] = (phases[place] ?? 0) + sign;
 }
 
 export function jobsInPhase({ phases }: Kind, phase: JobPhase, areChildren: boolean): number {
@@ -32,7 +35,8 @@ const running = jobPhases.indexOf("running");
 const suspended = jobPhases.indexOf("suspended");
 
 /** Of several tasks, the one that is furthest along decides. */
-function placeOf(job: Job): number {
+function placeOf(job: ScannedJob): number {
+  if (isPacked(job)) return isParked(job) ? suspended : delayed;
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
   if ((counts[taskState.ready] ?? 0) > 0) return ready;

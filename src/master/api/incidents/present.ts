@@ -2,6 +2,7 @@
 
 import { outlook } from "../../../core/explain/outlook.ts";
 import { stuckTasks } from "../../../core/explain/stuck.ts";
+import { isPacked } from "../../../core/packing/scanned.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { taskState } from "../../../protocol/model.ts";
@@ -72,9 +73,10 @@ export function nowOf(
 function jobStates(state: State, ids: ReadonlySet<string>): Now["jobs"] {
   const states = new Map<string, "unfinished" | "retried">();
   if (ids.size === 0) return states;
-  for (const { id, ended, spec } of state.jobs.values()) {
-    const [own, retried = ""] = [shortId(id), spec.retryOf?.slice(0, 8)];
-    if (ended === "" && ids.has(own)) states.set(own, "unfinished");
+  for (const job of state.jobs.scan()) {
+    const own = shortId(job.id);
+    const retried = isPacked(job) ? "" : shortId(job.spec.retryOf ?? "");
+    if (job.ended === "" && ids.has(own)) states.set(own, "unfinished");
     if (ids.has(retried)) states.set(retried, "retried");
   }
   return states;

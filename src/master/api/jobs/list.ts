@@ -6,7 +6,10 @@ import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
-import type { Job, JobSettings, Kind, State } from "../../../core/state.ts";
+import { isBeyond, type ScanOrder } from "../../../core/packing/job-table.ts";
+import { isChild, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
+import { mayMention, wholeJob } from "../../../core/packing/scanned.ts";
+import type { JobSettings, Kind, ScannedJob, State } from "../../../core/state.ts";
 import {
   holds,
   labelOf,
@@ -101,7 +104,8 @@ export async function matchingJobs(
   const asked = { terms, limit, order: "newest", beyond: upTo + 1 } as const;
   const live = await readState(master, (state) =>
     livePage(state, asked, states).map((job) => {
-      const { id, number, tasks, spec } = job;
+      const { id, number, tasks } = job;
+      const { spec } = job.kind;
       return { id, number, task: spec.task, tasks: tasks.count, by: spec.by, stage: phaseOf(job) };
     }),
   );
@@ -234,49 +238,51 @@ function liveJobs(
 ): Promise<JobMatches> {
   return readState(master, (state) => {
     const counts = phasesByKind(state, asked.terms, states);
-    if (!counts) {
-      const fitting = fittingIn(state, asked.terms, states);
-      return { items: pageFrom(fitting, asked).map(jobView), total: fitting.length };
-    }
+    if (!counts) return countedPage(state, asked, states);
     const total = jobPhases.reduce((sum, phase) => sum + counts[phase], 0);
     const page = livePage(state, { ...asked, limit: Math.min(asked.limit, total) }, states);
-    return { items: page.map(jobView), total };
+    return { items: page.map(wholeJob).map(jobView), total };
   });
 }
 
-/** Waiting jobs usually have consecutive numbers, so a page of them is found without visiting the others. */
-function livePage(state: State, asked: StatelessQuery, states: readonly JobState[]): Job[] {
+/** Visits all jobs, for a filter whose total is not known from the kinds. */
+function countedPage(state: State, asked: StatelessQuery, states: readonly JobState[]): JobMatches {
   const { limit, order, beyond, terms } = asked;
-  const { fits, mayWait } = matcherOf(terms, states);
-  const [oldest = state.nextJob] = state.jobs.keys();
-  const isNewest = order === "newest";
-  let number = isNewest
-    ? Math.min(state.nextJob, beyond ?? Infinity) - 1
-    : Math.max(oldest, (beyond ?? 0) + 1);
-  const page: Job[] = [];
-  for (let left = mayWait && limit < Infinity ? state.jobs.size : -1; left >= 0; left--) {
-    if (page.length === limit || number < oldest || number >= state.nextJob) return page;
-    const job = state.jobs.get(number);
-    if (job && fits(job)) page.push(job);
-    number += isNewest ? -1 : 1;
+  const newestFirst = order === "newest";
+  const items: JobView[] = [];
+  let total = 0;
+  for (const job of fittingIn(state, terms, states, { newestFirst })) {
+    total++;
+    if (items.length < limit && isBeyond(job, { newestFirst, beyond }))
+      items.push(jobView(wholeJob(job)));
   }
-  return pageFrom(fittingIn(state, terms, states), asked);
+  return { items, total };
 }
 
-function pageFrom(fitting: readonly Job[], { limit, order, beyond }: StatelessQuery): Job[] {
-  const sign = order === "newest" ? -1 : 1;
-  const rest = fitting.filter(({ number }) => beyond === undefined || (number - beyond) * sign > 0);
-  return (order === "newest" ? rest.toReversed() : rest).slice(0, limit);
+/** Stops at the end of the page, so the jobs after it are not visited. */
+function livePage(state: State, asked: StatelessQuery, states: readonly JobState[]): ScannedJob[] {
+  const { limit, order, beyond, terms } = asked;
+  const page: ScannedJob[] = [];
+  if (limit === 0) return page;
+  for (const job of fittingIn(state, terms, states, { newestFirst: order === "newest", beyond }))
+    if (page.push(job) === limit) break;
+  return page;
 }
 
-/** The unfinished jobs that match, oldest first. */
-export function fittingIn(
+/** The unfinished jobs that match. By default, the oldest comes first. */
+export function* fittingIn(
   state: State,
   terms: readonly Term[],
   states: readonly JobState[],
-): Job[] {
+  order: ScanOrder = {},
+): Generator<ScannedJob> {
   const { fits, mayWait } = matcherOf(terms, states);
-  return mayWait ? [...state.jobs.values()].filter(fits) : findUnderway(state, fits);
+  if (mayWait) {
+    for (const job of state.jobs.scan(order)) if (fits(job)) yield job;
+    return;
+  }
+  const underway = findUnderway(state, (job) => isBeyond(job, order) && fits(job));
+  yield* order.newestFirst ? underway.reverse() : underway;
 }
 
 /** Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind. */
@@ -287,12 +293,13 @@ function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
   const phases = jobPhases.filter((phase) => holds(onPhase, (field) => inPhase(phase)[field]));
   const kinds = new Map<Kind, boolean>();
   // This spares the jobs of other kinds a visit to their tasks, which is most of the cost of a scan.
-  const mayFit = (job: Job) =>
+  const mayFit = (job: ScannedJob) =>
     fitsTerms(job, onKind) &&
     phases.some((one) => jobsInPhase(job.kind, one, false) + jobsInPhase(job.kind, one, true) > 0);
-  const fits = (job: Job) => {
-    if (!kinds.has(job.kind)) kinds.set(job.kind, mayFit(job));
-    const phase = kinds.get(job.kind) && phaseOf(job);
+  const fits = (job: ScannedJob) => {
+    const { kind } = job;
+    if (!kinds.has(kind)) kinds.set(kind, mayFit(job));
+    const phase = kinds.get(kind) && phaseOf(job);
     if (!phase || !phases.includes(phase) || !states.includes(jobStateOf(job))) return false;
     return others.length === 0 || fitsTerms(job, others);
   };
@@ -312,10 +319,10 @@ export function phasesByKind(
   const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
   for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
     for (const phase of jobPhases) {
-      for (const isChild of [false, true]) {
-        const jobs = jobsInPhase(kind, phase, isChild);
+      for (const areChildren of [false, true]) {
+        const jobs = jobsInPhase(kind, phase, areChildren);
         if (jobs === 0) continue;
-        const own: Record<string, string> = { ...inPhase(phase), child: String(isChild) };
+        const own: Record<string, string> = { ...inPhase(phase), child: String(areChildren) };
         if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec)))
           counts[phase] += jobs;
       }
@@ -340,28 +347,30 @@ const kindFields = new Map<string, (spec: JobSettings) => FieldValue>([
 ]);
 
 /** Whether a job in the state matches the terms, none of which is about `state`. */
-export function fitsTerms(job: Job, terms: readonly Term[]): boolean {
+export function fitsTerms(job: ScannedJob, terms: readonly Term[]): boolean {
   return terms.every((term) =>
-    lacksLabel(job, term) ? term.not : holds([term], (field) => valueOf(job, field)),
+    lacksValues(job, term) ? term.not : holds([term], (field) => valueOf(job, field)),
   );
 }
 
-/** Rules out most jobs without parsing their labels, which would hold up the loop when millions wait. */
-function lacksLabel({ labels }: Job, term: Term): boolean {
-  if (term.kind !== "is" || !term.field.startsWith(labelPrefix)) return false;
-  return !term.values.some((value) => labels.includes(JSON.stringify(value)));
+/** Rules out most jobs without parsing their labels or rows, which would hold up the loop when millions wait. */
+function lacksValues(job: ScannedJob, term: Term): boolean {
+  if (term.kind !== "is") return false;
+  const { field, values } = term;
+  if (field === "callerId") return !values.some((value) => mayMention(job, value));
+  if (field.startsWith(labelPrefix)) return !values.some((value) => mayHaveLabel(job, value));
+  return isTrait(field) && field !== "child" && !values.some((value) => mayHaveValue(job, value));
 }
 
-function valueOf(job: Job, field: string): FieldValue {
-  const { spec, createdWall } = job;
-  if (field === "child") return String(spec.childOf !== undefined);
+function valueOf(job: ScannedJob, field: string): FieldValue {
+  if (field === "child") return String(isChild(job));
   const ofKind = kindFields.get(field);
-  if (ofKind) return ofKind(spec);
+  if (ofKind) return ofKind(job.kind.spec);
   if (field === "callerId") return job.callerId || undefined;
-  if (isTrait(field)) return traitsOf(spec)[field];
+  if (isTrait(field)) return traitsOf(job.spec)[field];
   if (field === "phase") return phaseOf(job);
   if (field === "retried") return String(job.retriedBy !== undefined);
   if (field === "asks") return String(asksOf(job) !== undefined);
   if (field.startsWith(labelPrefix)) return labelOf(labelsOf(job), field);
-  return { created: createdWall, ended: job.ended === "" ? null : job.endedWall }[field];
+  return { created: job.createdWall, ended: job.ended === "" ? null : job.endedWall }[field];
 }

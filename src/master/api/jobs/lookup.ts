@@ -8,6 +8,7 @@ import { readState } from "../../deciding/loop/propose.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { viewOfRow } from "./view.ts";
+import { mayMention } from "../../../core/packing/scanned.ts";
 
 const idLength = 16;
 const matchesMax = archiveLimits.jobsMatchedMax;
@@ -47,9 +48,9 @@ export function matchesIn(state: State, ref: string): Map<string, number> {
     if (number !== undefined) found.set(ref, number);
     return found;
   }
-  for (const [id, number] of state.jobNumbers) {
-    if (!id.startsWith(ref)) continue;
-    found.set(id, number);
+  for (const job of state.jobs.scan()) {
+    if (!mayMention(job, ref) || !job.id.startsWith(ref)) continue;
+    found.set(job.id, job.number);
     if (found.size >= matchesMax) break;
   }
   return found;

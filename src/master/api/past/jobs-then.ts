@@ -1,6 +1,7 @@
 // Jobs at a moment. The state has all unfinished jobs, and those that had ended recently (X7).
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
+import { wholeJob } from "../../../core/packing/scanned.ts";
 import type { Job, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
@@ -49,13 +50,13 @@ export function jobsThen(
   const all = listing.terms.map((term) => withWholeIds(state, term));
   const { terms, states } = splitStates(all, jobStates);
   const sign = query.sort === "created" ? 1 : -1;
-  const fitting = [...state.jobs.values()]
+  const fitting = [...state.jobs.scan()]
     .filter((job) => states.includes(jobStateOf(job)) && fitsTerms(job, terms))
     .sort((a, b) => (a.number - b.number) * sign);
   const page = pageOf(fitting, listing, {
     isAfter: ({ number }, place) => (number - Number(place)) * sign > 0,
     placeOf: ({ number }) => String(number),
-    view: jobView,
+    view: (job) => jobView(wholeJob(job)),
   });
   const isAnyRetired = state.jobs.size < state.nextJob - 1;
   return isAnyRetired && states.some(isEndState) ? { ...page, partial: leftOut } : page;

@@ -87,7 +87,7 @@ function around(state: State, start: Job): JobGraphView {
 /** Maps each job's id to its dependents. It uses their specs, because an ended job drops its own list. */
 function waitingFor(state: State): Map<string, Job[]> {
   const waiting = new Map<string, Job[]>();
-  for (const job of state.jobs.values()) {
+  for (const job of state.jobs.unpacked()) {
     for (const { job: id } of job.spec.after) {
       const others = waiting.get(id);
       if (others) others.push(job);

@@ -5,7 +5,8 @@
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
 import { asksOf, isAsking } from "../../../core/flows/asks.ts";
-import type { Job, State } from "../../../core/state.ts";
+import { wholeJob } from "../../../core/packing/scanned.ts";
+import type { ScannedJob, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
 import { count } from "../../../protocol/text.ts";
@@ -79,14 +80,14 @@ export class TaskFilter {
   }
 
   /** Whether any task of the job can match, judging by its counters. */
-  mayFit(job: Job): boolean {
+  mayFit(job: ScannedJob): boolean {
     const { tasks } = job;
     if (!this.#fitsSilent && !asksOf(job)) return false;
     return this.#fits.some((fit, byte) => fit !== "none" && (tasks.counts[byte] ?? 0) > 0);
   }
 
   /** Returns a search for the candidate tasks. */
-  search({ tasks }: Job): StateSearch {
+  search({ tasks }: ScannedJob): StateSearch {
     return new StateSearch(tasks, this.#statesThat("all", "some"));
   }
 
@@ -94,22 +95,22 @@ export class TaskFilter {
     return [...this.#fits.keys()].filter((byte) => fits.includes(this.#fits[byte] ?? "none"));
   }
 
-  fits(job: Job, task: number): boolean {
+  fits(job: ScannedJob, task: number): boolean {
     const byte = stateOf(job.tasks, task);
     const fit = this.#fits[byte];
     if (fit !== "some") return fit === "all";
     return this.#fitsState(job, task, byte) && this.#fitsOthers(job, task, byte);
   }
 
-  #fitsState(job: Job, task: number, byte: number): boolean {
+  #fitsState(job: ScannedJob, task: number, byte: number): boolean {
     if (byte === taskState.backoff)
       return isAsking(job, task) ? this.#fitsAsking : this.#fitsSilent;
     if (byte !== taskState.assigned) return true;
     if (this.#fitsAssigned === this.#fitsBegun) return this.#fitsBegun;
-    return this.#sight.isRunning(job, task) ? this.#fitsBegun : this.#fitsAssigned;
+    return this.#sight.isRunning(wholeJob(job), task) ? this.#fitsBegun : this.#fitsAssigned;
   }
 
-  #fitsOthers({ tasks }: Job, task: number, byte: number): boolean {
+  #fitsOthers({ tasks }: ScannedJob, task: number, byte: number): boolean {
     return holds(this.#others, (field) => {
       if (field === "reason") return hasEnded(byte) ? reasonName(tasks, task) : null;
       return this.#state.workers.get(workerOf(tasks, task))?.info.id;
@@ -121,7 +122,7 @@ export class TaskFilter {
     return this.#fits.some((fit, byte) => fit !== "none" && hasEnded(byte));
   }
 
-  count(job: Job, most = liveScanMax): MatchCount {
+  count(job: ScannedJob, most = liveScanMax): MatchCount {
     const { count, counts } = job.tasks;
     let total = 0;
     for (const byte of this.#statesThat("all")) total += counts[byte] ?? 0;
@@ -149,7 +150,7 @@ function hasEnded(byte: number): boolean {
   return byte >= taskState.succeeded;
 }
 
-function reasonName({ run }: Job["tasks"], task: number): string | null {
+function reasonName({ run }: ScannedJob["tasks"], task: number): string | null {
   const code = run?.reason[task] ?? 0;
   return code === 0 ? null : endReason(code).name;
 }
@@ -167,7 +168,7 @@ export interface LiveTasks {
 export function liveTasks(
   sight: TaskSight,
   state: State,
-  job: Job,
+  job: ScannedJob,
   { terms, limit, place }: Listing,
 ): LiveTasks {
   const filter = new TaskFilter(sight, state, terms);

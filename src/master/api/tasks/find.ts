@@ -1,7 +1,7 @@
 // GET /v1/tasks: tasks across all jobs in the state, newest job first. `partial` reports what was not
 // searched.
 
-import type { Job, State } from "../../../core/state.ts";
+import type { ScannedJob, State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { Term } from "../../../protocol/filter.ts";
 import type { TaskView } from "../../../protocol/views.ts";
@@ -10,6 +10,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { readListing, type Listing, type ListPage, type ListQuery } from "../http/list-query.ts";
 import { countedPart, liveScanMax, TaskFilter } from "./filter.ts";
 import { liveSight, type TaskSight } from "./view.ts";
+import { wholeJob } from "../../../core/packing/scanned.ts";
 
 const narrowing = ["state", "worker", "asks"];
 
@@ -40,9 +41,7 @@ export function readSearch(query: ListQuery, wall: number): Listing {
 
 export function foundPage(sight: TaskSight, state: State, listing: Listing): ListPage<TaskView> {
   const filter = new TaskFilter(sight, state, listing.terms);
-  const jobs = candidates(state, listing.terms)
-    .filter((job) => filter.mayFit(job))
-    .reverse();
+  const jobs = [...candidates(state, filter, listing.terms)];
   const { items, nextCursor } = itemsIn(sight, state, jobs, filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
@@ -63,23 +62,28 @@ export function foundPage(sight: TaskSight, state: State, listing: Listing): Lis
   return { items, total, nextCursor, ...(said.length > 0 && { partial: said.join(" ") }) };
 }
 
-/** Returns the jobs to search, in order. A worker filter narrows them to jobs with tasks on that worker. */
-function candidates(state: State, terms: readonly Term[]): Job[] {
-  const all = [...state.jobs.values()];
+/** Yields the jobs to search, newest first. A worker filter narrows them to jobs with tasks on that worker. */
+function* candidates(state: State, filter: TaskFilter, terms: readonly Term[]) {
+  const numbers = jobsOnWorkers(state, terms);
+  for (const job of state.jobs.scan({ newestFirst: true }))
+    if (numbers?.has(job.number) !== false && filter.mayFit(job)) yield job;
+}
+
+function jobsOnWorkers(state: State, terms: readonly Term[]): Set<number> | undefined {
   const onWorker = terms.find(({ field, not }) => field === "worker" && !not);
-  if (onWorker?.kind !== "is") return all;
+  if (onWorker?.kind !== "is") return undefined;
   const numbers = new Set<number>();
   for (const id of onWorker.values) {
     const worker = state.workers.get(state.workerNumbers.get(id) ?? 0);
     for (const { job } of worker?.ranges ?? []) numbers.add(job);
   }
-  return all.filter(({ number }) => numbers.has(number));
+  return numbers;
 }
 
 function itemsIn(
   sight: TaskSight,
   state: State,
-  jobs: readonly Job[],
+  jobs: readonly ScannedJob[],
   filter: TaskFilter,
   { place, limit, next }: Listing,
 ): Pick<ListPage<TaskView>, "items" | "nextCursor"> {
@@ -94,7 +98,7 @@ function itemsIn(
       if (++looked > liveScanMax) return { items, nextCursor: next(`${job.number}.${task}`) };
       if (!filter.fits(job, task)) continue;
       if (items.length === limit) return { items, nextCursor: next(`${job.number}.${task}`) };
-      items.push(sight.view(state, job, task));
+      items.push(sight.view(state, wholeJob(job), task));
     }
   }
   return { items, nextCursor: null };

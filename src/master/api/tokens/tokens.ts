@@ -93,14 +93,11 @@ export async function handleEndTokens(
       .map(({ ended }) => ended?.at ?? "")
       .sort()
       .at(-1);
-    const own = [...state.jobs.values()].filter(({ spec, ended }) => spec.by === name && !ended);
-    const jobs = own.filter(({ spec }) => !spec.serves);
     return {
       name,
       // These come from the state, so that a request whose answer was lost gets the same answer again.
       ended: named.filter(({ ended }) => ended?.at === last),
-      jobs: jobs.slice(-jobsShownMax).map(({ id, spec }) => ({ id, name: spec.task })),
-      jobsTotal: jobs.length,
+      ...jobsOf(state, name),
       services: servicesActingAs(state, name),
       ...schedulesOf(state, name, clock.wall()),
       made: views.filter((view) => view.by === name && isActive(view)),
@@ -109,6 +106,18 @@ export async function handleEndTokens(
 }
 
 /** The schedules that have stopped. Those of an app continue while it has a token under another name. */
+/** The newest unfinished jobs that were submitted under this name, and the number of all of them. */
+function jobsOf(state: State, name: string) {
+  const jobs: { id: string; name: string }[] = [];
+  let jobsTotal = 0;
+  for (const job of state.jobs.scan({ newestFirst: true })) {
+    const { by, serves, task } = job.kind.spec;
+    if (by !== name || serves || job.ended !== "") continue;
+    if (jobsTotal++ < jobsShownMax) jobs.unshift({ id: job.id, name: task });
+  }
+  return { jobs, jobsTotal };
+}
+
 function schedulesOf(state: State, name: string, wall: number): { schedules?: string[] } {
   const tokens = [...state.tokens.values()];
   const owners = [...new Set(tokensNamed(state, name).map(actingName))].filter(

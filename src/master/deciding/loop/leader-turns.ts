@@ -12,6 +12,7 @@
 
 import { noteAsked, type Actor } from "../../../core/audit.ts";
 import { decide, openTurn } from "../../../core/machine.ts";
+import { packWaiting } from "../../../core/packing/pack.ts";
 import { place } from "../../../core/placement/place.ts";
 import type { Recall } from "../../../core/placement/recall.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
@@ -155,7 +156,7 @@ export class LeaderTurns {
     const answers: Settle[] = [];
     let recalls: readonly Recall[] = [];
     let lookAt = Infinity;
-    let more = false;
+    let more = packWaiting(this.#state);
     let at: Waiting | undefined;
     try {
       if (taken.length > 0) this.#stateDigest(turn);
@@ -166,7 +167,7 @@ export class LeaderTurns {
         answers.push(() => waiting.done(answer));
       }
       at = undefined;
-      more = expire(turn);
+      more = expire(turn) || more;
       const tasksMax = this.#lapsed() ? 0 : this.#inbox.share(this.#ports.dispatchMax());
       const [recalling, resting] = [this.#ports.recalling(), this.#ports.resting()];
       const tendAt = tend(turn, { tasksMax, resting });

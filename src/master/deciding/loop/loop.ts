@@ -168,7 +168,7 @@ export class Loop {
       this.#afterRebuild.push(() => this.read(look, done));
       return;
     }
-    const seen = look(this.#state, this.time());
+    const seen = this.peek((state) => look(state, this.time()));
     const { heldReads } = this.#turns;
     if (heldReads === undefined) done(seen);
     else heldReads.push({ durable: () => done(seen), lost: () => this.read(look, done) });
@@ -176,7 +176,8 @@ export class Loop {
 
   /** Reads the state at once. Except while a batch is being performed, it may not be durable yet. */
   peek<T>(look: (state: State) => T): T {
-    return look(this.#state);
+    const state = this.#state;
+    return state.jobs.read(() => look(state));
   }
 
   /** Schedules a turn, because something outside the state changed (a timer, a worker). */

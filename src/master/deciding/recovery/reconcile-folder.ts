@@ -100,7 +100,7 @@ async function openAgain(
 }
 
 export function agreedOn({ index, wall, nextJob, jobs }: State): Agreed {
-  const known = [...jobs.values()].map(({ number, tasks, ended }) => {
+  const known = Array.from(jobs.scan(), ({ number, tasks, ended }) => {
     return { number, tasks: tasks.count, hasEnded: ended !== "" };
   });
   return { index, wall, nextJob, jobs: known };

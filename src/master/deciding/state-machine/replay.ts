@@ -8,6 +8,7 @@ import { createDigestMemory, digest, type DigestMemory } from "../../../core/dig
 import type { Effect } from "../../../core/effect.ts";
 import type { Entry } from "../../../core/entry.ts";
 import { canRead } from "../../../core/masters/level-table.ts";
+import { packWaiting } from "../../../core/packing/pack.ts";
 import type { State } from "../../../core/state.ts";
 import { JournalHalt } from "../../../journal/halt.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
@@ -33,6 +34,7 @@ export function foldBatch(
     });
   }
   if (batch.term < state.term) return openBatch(state, { ...batch, term: state.term });
+  packWaiting(state);
   const effects: Effect[] = [];
   for (const entry of decodeEntries(batch.bytes, batch.format)) {
     if (!canRead(entry)) throw newerVersion(batch.index, entry);

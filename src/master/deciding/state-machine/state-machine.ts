@@ -48,7 +48,7 @@ export class StateMachine {
   #digestIndex = 0;
   #digestTime = 0;
   /** The number of timers when they were last rebuilt from the state. */
-  #timers = 0;
+  #timers: number;
   /** Cluster time advances from this point by the monotonic clock (T1). */
   #timeBase: { readonly time: number; readonly at: number };
   readonly #clock: Clock;
@@ -63,6 +63,7 @@ export class StateMachine {
     this.#foldedIn = loaded.state.term;
     this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
+    this.#timers = loaded.state.timers.heap.length;
     this.#timeBase = { time: loaded.state.time, at: clock.now() };
   }
 
@@ -88,6 +89,7 @@ export class StateMachine {
     this.#memory = renewDigestMemory(loaded.state);
     this.#check = this.#checkDigests();
     this.#differs = false;
+    this.#timers = loaded.state.timers.heap.length;
     this.proceed();
   }
 

@@ -16,7 +16,7 @@ export class ChangeDetector {
   readonly #newVersions: NewVersion[] = [];
 
   begin({ jobs }: State): void {
-    for (const { spec } of jobs.values()) this.#isNew(spec.task, spec.code);
+    for (const { kind } of jobs.scan()) this.#isNew(kind.spec.task, kind.spec.code);
   }
 
   /** Call this before the entry is applied. */

@@ -28,12 +28,12 @@ function* needsOf(state: State): Generator<Need> {
     for (const { job } of record.versions) services.set(job, record.name);
   }
   const saved = new Set<string>();
-  for (const { id, saves } of state.jobs.values()) {
+  for (const { id, saves } of state.jobs.unpacked()) {
     const hashes = [...(saves?.byTask.values() ?? [])].flat().flatMap(({ payloads }) => payloads);
     for (const hash of hashes) saved.add(`${id} ${hash}`);
     yield { kind: "saves", name: id, hashes };
   }
-  for (const { number, id, ended, payloads } of state.jobs.values()) {
+  for (const { number, id, ended, payloads } of state.jobs.scan()) {
     const hashes = [...payloads.keys()].filter((hash) => !saved.has(`${id} ${hash}`));
     const service = services.get(number);
     if (service !== undefined) yield { kind: "service", name: service, hashes };
@@ -86,7 +86,7 @@ export function freeLeftOut(state: State, isRestored: (hash: string) => boolean)
     state.bytes -= bytesPerUse;
     return true;
   };
-  for (const job of state.jobs.values()) {
+  for (const job of state.jobs.unpacked()) {
     for (const [hash, uses] of job.payloads) {
       if (free(hash, uses) && ownPayloads(job).delete(hash)) sumPayload(job, hash, uses, -1);
     }

@@ -156,7 +156,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
 
 function ownersOf({ jobs, schedules, hooks }: State): string[] {
   const owners = new Set([...schedules.values()].map(({ settings }) => settings.spec.by));
-  for (const { ended, spec } of jobs.values()) if (ended === "") owners.add(spec.by);
+  for (const { ended, kind } of jobs.scan()) if (ended === "") owners.add(kind.spec.by);
   for (const { settings } of hooks.values()) owners.add(settings.by);
   owners.delete(ownTokenName);
   owners.delete(outboxName);

@@ -2,8 +2,8 @@
 // A running master writes and reads them in chunks, because the whole file would be another copy of the state.
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
-import { encodeJob } from "../../../core/jobs/job-snapshot.ts";
-import { decodeState, encodeState, encodeWithoutJobs, type Plain } from "../../../core/snapshot.ts";
+import { decodeState, encodeJobs, encodeState, encodeWithoutJobs } from "../../../core/snapshot.ts";
+import type { Plain } from "../../../core/snapshot.ts";
 import type { State } from "../../../core/state.ts";
 import { ExactDecoder, ExactEncoder } from "../../../lib/msgpack.ts";
 import { ChunkReader, ChunkWriter } from "../../../lib/msgpack-chunks.ts";
@@ -31,9 +31,10 @@ export function* snapshotChunks(state: State): Generator<Uint8Array> {
   writer.beginMap(Object.keys(rest).length + 1);
   for (const item of Object.entries(rest).flat()) writer.write(item);
   writer.write("jobs");
-  writer.beginArray(state.jobs.size);
-  for (const job of state.jobs.values()) {
-    writer.write(encodeJob(job));
+  const { count, items } = encodeJobs(state);
+  writer.beginArray(count);
+  for (const item of items) {
+    writer.write(item);
     if (writer.hasChunk) yield* writer.take();
   }
   yield* writer.take();

@@ -1,0 +1,102 @@
+// Finds a job's number by a string, such as its id. A `Map` would keep a million strings in the heap, although the
+// packed jobs have them too. This hash table stores only each key's hash, and asks the job for the key itself.
+//
+// It uses linear probing. It cannot be iterated, so the order of its slots never affects a decision.
+
+import type { JobNumber } from "../../protocol/ids.ts";
+import { allocate } from "../arrays.ts";
+
+const slotsMin = 16;
+
+export class JobIndex {
+  #hashes = new Int32Array(slotsMin);
+  /** No job has the number 0, so it marks a free slot. */
+  #numbers = new Float64Array(slotsMin);
+  #size = 0;
+  readonly #seed: number;
+  readonly #keyOf: (number: JobNumber) => string | undefined;
+
+  /** Callers choose their ids, so `salt` makes the keys that collide differ between clusters. */
+  constructor(salt: string, keyOf: (number: JobNumber) => string | undefined) {
+    this.#seed = hashOf(salt, 0x811c9dc5);
+    this.#keyOf = keyOf;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  get(key: string): JobNumber | undefined {
+    return this.#numbers[this.#slotOf(key, hashOf(key, this.#seed))] || undefined;
+  }
+
+  has(key: string): boolean {
+    return this.get(key) !== undefined;
+  }
+
+  /** The job must be in the state, and replaces any other that has the key. */
+  set(key: string, number: JobNumber): void {
+    const hash = hashOf(key, this.#seed);
+    const slot = this.#slotOf(key, hash);
+    if (this.#numbers[slot] === 0) this.#size++;
+    this.#hashes[slot] = hash;
+    this.#numbers[slot] = number;
+    if (this.#size > 0.75 * this.#numbers.length) this.#resize(2 * this.#numbers.length);
+  }
+
+  /** Removes the key if this job has it. The job may have left the state already. */
+  delete(key: string, number: JobNumber): void {
+    const [hashes, numbers] = [this.#hashes, this.#numbers];
+    const mask = numbers.length - 1;
+    let free = hashOf(key, this.#seed) & mask;
+    for (; numbers[free] !== number; free = (free + 1) & mask) if (numbers[free] === 0) return;
+    // A search stops at a free slot, so the entries that were displaced past this one move up.
+    for (let slot = (free + 1) & mask; numbers[slot] !== 0; slot = (slot + 1) & mask) {
+      const hash = hashes[slot] ?? 0;
+      if (((slot - hash) & mask) < ((slot - free) & mask)) continue;
+      hashes[free] = hash;
+      numbers[free] = numbers[slot] ?? 0;
+      free = slot;
+    }
+    numbers[free] = 0;
+    if (--this.#size < numbers.length / 8 && numbers.length > slotsMin)
+      this.#resize(numbers.length / 2);
+  }
+
+  /** The slot that has the key, or else the free one where it belongs. */
+  #slotOf(key: string, hash: number): number {
+    const mask = this.#numbers.length - 1;
+    for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
+      const number = this.#numbers[slot] ?? 0;
+      if (number === 0 || (this.#hashes[slot] === hash && this.#keyOf(number) === key)) return slot;
+    }
+  }
+
+  #resize(slots: number): void {
+    const [hashes, numbers] = [allocate(Int32Array, slots), allocate(Float64Array, slots)];
+    for (let from = 0; from < this.#numbers.length; from++) {
+      const number = this.#numbers[from] ?? 0;
+      if (number === 0) continue;
+      const hash = this.#hashes[from] ?? 0;
+      let slot = hash & (slots - 1);
+      while (numbers[slot] !== 0) slot = (slot + 1) & (slots - 1);
+      hashes[slot] = hash;
+      numbers[slot] = number;
+    }
+    [this.#hashes, this.#numbers] = [hashes, numbers];
+  }
+}
+
+/** The key of a named job. A task's name contains no newline. */
+export function callerKey(task: string, callerId: string): string {
+  return `${task}\n${callerId}`;
+}
+
+function hashOf(text: string, seed: number): number {
+  let hash = seed;
+  for (let i = 0; i < text.length; i++) {
+    hash = Math.imul(hash ^ text.charCodeAt(i), 0x2c1b3c6d);
+    hash ^= hash >>> 15;
+  }
+  return hash;
+}

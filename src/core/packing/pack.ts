@@ -1,0 +1,78 @@
+// Packs the jobs that only wait (A13). Each master packs on its own schedule, so whether a job is packed must never
+// affect a decision, a digest or a response. That includes the memory limit: footprint.ts charges a packed job as
+// an object, because it becomes one when it wakes, and all jobs may wake at the same time.
+
+import { taskState } from "../../protocol/model.ts";
+import { ByteWriter } from "../../protocol/varint.ts";
+import { isParked } from "../columns.ts";
+import { settleHash } from "../digest.ts";
+import { fitsInRow } from "../jobs/job-snapshot.ts";
+import type { Job, PackedJob, State } from "../state.ts";
+import { stepsOf } from "../steps/steps.ts";
+import { isRun, type Page } from "./job-table.ts";
+import { RowRun, writeRow } from "./rows.ts";
+
+/** The pages that became due last are left alone. They may still be filling, and a small backlog is not worth it. */
+const pagesLeft = 16;
+/** Enough to keep up with the largest batches of new jobs. */
+const pagesPerBatch = 64;
+/** A job whose delay ends within this time would be unpacked again before its row has saved anything. */
+const soonMs = 10_000;
+
+/**
+ * Repacks a bounded number of pages, and returns true if more are due. Call it only between batches, because the
+ * object of a job that gets packed is no longer part of the state.
+ */
+export function packWaiting(state: State): boolean {
+  const { duePages } = state.jobs;
+  if (duePages.size <= pagesLeft) return false;
+  const waitsLong = (job: Job) => isParked(job) || job.wakeTime > state.time + soonMs;
+  packPages(state, Math.min(duePages.size - pagesLeft, pagesPerBatch), waitsLong);
+  return duePages.size > pagesLeft;
+}
+
+/** Repacks the pages that have been due the longest, and packs those of their jobs that are `wanted` and allow it. */
+export function packPages(state: State, pages: number, wanted: (job: Job) => boolean): void {
+  let left = pages;
+  for (const key of state.jobs.duePages) {
+    if (left-- === 0) return;
+    state.jobs.repack(key, (page) => packPage(state, page, wanted));
+  }
+}
+
+const writer = new ByteWriter();
+
+/** All rows move to one new buffer of the exact size, which frees the bytes of those that were unpacked. */
+function packPage(state: State, page: Page<Job, PackedJob>, wanted: (job: Job) => boolean) {
+  const layout: (Job | [start: number, end: number])[] = [];
+  writer.length = 0;
+  for (const item of page) {
+    const start = writer.length;
+    if (isRun(item)) writer.bytes(item.rows);
+    else if (!(mayPack(item) && wanted(item) && packJob(state, item))) {
+      layout.push(item);
+      continue;
+    }
+    const last = layout.at(-1);
+    if (Array.isArray(last)) last[1] = writer.length;
+    else layout.push([start, writer.length]);
+  }
+  const rows = writer.done();
+  return layout.map((one) => (Array.isArray(one) ? new RowRun(state, rows.subarray(...one)) : one));
+}
+
+function packJob(state: State, job: Job): boolean {
+  settleHash(state, job);
+  return writeRow(writer, job);
+}
+
+/**
+ * Whether the job is delayed or suspended, and a row can hold all of it. It must also have no relation to other
+ * jobs, because the indexes of those relations hold objects, and their scans visit only the unpacked jobs.
+ */
+function mayPack(job: Job): boolean {
+  if (!fitsInRow(job) || job.tasks.state[0] === taskState.ready) return false;
+  if (job.outgrown ?? job.backoffWalls ?? job.cached ?? stepsOf(job, 0)?.undo) return false;
+  const { after, unique, childOf, undoOf, retryOf } = job.spec;
+  return after.length === 0 && (unique ?? childOf ?? undoOf ?? retryOf) === null;
+}
