@@ -34,7 +34,7 @@ import { decodeTickets } from "./tenants.ts";
 import { recomputeSums, sumKey } from "./sums.ts";
 import { createState, idleWorker } from "./state.ts";
 import type { Election, Job, ScannedJob, State, Worker } from "./state.ts";
-import { isWallDoubted } from "./wall-waits.ts";
+import { isWallDoubted, onlyWaitsForTime } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
 import { hasHosted } from "./apps/app.ts";
@@ -455,8 +455,4 @@ function derive(state: State, job: Job): void {
   // A delayed job is looked at when its timer fires.
   else if ((job.tasks.counts[taskState.waiting] ?? 0) > 0 && !onlyWaitsForTime(state, job))
     state.unsettled.set(job.number, 0);
-}
-
-function onlyWaitsForTime(state: State, job: Job): boolean {
-  return job.wakeTime > state.time && job.waitsFor.size === 0 && !job.gang;
 }

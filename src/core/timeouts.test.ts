@@ -3,6 +3,7 @@ import { limits } from "../protocol/limits.ts";
 import { Cluster, lines } from "./cluster.fixture.ts";
 import { openTurn } from "./machine.ts";
 import { expire } from "./timeouts.ts";
+import { timersOf } from "../../test/simulator/counted.ts";
 
 const timeouts = { queuedMs: 1_000, runMs: 0, silenceMs: 0 };
 
@@ -49,7 +50,7 @@ describe("a queue timeout", () => {
     const ends = endsByTurn(cluster);
     expect(Math.max(...ends)).toBeLessThanOrEqual(limits.sliceTasksMax);
     expect(job.tasks.counts[5]).toBe(24_000);
-    expect(cluster.state.timers.heap.filter(({ kind }) => kind === "queued")).toEqual([]);
+    expect(timersOf(cluster.state).filter(({ kind }) => kind === "queued")).toEqual([]);
   });
 
   it("of tasks that still wait looks again later", () => {
@@ -59,7 +60,7 @@ describe("a queue timeout", () => {
     const job = cluster.submit({ tasks: 3, spec: { timeouts, after } });
     cluster.wait(5_000);
     expect(cluster.letters(job)).toBe("www");
-    expect(cluster.state.timers.heap.filter(({ kind }) => kind === "queued")).toHaveLength(1);
+    expect(timersOf(cluster.state).filter(({ kind }) => kind === "queued")).toHaveLength(1);
   });
 });
 

@@ -33,6 +33,11 @@ export function delayEndWall({ delayMs, createdWall, ignoresWall }: ScannedJob):
   return delayMs === 0 || ignoresWall ? undefined : createdWall + delayMs;
 }
 
+/** Such a job need not be settled until its timer fires. */
+export function onlyWaitsForTime(state: State, job: Job): boolean {
+  return job.wakeTime > state.time && job.waitsFor.size === 0 && !job.gang;
+}
+
 /** Called for a job that is created with a delay. */
 export function beginDelay(state: State, job: Job): void {
   addTimer(state.timers, { at: job.wakeTime, kind: "wake", job: job.number });

@@ -8,7 +8,7 @@ import type { Job, Queue, State, Worker } from "../../src/core/state.ts";
 import type { Pace } from "../../src/core/rates/pace-state.ts";
 import { placesFor } from "../../src/protocol/apps/places.ts";
 import type { Hosted } from "../../src/protocol/model/workers.ts";
-import { holds, same, type Counted } from "./counted.ts";
+import { holds, same, type Counted, timersOf } from "./counted.ts";
 
 export function checkWorker(state: State, worker: Worker, counted: Counted): void {
   const name = `worker ${worker.info.id}`;
@@ -161,7 +161,7 @@ export function checkQueue(state: State, queue: Queue, counted: Counted): void {
 /** What waits for a rate needs a timer. */
 export function checkWaits(state: State, pace: Pace | null, name: string): void {
   if (!pace?.waits) return;
-  const isArmed = state.timers.heap.some(
+  const isArmed = timersOf(state).some(
     (timer) => timer.kind === "rate" && timer.name === name && timer.at === nextStartAt(pace),
   );
   holds(isArmed, `${name} waits for its rate without a timer`);

@@ -35,11 +35,12 @@ import { taskState } from "../../src/protocol/model.ts";
 import { isSuspended } from "../../src/core/steps/steps.ts";
 import { recountApps } from "./apps/recount.ts";
 import { checkQueue, checkWaits, checkWorker, sleepersOf } from "./check-booking.ts";
-import { holds, same, type Counted } from "./counted.ts";
+import { holds, same, type Counted, timersOf } from "./counted.ts";
 import { jobsIn } from "../../src/core/job-line.ts";
 import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
 import { allSteps, stepsOf } from "../../src/core/steps/steps.ts";
 import { suspectsKey, waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
+import type { Timer } from "../../src/core/timers.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -62,7 +63,8 @@ export function assertState(state: State): void {
   same(JSON.stringify(state.footprint), JSON.stringify(footprintOf(state)), "the footprint");
   same(state.bytes, counted.bytes + recountApps(state), "bytes");
   checkFinished(state);
-  for (const job of state.jobs.values()) checkProgress(state, job);
+  const timers = timersOf(state);
+  for (const job of state.jobs.values()) checkProgress(state, job, timers);
 }
 
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────
@@ -370,11 +372,12 @@ function checkFinished(state: State): void {
   }
   same(state.finishedTasks, tasks, "finishedTasks");
   same(state.jobNumbers.size, state.jobs.size, "jobNumbers");
+  for (const { id, number } of state.jobs.scan()) same(state.jobNumbers.get(id) ?? 0, number, id);
 }
 
 // ── progress ─────────────────────────────────────────────────────────────────────────────
 
-function checkProgress(state: State, job: Job): void {
+function checkProgress(state: State, job: Job, timers: readonly Timer[]): void {
   if (job.ended !== "") return;
   const name = `job ${job.number}`;
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
@@ -392,17 +395,16 @@ function checkProgress(state: State, job: Job): void {
     holds(swept || state.sweeping.has(job.number), `${name} is stopping and nobody sweeps`);
     return;
   }
-  const { heap } = state.timers;
   for (let task = 0; task < job.tasks.count; task++) {
     if (stateOf(job.tasks, task) !== taskState.backoff || isSuspended(job, task)) continue;
     if (job.outgrown?.tasks.has(task) && state.outgrown.has(job)) continue;
     if (isAsking(job, task)) {
-      const isArmed = heap.some((timer) => timer.kind === "asks" && timer.job === job.number);
+      const isArmed = timers.some((timer) => timer.kind === "asks" && timer.job === job.number);
       holds(isArmed, `task ${job.number}/${task} asks without a timer`);
       continue;
     }
     const due = job.createdTime + (job.tasks.run?.since[task] ?? 0);
-    const armed = heap.some(
+    const armed = timers.some(
       (timer) =>
         timer.kind === "backoff" &&
         timer.job === job.number &&
@@ -418,13 +420,13 @@ function checkProgress(state: State, job: Job): void {
   const waits = [...job.waitsFor].some((number) => state.jobs.get(number)?.ended === "");
   if (waits || job.pairedWith.length > 0) return;
   if (job.wakeTime > state.time) {
-    holds(heap.some(isWake(job.number)), `${name} is delayed without a timer`);
+    holds(timers.some(isWake(job.number)), `${name} is delayed without a timer`);
     return;
   }
-  const looked = state.unsettled.has(job.number) || heap.some(isWake(job.number));
+  const looked = state.unsettled.has(job.number) || timers.some(isWake(job.number));
   holds(looked, `${name} waits for nothing and nobody looks`);
 }
 
-function isWake(job: number): (timer: State["timers"]["heap"][number]) => boolean {
+function isWake(job: number): (timer: Timer) => boolean {
   return (timer) => timer.kind === "wake" && timer.job === job;
 }

@@ -1,5 +1,8 @@
 // What the checks of a state count from its columns, and how they compare it with the counters.
 
+import type { State } from "../../src/core/state.ts";
+import { timerIn, type Timer } from "../../src/core/timers.ts";
+
 /** Where attempts are, counted from the columns. */
 export interface Counted {
   /** worker → job → attempts assigned or held. */
@@ -24,4 +27,8 @@ export function same(found: number | string, expected: number | string, what: st
 
 export function holds(condition: boolean, what: string): void {
   if (!condition) throw new Miscount(what);
+}
+
+export function timersOf({ timers }: Pick<State, "timers">): Timer[] {
+  return timers.heap.flatMap((_, place) => timerIn(timers, place) ?? []);
 }

@@ -115,6 +115,7 @@ export class SimDisk {
   #keep(state: State): SnapshotFile {
     const world = this.#world;
     const own = digestOf(state);
+    world.packer.pack(state);
     const file = { index: state.index, digest: own, bytes: encodeSnapshot(state) };
     const loaded = decodeSnapshot(file);
     world.replicas.stands(loaded, "a loaded snapshot");

@@ -26,6 +26,7 @@ for (const seed of seedsToRun()) {
     const { profile, batches, virtualMs, traceHash } = result;
     const verdict = result.failure === undefined ? "ok" : result.failure.message.slice(0, 150);
     const text = [`seed ${seed}`, profile, `${result.steps} steps`, `${batches} batches`];
+    text.push(`${result.packed} packed`);
     console.log([...text, `${Math.round(virtualMs / 1000)} s`, traceHash, verdict].join("  "));
   }
   if (result.failure === undefined) continue;

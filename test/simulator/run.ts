@@ -19,6 +19,8 @@ export interface RunResult {
   readonly terms: number;
   readonly damaged: boolean;
   readonly reads: number;
+  /** How often a job was packed. */
+  readonly packed: number;
   /** Frames of orders that workers refused, because they were of an old term. */
   readonly staleOrders: number;
   /** How often each situation with blobs arose. */
@@ -86,6 +88,7 @@ function factsOf(world: World, options: RunOptions): Omit<RunResult, "seed" | "f
     terms: world.checker.shadow.term,
     damaged: world.damage?.met === true,
     reads: world.replicas.reads,
+    packed: world.packer.count,
     staleOrders: world.obedience.refused,
     blobs: world.data?.counts ?? {},
     places: world.data?.places?.counts ?? {},

@@ -28,6 +28,7 @@ import { firstObjectSeed, withObjects } from "./objects/knobs.ts";
 import { SimObjects } from "./objects/objects.ts";
 import { planOlderCopy } from "./older-copy.ts";
 import { Operator } from "./operator.ts";
+import { Packer } from "./packer.ts";
 import type { JobPlan } from "./plans.ts";
 import { Random } from "./random.ts";
 import { Replicas } from "./replicas.ts";
@@ -84,6 +85,7 @@ const streams = [
   "objects",
   "repairs",
   "hosted",
+  "packing",
 ] as const;
 
 export class World {
@@ -100,6 +102,7 @@ export class World {
   readonly clients: SimClient[] = [];
   readonly operator: Operator;
   readonly tokens = new Tokens(this);
+  readonly packer = new Packer(this);
   /** Set in the seeds that have blobs. */
   readonly data: SimData | undefined;
   /** Set in the seeds that have services. */
@@ -258,6 +261,7 @@ export class World {
     let look = this.timeline.now;
     while (this.timeline.step(end)) {
       if (this.apps) yield;
+      this.packer.packMasters();
       if (this.timeline.now < look) continue;
       look = this.timeline.now + 1_000;
       this.check(this.timeline.steps < stepsMax, `liveness: ${stepsMax} steps and no end`);

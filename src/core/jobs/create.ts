@@ -37,6 +37,7 @@ import type { StepsCopy } from "../steps/copy.ts";
 import { addRecords } from "../steps/record.ts";
 import { awaitsInputs } from "../flows/children.ts";
 import { checkRetry } from "../undos/retries.ts";
+import { onlyWaitsForTime } from "../wall-waits.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -337,7 +338,7 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   countInputs(state, made, 1);
   const areReady = isFree(state, job);
   addTasks(state, job, entry.count, areReady);
-  if (!areReady)
+  if (!areReady && !onlyWaitsForTime(state, job))
     state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
   if (job.spec.timeouts.queuedMs > 0) {
     const at = state.time + job.spec.timeouts.queuedMs;

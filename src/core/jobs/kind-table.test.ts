@@ -107,7 +107,7 @@ describe("kinds", () => {
     const loaded = reloaded(cluster);
     expect(digest(loaded, createDigestMemory())).toBe(digestOf(cluster.state));
     digest(cluster.state, createDigestMemory());
-    expect(loaded.jobs).toEqual(cluster.state.jobs);
+    expect([...loaded.jobs.values()]).toEqual([...cluster.state.jobs.values()]);
   });
 
   test("a waiting job keeps its input, whatever its bytes", () => {

@@ -178,7 +178,7 @@ export class ApiWorld {
       const number = state.jobNumbers.get(job) ?? 0;
       state.jobs.delete(number);
       state.finished.delete(number);
-      state.jobNumbers.delete(job);
+      state.jobNumbers.delete(job, number);
     });
   }
 

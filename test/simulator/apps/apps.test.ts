@@ -11,13 +11,16 @@ const ofReuse = ["takenIds", "endedResends"];
 describe("the simulator with an app", () => {
   it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
     let unmet: string[] | undefined;
+    let packed = 0;
     for (let seed = first; seed < first + 40 && unmet?.length !== 0; seed++) {
       const result = await runAnySeed(seed);
       if (result.failure) throw new Error(failureText(result));
+      packed += result.packed;
       unmet ??= Object.keys(result.apps).filter((name) => !ofReuse.includes(name));
       unmet = unmet.filter((name) => !result.apps[name]);
     }
     expect(unmet).toEqual([]);
+    expect(packed).toBeGreaterThan(0);
   });
 
   it.each([

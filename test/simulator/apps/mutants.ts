@@ -49,7 +49,7 @@ export const appMutants: readonly Mutant[] = [
   one(
     "wait: a master that starts from a snapshot forgets the deadline",
     "src/core/arm-timers.ts",
-    "if (job.steps) armSteps(state, job);",
+    "armSteps(state, job);",
     "",
     6_000_005,
   ),
@@ -91,8 +91,8 @@ export const appMutants: readonly Mutant[] = [
   one(
     "delete: a deleted job that retires frees the id of a newer job",
     "src/core/ids/caller-ids.ts",
-    "if (ofTask?.get(job.callerId) !== job.number) return;",
-    "if (!ofTask || job.retriedBy !== undefined) return;",
+    "callerIds.delete(key, job.number);",
+    "callerIds.delete(key, (job.retriedBy === undefined && callerIds.get(key)) || job.number);",
     6_000_002,
   ),
   {

@@ -2,10 +2,11 @@
 
 import { isHeld, isParked, stateOf } from "../../../src/core/columns.ts";
 import { jobsInPhase, phaseOf } from "../../../src/core/jobs/phases.ts";
+import { callerKey } from "../../../src/core/packing/job-index.ts";
 import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
 import { jobPhases, taskState } from "../../../src/protocol/model.ts";
-import { holds, same } from "../counted.ts";
+import { holds, same, timersOf } from "../counted.ts";
 
 /** Returns their bytes. */
 export function recountApps(state: State): number {
@@ -26,10 +27,10 @@ export function recountApps(state: State): number {
     (job) =>
       job.callerId !== "" && !(job.retriedBy ?? job.idReusedBy) && !state.deleting.has(job.number),
   );
-  const known = [...state.callerIds.values()].flatMap((ids) => [...ids.values()]);
   // An archive with a gap lets an id in twice, and the newer job then has it.
-  const newest = new Map(holders.map((job) => [`${job.spec.task} ${job.callerId}`, job.number]));
-  same(known.toSorted(rising).join(), [...newest.values()].toSorted(rising).join(), "callerIds");
+  const newest = new Map(holders.map((job) => [callerKey(job.spec.task, job.callerId), job.number]));
+  same(state.callerIds.size, newest.size, "callerIds");
+  for (const [key, number] of newest) same(state.callerIds.get(key) ?? 0, number, `the id ${key}`);
   for (const job of state.deleting) holds(state.jobs.has(job), `job ${job} is deleting and gone`);
   return bytes;
 }
@@ -69,7 +70,7 @@ function checkSteps({ timers, jobs }: State, job: Job): number {
       const willEnd =
         type === "child"
           ? jobs.get(child)?.ended === ""
-          : timers.heap.some(
+          : timersOf({ timers }).some(
               (one) => one.kind === "step" && one.job === job.number && one.at === time,
             );
       holds(willEnd, `${name} has a wait that nothing ends`);
@@ -91,8 +92,4 @@ function checkTickets({ name, tickets }: Queue, jobs: readonly Job[]): void {
     [...tenants].map(([tenant, own]) => `${priority} ${tenant},${own.jobs}`),
   );
   same(kept.toSorted().join(), [...counted].map(String).toSorted().join(), `queue ${name} tenants`);
-}
-
-function rising(a: number, b: number): number {
-  return a - b;
 }

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { dropCallerId } from "../../../core/ids/caller-ids.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import type { EnqueuedView } from "../../../protocol/routes/enqueue-routes.ts";
 import type { Problem } from "../../../protocol/errors.ts";
@@ -47,8 +48,10 @@ const fail = (job: string) =>
 
 /** As `retired` would do, but without waiting a day. */
 function retire(job: string): void {
+  world.master.loop.peek((state) => {
+    for (const one of state.jobs.values()) dropCallerId(state, one);
+  });
   world.retire(job);
-  world.master.loop.peek(({ callerIds }) => callerIds.clear());
 }
 
 test("jobs of several names are made in their order, with their definitions' options", async () => {

@@ -41,8 +41,8 @@ export function readSearch(query: ListQuery, wall: number): Listing {
 
 export function foundPage(sight: TaskSight, state: State, listing: Listing): ListPage<TaskView> {
   const filter = new TaskFilter(sight, state, listing.terms);
-  const jobs = [...candidates(state, filter, listing.terms)];
-  const { items, nextCursor } = itemsIn(sight, state, jobs, filter, listing);
+  const jobs = () => candidates(state, filter, listing.terms);
+  const { items, nextCursor } = itemsIn(sight, state, jobs(), filter, listing);
   const said: string[] = [];
   if (filter.mayFitEnded) {
     said.push("Finished tasks are shown only for jobs that are not yet retired.");
@@ -51,7 +51,7 @@ export function foundPage(sight: TaskSight, state: State, listing: Listing): Lis
   }
   let total = 0;
   let left = liveScanMax;
-  for (const job of jobs) {
+  for (const job of jobs()) {
     const counted = filter.count(job, left);
     total += counted.total;
     left -= counted.looked;
@@ -83,7 +83,7 @@ function jobsOnWorkers(state: State, terms: readonly Term[]): Set<number> | unde
 function itemsIn(
   sight: TaskSight,
   state: State,
-  jobs: readonly ScannedJob[],
+  jobs: Iterable<ScannedJob>,
   filter: TaskFilter,
   { place, limit, next }: Listing,
 ): Pick<ListPage<TaskView>, "items" | "nextCursor"> {

@@ -54,7 +54,7 @@ describe("tasks", () => {
       const number = state.jobNumbers.get(job) ?? 0;
       state.jobs.delete(number);
       state.finished.delete(number);
-      state.jobNumbers.delete(job);
+      state.jobNumbers.delete(job, number);
     });
     const path = `/v1/jobs/${job}/tasks`;
     const first = await world.get(`${path}?limit=2`);

@@ -105,7 +105,6 @@ export async function handleEndTokens(
   });
 }
 
-/** The schedules that have stopped. Those of an app continue while it has a token under another name. */
 /** The newest unfinished jobs that were submitted under this name, and the number of all of them. */
 function jobsOf(state: State, name: string) {
   const jobs: { id: string; name: string }[] = [];
@@ -118,6 +117,7 @@ function jobsOf(state: State, name: string) {
   return { jobs, jobsTotal };
 }
 
+/** The schedules that have stopped. Those of an app continue while it has a token under another name. */
 function schedulesOf(state: State, name: string, wall: number): { schedules?: string[] } {
   const tokens = [...state.tokens.values()];
   const owners = [...new Set(tokensNamed(state, name).map(actingName))].filter(

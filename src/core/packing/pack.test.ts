@@ -1,0 +1,226 @@
+import { encode } from "@msgpack/msgpack";
+import { describe, expect, test } from "vitest";
+import { assertState } from "../../../test/simulator/check-state.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { lines, plainSpec } from "../cluster.fixture.ts";
+import { createDigestMemory, digest, digestOf, renewDigestMemory } from "../digest.ts";
+import { attempts } from "../flows/flows.fixture.ts";
+import { bytesOfState } from "../footprint.ts";
+import { jobOfCaller } from "../ids/caller-ids.ts";
+import { appsLevel } from "../masters/feature-level.ts";
+import { decodeState, encodeState } from "../snapshot.ts";
+import type { State } from "../state.ts";
+import { StepCluster } from "../steps/steps.fixture.ts";
+import { isRun, jobsPerPage } from "./job-table.ts";
+import { packPages, packWaiting } from "./pack.ts";
+
+const day = 86_400_000;
+
+class WaitingCluster extends StepCluster {
+  constructor() {
+    super();
+    this.join("w");
+  }
+
+  enqueue(callerId: string, spec: Partial<JobSpec> = {}, input = '{"n":1}') {
+    const answer = this.ask({
+      kind: "submit",
+      id: (++this.ids).toString(16).padStart(16, "0"),
+      spec: { ...plainSpec, ...spec },
+      open: false,
+      key: null,
+      parts: [{ ...lines(1), bytes: new TextEncoder().encode(`${input}\n`) }],
+      archived: new Map(),
+      strictQueues: false,
+      enqueued: { callerId, term: 1 },
+    });
+    if (!answer.ok) throw new Error(answer.message);
+    return this.job(answer.job);
+  }
+
+  suspended(callerId: string, spec: Partial<JobSpec> = {}, input?: string) {
+    const job = this.enqueue(callerId, spec, input);
+    this.record(job, { type: "value", name: "reserve", value: "1" });
+    this.record(job, { type: "wait", name: "paid", ms: 30 * day });
+    this.suspend(job);
+    return job;
+  }
+
+  packAll(): void {
+    for (const number of this.state.jobs.keys()) this.state.jobs.markDue(number);
+    packPages(this.state, Infinity, () => true);
+  }
+}
+
+/** Seven jobs that can be packed, with every field that a row has. */
+function varied(): WaitingCluster {
+  const cluster = new WaitingCluster();
+  cluster.submit({ spec: { delayMs: day } });
+  cluster.enqueue("é", { delayMs: 2 * day, labels: { odd: "€\ud800" } }, '"😀"');
+  cluster.enqueue("keyed", { delayMs: day, tenant: "t", concurrency: { key: "k", limit: 1 } });
+  cluster.submit({ spec: { delayMs: day, timeouts: { ...plainSpec.timeouts, queuedMs: day } } });
+  cluster.send(cluster.suspended("told"), "other");
+  const retried = cluster.submit({ spec: attempts(3) });
+  cluster.end(retried, 1);
+  cluster.record(retried, { type: "wait", name: "missed", ms: 5 });
+  cluster.wait(5);
+  cluster.record(retried, { type: "sleep", name: "nap", ms: day });
+  cluster.record(retried, { type: "wait", name: "paid", ms: 2 * day });
+  cluster.suspend(retried);
+  const provisional = cluster.submit();
+  cluster.record(provisional, { type: "sleep", name: "nap", ms: day });
+  cluster.suspend(provisional, 0, undefined, true);
+  return cluster;
+}
+
+const reloaded = (state: State) => decodeState(structuredClone(encodeState(state)));
+const textOf = (state: State) => Buffer.from(encode(encodeState(state))).toString("latin1");
+
+describe("a packed job", () => {
+  test("is unpacked with all the fields that it had", () => {
+    const [plain, packed] = [varied(), varied()];
+    packed.packAll();
+    expect(packed.state.jobs.packedCount).toBe(7);
+    digest(plain.state, createDigestMemory());
+    for (const job of plain.state.jobs.values()) expect(packed.job(job.number)).toEqual(job);
+    expect(packed.state.jobs.packedCount).toBe(0);
+  });
+
+  test("leads to the same entries, digests and memory use as an object", () => {
+    const [plain, packed] = [varied(), varied()];
+    const memory = renewDigestMemory(packed.state);
+    const changes: ((cluster: WaitingCluster) => unknown)[] = [
+      (cluster) => cluster.enqueue("keyed"),
+      (cluster) => cluster.submit({ spec: { after: [{ job: cluster.job(2).id, mode: "all" }] } }),
+      (cluster) => cluster.cancel(cluster.job(1)),
+      (cluster) => cluster.send(cluster.job(5), "paid"),
+      (cluster) => cluster.wait(100_000),
+      (cluster) => cluster.wait(day),
+      (cluster) => cluster.wait(day),
+    ];
+    for (const change of changes) {
+      packed.packAll();
+      for (const cluster of [plain, packed]) change(cluster);
+      expect(packed.entries).toEqual(plain.entries);
+      expect(digest(packed.state, memory)).toBe(digestOf(plain.state));
+      expect(bytesOfState(packed.state)).toBe(bytesOfState(plain.state));
+    }
+  });
+
+  test("stays packed while it is read", () => {
+    const cluster = varied();
+    cluster.packAll();
+    const { state } = cluster;
+    expect(state.jobs.read(() => jobOfCaller(state, "noop", "é")?.number)).toBe(2);
+    expect(state.jobNumbers.get("0000000000000003")).toBe(3);
+    expect(state.jobs.packedCount).toBe(7);
+  });
+
+  test("is never one that other parts of the state refer to, or that a row cannot hold", () => {
+    const cluster = new WaitingCluster();
+    const first = cluster.submit({ spec: { delayMs: day } });
+    cluster.submit({ spec: { delayMs: day, after: [{ job: first.id, mode: "all" }] } });
+    cluster.submit({ spec: { delayMs: day, unique: "u" } });
+    cluster.submit({ spec: { delayMs: day, retryOf: first.id } });
+    cluster.submit({ spec: { delayMs: day, labels: { long: "x".repeat(5_000) } } });
+    cluster.submit({ spec: { delayMs: day + 0.5 } });
+    cluster.submit({ spec: { delayMs: day }, tasks: 2 });
+    cluster.submit({ spec: { delayMs: day }, open: true });
+    cluster.invoked(cluster.submit(), "child", { delayMs: day });
+    cluster.submit();
+    cluster.packAll();
+    expect(cluster.state.jobs.packedCount).toBe(0);
+  });
+});
+
+describe("a snapshot with packed jobs", () => {
+  test("loads them as rows, and continues as one without them does", () => {
+    const [plain, packed] = [varied(), varied()];
+    packed.packAll();
+    packed.job(3);
+    for (const cluster of [plain, packed]) cluster.state = reloaded(cluster.state);
+    expect(digest(packed.state, createDigestMemory())).toBe(digestOf(plain.state));
+    expect(packed.state.jobs.packedCount).toBe(6);
+    for (const name of ["timers", "wallTimers", "footprint", "queues", "kinds"] as const)
+      expect(packed.state[name]).toEqual(plain.state[name]);
+    assertState(packed.state);
+    for (const cluster of [plain, packed]) cluster.wait(2 * day);
+    expect(packed.entries).toEqual(plain.entries);
+  });
+
+  test("has the format of older masters below feature level 8", () => {
+    const [plain, packed] = [new WaitingCluster(), new WaitingCluster()];
+    for (const cluster of [plain, packed]) {
+      cluster.state.featureLevel = appsLevel;
+      cluster.enqueue("a", { delayMs: day });
+      cluster.suspended("b");
+    }
+    packed.packAll();
+    expect(packed.state.jobs.packedCount).toBe(2);
+    expect(encodeState(packed.state)).toEqual(encodeState(plain.state));
+    expect(encodeState(packed.state)).toMatchObject({ version: appsLevel });
+  });
+
+  test("has nothing of a job that was deleted, even before its page is repacked", () => {
+    const cluster = new WaitingCluster();
+    for (const name of ["before", "erased", "after"])
+      cluster.enqueue(`${name}-id`, { delayMs: day }, `"${name}-input"`);
+    cluster.packAll();
+    expect(textOf(cluster.state)).toMatch(/erased-id.*erased-input/s);
+    const jobs = [{ number: 2, id: cluster.job(2).id }];
+    cluster.ask({ kind: "deleteJobs", asked: 2, among: new Set([2]), jobs, step: "cancel" });
+    cluster.ask({ kind: "deleteJobs", asked: 2, among: new Set([2]), jobs, step: "remove" });
+    cluster.wait(1);
+    expect([...cluster.state.jobs.keys()]).toEqual([1, 3]);
+    expect(textOf(cluster.state)).not.toContain("erased");
+    expect(textOf(cluster.state)).toMatch(/before-input.*after-input/s);
+  });
+});
+
+describe("a backlog", () => {
+  test("is packed in bounded steps, apart from its newest pages and the jobs that are due soon", () => {
+    const cluster = new WaitingCluster();
+    const { state } = cluster;
+    for (let n = 1; n < 100 * jobsPerPage; n++)
+      cluster.submit({ spec: { delayMs: n === 1 ? 1_000 : day } });
+    expect([packWaiting(state), state.jobs.packedCount]).toEqual([true, 64 * jobsPerPage - 2]);
+    expect([packWaiting(state), state.jobs.packedCount]).toEqual([false, 84 * jobsPerPage - 2]);
+    expect(reloaded(state).jobs.packedCount).toBe(state.jobs.packedCount);
+  });
+
+  test.each([
+    ["delayed", 120],
+    ["suspended", 170],
+  ])("of %s jobs takes at most %i bytes of rows per job", (phase, bytesMax) => {
+    const cluster = new WaitingCluster();
+    const jobs = 2 * jobsPerPage;
+    for (let n = 0; n < jobs; n++) {
+      const [id, input] = [`order_${1e6 + n}`, `{"n":${1e6 + n},"to":"user${n}@example.com"}`];
+      if (phase === "delayed") cluster.enqueue(id, { delayMs: 30 * day }, input);
+      else cluster.suspended(id, {}, input);
+    }
+    cluster.packAll();
+    // The bytes of a job that was unpacked must not stay behind when it is packed again.
+    for (let number = 1; number <= jobs; number += 2) cluster.job(number);
+    packPages(cluster.state, Infinity, () => true);
+    const { jobs: table, timers, wallTimers } = cluster.state;
+    const sizes = [...table.items()].map((item) => (isRun(item) ? item.rows.buffer.byteLength : NaN));
+    expect(sizes.reduce((sum, bytes) => sum + bytes) / jobs).toBeLessThanOrEqual(bytesMax);
+    expect([...timers.heap, ...wallTimers.heap].filter((one) => typeof one !== "number")).toEqual([]);
+  });
+
+  test("is scanned in the order of its numbers, whichever jobs are packed", () => {
+    const cluster = new WaitingCluster();
+    const { jobs } = cluster.state;
+    const all = Array.from({ length: 300 }, () => cluster.submit({ spec: { delayMs: day } }).number);
+    cluster.packAll();
+    for (const number of [300, 128, 1, 127, 200, 201]) cluster.job(number);
+    const numbers = (order: Parameters<typeof jobs.scan>[0]) =>
+      Array.from(jobs.scan(order), ({ number }) => number);
+    expect(numbers({})).toEqual(all);
+    expect(numbers({ beyond: 130 })).toEqual(all.slice(130));
+    expect(numbers({ newestFirst: true, beyond: 256 })).toEqual(all.slice(0, 255).reverse());
+    expect(Array.from(jobs.unpacked(), ({ number }) => number)).toEqual([1, 127, 128, 200, 201, 300]);
+    expect([jobs.size, jobs.has(301), jobs.has(0)]).toEqual([300, false, false]);
+  });
+});

@@ -1,0 +1,75 @@
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { jobsPerPage } from "../../../core/packing/job-table.ts";
+import { packPages } from "../../../core/packing/pack.ts";
+import { MemoryStore } from "../../../journal/memory.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
+
+const store = new MemoryStore();
+let world: ApiWorld;
+
+beforeAll(async () => {
+  world = await ApiWorld.open({}, "m1", store);
+  world.master.sessions.stop();
+  await world.register("w1", { cpu: 1_000 }, manifestOf(["order"]));
+});
+afterAll(() => world[Symbol.asyncDispose]());
+
+const stateOf = ({ master }: ApiWorld) => master.loop.peek((state) => state);
+
+async function enqueuePage(page: number): Promise<void> {
+  const jobs = Array.from({ length: jobsPerPage }, (_, i) => ({
+    task: "order",
+    id: `order_${page}_${i}`,
+    input: i,
+    delay: "30d",
+    labels: { shop: i % 50 === 0 ? "zürich" : "rome" },
+    ...(i % 7 === 0 && { tenant: `t${i % 2}` }),
+  }));
+  expect((await world.post("/v1/enqueue", { jobs })).status).toBe(200);
+}
+
+test("reads return the same for packed jobs, and leave them packed", async () => {
+  for (const page of [0, 1]) await enqueuePage(page);
+  const state = stateOf(world);
+  const id = state.jobs.get(140)?.id ?? "";
+  const filters = [
+    "phase:delayed",
+    "phase:delayed tenant:t1",
+    "phase:delayed !tenant:t1",
+    "phase:delayed label.shop:zürich",
+    "phase:delayed callerId:order_1_12",
+    "phase:delayed child:false task:order",
+  ].map(encodeURIComponent);
+  const paths = [
+    ...filters.map((filter) => `/v1/jobs?limit=3&filter=${filter}`),
+    ...filters.map((filter) => `/v1/jobs?limit=3&sort=created&filter=${filter}`),
+    "/v1/jobs?limit=3",
+    "/v1/tasks?limit=3&filter=state:waiting",
+    "/v1/tasks/order/jobs/order_0_7",
+    `/v1/jobs/${id.slice(0, 8)}`,
+    `/v1/jobs/${id}/graph`,
+    `/v1/jobs/${id}/tasks/0/why`,
+  ];
+  const read = () =>
+    Promise.all(
+      paths.map(async (path) => {
+        const { status, json } = await world.get(path);
+        expect([path, status]).toEqual([path, 200]);
+        // A cursor contains the time of its request.
+        return { ...json, nextCursor: typeof json["nextCursor"] };
+      }),
+    );
+  const before = await read();
+  packPages(state, Infinity, () => true);
+  expect(await read()).toEqual(before);
+  expect(state.jobs.packedCount).toBe(2 * jobsPerPage);
+});
+
+test("a leader and its standby both pack a backlog without being asked", async () => {
+  await using standby = await ApiWorld.open({}, "m2", store);
+  for (let page = 2; page < 24; page++) await enqueuePage(page);
+  for (const one of [world, standby])
+    await expect.poll(() => stateOf(one).jobs.packedCount).toBeGreaterThan(4 * jobsPerPage);
+  expect(stateOf(standby).unsettled.size).toBe(0);
+});
