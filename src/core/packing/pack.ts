@@ -66,13 +66,25 @@ function packJob(state: State, job: Job): boolean {
   return writeRow(writer, job);
 }
 
+type OptionalName = Exclude<
+  { [Name in keyof Job]-?: undefined extends Job[Name] ? Name : never }[keyof Job],
+  "steps"
+>;
+
+// A row has none of these fields. A new optional field of `Job` fails to compile here, so that packing cannot drop it.
+// oxfmt-ignore
+const optionalNames = Object.keys({
+  retriedBy: 0, idReusedBy: 0, ignoresWall: 0, backoffWalls: 0, gang: 0, saves: 0, waivesUndos: 0,
+  suspects: 0, laterRetries: 0, outgrown: 0, raisedMemory: 0, cached: 0,
+} satisfies Record<OptionalName, 0>) as OptionalName[];
+
 /**
  * Whether the job is delayed or suspended, and a row can hold all of it. It must also have no relation to other
  * jobs, because the indexes of those relations hold objects, and their scans visit only the unpacked jobs.
  */
 function mayPack(job: Job): boolean {
   if (!fitsInRow(job) || job.tasks.state[0] === taskState.ready) return false;
-  if (job.outgrown ?? job.backoffWalls ?? job.cached ?? stepsOf(job, 0)?.undo) return false;
+  if (optionalNames.some((name) => job[name] !== undefined) || stepsOf(job, 0)?.undo) return false;
   const { after, unique, childOf, undoOf, retryOf } = job.spec;
   return after.length === 0 && (unique ?? childOf ?? undoOf ?? retryOf) === null;
 }
