@@ -12,17 +12,44 @@ test.each([
   const clock = new HandClock();
   const periods: number[] = [];
   let busyMs = 0;
+  let own = 100;
   const collect = async () => {
     periods.push(clock.now() / 5_000 - 1);
     busyMs += 800;
+    own = 100;
   };
-  using _collection = collectWhenIdle({ busyMs: () => busyMs, collect }, clock);
+  const thread = { busyMs: () => busyMs, sizes: () => ({ rss: own, own }), collect };
+  using _collection = collectWhenIdle(() => 0, thread, clock);
   for (const loadMs of loadsMs) {
     busyMs += loadMs;
+    own += loadMs;
     clock.pass(5_000);
     await pause();
   }
   expect(periods).toEqual(expected);
+});
+
+test("a large heap is collected after a burst only if much of it is garbage", async () => {
+  const clock = new HandClock();
+  const memory = { live: 1_000, garbage: 0 };
+  let busyMs = 0;
+  const collect = vi.fn<() => Promise<void>>(async () => void (memory.garbage = 0));
+  const sizes = () => ({ rss: 0, own: 50 + memory.live + memory.garbage });
+  const thread = { busyMs: () => busyMs, sizes, collect };
+  using _collection = collectWhenIdle(() => memory.live, thread, clock);
+  const collectionsAfter = async (loadMs: number, change: Partial<typeof memory>) => {
+    busyMs += loadMs;
+    Object.assign(memory, change);
+    clock.pass(10_000);
+    await pause();
+    return collect.mock.calls.length;
+  };
+  expect(await collectionsAfter(500, { garbage: 20 })).toBe(0);
+  expect(await collectionsAfter(4_000, { live: 2_000, garbage: 40 })).toBe(0);
+  expect(await collectionsAfter(4_000, { garbage: 900 })).toBe(1);
+  expect(await collectionsAfter(500, { garbage: 20 })).toBe(1);
+  // Jobs leave the state some time after their work, and the heap does not grow when they do.
+  expect(await collectionsAfter(0, { live: 500, garbage: 1_520 })).toBe(2);
 });
 
 test("near its limit, a process collects whenever it has grown, and not while it only stays large", async () => {

@@ -6,10 +6,9 @@ import { getHeapStatistics } from "node:v8";
 import * as vm from "node:vm";
 import { systemClock, type Clock } from "./clock.ts";
 
-export interface Collectable {
+export interface Collectable extends Measurable {
   /** How long the event loop has been busy since the thread began. */
   busyMs(): number;
-  collect(): Promise<unknown>;
 }
 
 const lookMs = 5_000;
@@ -17,25 +16,38 @@ const lookMs = 5_000;
 const workMsMin = 100;
 /** A thread that is busier than this between two looks allocates enough for V8 to collect. */
 const idleBusyMsMax = 1_000;
+/** A collection takes time in proportion to the heap, so it must be likely to free this share of it. */
+const garbageShareMin = 0.2;
 
-/** Collects once whenever the load is low, and at most half of its peak since the last collection. */
+/**
+ * Collects once the load is low and at most half of its peak since the last collection, if there is enough garbage.
+ * `liveBytes` estimates the data that the program holds. Memory that has grown beyond it counts as garbage.
+ */
 export function collectWhenIdle(
+  liveBytes: () => number,
   thread: Collectable = ownThread,
   clock: Clock = systemClock,
 ): Disposable {
   let totalMs = 0;
   let peakMs = 0;
-  // The work of a collection must not lead to the next one.
-  const skipOwnWork = () => (totalMs = thread.busyMs());
+  const collect = () => {
+    peakMs = 0;
+    // The work of a collection must not lead to the next one.
+    return thread.collect().finally(() => (totalMs = thread.busyMs()));
+  };
+  const check = growthCheck(
+    { sizes: () => thread.sizes(), collect },
+    {
+      least: 0,
+      bytesOf: ({ own }) => own - liveBytes(),
+      isDue: (garbage, { own }) => garbage >= garbageShareMin * own,
+    },
+  );
   const look = () => {
     const busyMs = thread.busyMs() - totalMs;
     totalMs += busyMs;
     peakMs = Math.max(peakMs, busyMs);
-    if (peakMs >= workMsMin && busyMs <= Math.min(idleBusyMsMax, peakMs / 2)) {
-      peakMs = 0;
-      // A failure only leaves the garbage to V8.
-      thread.collect().then(skipOwnWork, skipOwnWork);
-    }
+    if (peakMs >= workMsMin && busyMs <= Math.min(idleBusyMsMax, peakMs / 2)) check();
     cancel = clock.after(lookMs, look);
   };
   let cancel = clock.after(lookMs, look);
@@ -113,6 +125,7 @@ function growthCheck<Sizes>(
     least = Math.min(least, bytesOf(sizes));
     if (!isDue(bytesOf(sizes) - least, sizes)) return;
     isCollecting = true;
+    // A failure only leaves the garbage to V8.
     thread.collect().then(collected, collected);
   };
 }
@@ -125,7 +138,7 @@ const ownBuffers: Buffering = {
   collect: collectInSteps,
 };
 
-const ownThread: Collectable & Measurable = {
+const ownThread: Collectable = {
   sizes() {
     const { rss, heapUsed, external } = process.memoryUsage();
     return { rss, own: heapUsed + external };

@@ -13,6 +13,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
 import { systemClock } from "../lib/clock.ts";
+import { bytesOfState } from "../core/footprint.ts";
 import { featureLevels } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
@@ -90,6 +91,8 @@ export interface RunningMaster extends AsyncDisposable {
   /** How long no client or worker has been connected. */
   unusedMs(): number;
   hasHostedWorkers(): boolean;
+  /** The estimated memory of the state. */
+  stateBytes(): number;
   stop(): Promise<void>;
 }
 
@@ -145,7 +148,8 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const shutOut = hasTls ? [] : master.loop.peek(workersNeedingTls);
   const closed = stopped.reason;
   const unfinished = () => master.loop.peek(unfinishedIn);
-  const use = { unfinished, unusedMs, hasHostedWorkers: () => hasHostedWorkers(master) };
+  const stateBytes = () => master.loop.peek(bytesOfState);
+  const use = { unfinished, unusedMs, stateBytes, hasHostedWorkers: () => hasHostedWorkers(master) };
   return { url, address, shutOut, token, closed, ...use, stop, [Symbol.asyncDispose]: stop };
 }
 

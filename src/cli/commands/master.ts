@@ -172,7 +172,7 @@ export async function runMaster(
   await using master = await start(all, options.launched ?? false, asked);
   if (!master) return;
   await spareThreads[Symbol.asyncDispose]();
-  using _collection = collectWhenIdle();
+  using _collection = collectWhenIdle(() => master.stateBytes());
   if (onReady) onReady(master);
   else reportReady(master, { ...options, dataDir }, cli);
   // `skein up` owns its masters, and gives this warning itself.

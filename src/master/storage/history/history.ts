@@ -65,6 +65,8 @@ export interface History {
   begins(): HistoryPoint | undefined;
   /** Yields the batches from … to, inclusive. `to` defaults to `added`. */
   read(from: number, to?: number): AsyncIterable<HistoryRecord>;
+  /** The segment that holds a batch, for a reader in another thread. Its file may be gone by then. */
+  segmentWith(index: number): Segment | undefined;
   /** Index of the last batch that was made at or before this wall clock. */
   at(wall: number): Promise<number>;
   flush(): Promise<void>;
@@ -361,16 +363,10 @@ class DiskHistory implements History {
   }
 
   lacks(): readonly { first: number; last: number }[] {
-    const ranges: { first: number; last: number }[] = [];
     const written = this.#segments.filter(({ bytes }) => bytes > 0);
     const waiting = this.#waiting().map(({ index }) => ({ first: index, last: index }));
-    const end = { first: this.added + 1, last: this.added };
-    let next = (written[0] ?? waiting[0] ?? end).first;
-    for (const { first, last } of [...written, ...waiting, end]) {
-      if (first > next) ranges.push({ first: next, last: first - 1 });
-      next = Math.max(next, last + 1);
-    }
-    return ranges;
+    const held = [...written, ...waiting, { first: this.added + 1, last: this.added }];
+    return gapsIn(held, { first: held[0]?.first ?? 0, last: this.added });
   }
 
   async *read(from: number, to = this.added): AsyncGenerator<HistoryRecord, void, void> {
@@ -386,9 +382,13 @@ class DiskHistory implements History {
     }
   }
 
+  segmentWith(index: number): Segment | undefined {
+    return this.#segments.find(({ first, last }) => first <= index && index <= last);
+  }
+
   async #recordsWith(index: number): Promise<readonly HistoryRecord[]> {
     for (let tries = 0; ; tries++) {
-      const segment = this.#segments.find(({ first, last }) => first <= index && index <= last);
+      const segment = this.segmentWith(index);
       if (!segment) {
         const waiting = this.#waiting().filter((record) => record.index === index);
         if (waiting.length > 0) return waiting;

@@ -17,7 +17,13 @@ const logged: string[] = [];
 const waits = "journal trim is waiting for the history";
 const isOngoing = "trimming the journal although the history is missing batches";
 const pruned = async () => ({ segments: 0, bytes: 0 });
-const history = { durable: 0, trouble: undefined, wantsSnapshot: false, prune: pruned };
+const history = {
+  durable: 0,
+  trouble: undefined,
+  wantsSnapshot: false,
+  prune: pruned,
+  segmentWith: () => undefined,
+};
 
 beforeEach(async () => {
   world = await ApiWorld.open();

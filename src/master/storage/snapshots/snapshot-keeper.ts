@@ -19,10 +19,8 @@
 import { join } from "node:path";
 import type { State } from "../../../core/state.ts";
 import { despiteTrims } from "../../../journal/halt.ts";
-import { readBytesDefault, type Journal, type StoredBatch } from "../../../journal/journal.ts";
+import type { Journal, StoredBatch } from "../../../journal/journal.ts";
 import type { Log } from "../../../lib/log.ts";
-import { ThreadCaller } from "../../../lib/thread-calls.ts";
-import { startThread } from "../../../lib/thread.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
@@ -33,8 +31,8 @@ import type { History } from "../history/history.ts";
 import type { Durable } from "../../deciding/loop/loop-ports.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { StandbyProgress } from "../../masters/peers/peer-ports.ts";
+import { feedThread, startSnapshotThread, type SnapshotThread } from "./snapshot-feed.ts";
 import { decodeOpen, encodeSnapshot } from "./snapshot-state.ts";
-import type { SnapshotCalls } from "./snapshot-thread.ts";
 import { latestUsableFile, openLatest, type SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
 import { shareOf } from "../disk/usage-watch.ts";
@@ -43,7 +41,7 @@ export interface SnapshotKeeperOptions {
   readonly dir: string;
   readonly journal: Journal;
   readonly archive: Archive;
-  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune">;
+  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune" | "segmentWith">;
   readonly log: Log;
   /** Journal bytes and batches after which a snapshot is made. */
   readonly everyBytes?: number | undefined;
@@ -67,8 +65,6 @@ const noMemory = new Error("a second copy of the state would not fit in this mas
 const stretchMax = 4;
 /** A postponed trim or a missing snapshot is retried after this many batches. */
 const reviewBatches = 64;
-/** About this many batches pass through the main thread at a time, because requests wait meanwhile. */
-const foldBatches = 64;
 
 export class SnapshotKeeper implements AsyncDisposable {
   readonly #options: SnapshotKeeperOptions;
@@ -255,23 +251,8 @@ export class SnapshotKeeper implements AsyncDisposable {
     return { own, recorded: digestIn(await journal.read(index)) };
   }
 
-  /** Feeds the thread the batches after `from`, until it reaches `upTo` or the master stops. */
-  async #fold(thread: SnapshotThread, from: number, upTo: number): Promise<void> {
-    const { journal } = this.#options;
-    let batchBytes = 1024;
-    for (let at = from; at < upTo && !this.#closed;) {
-      const limitBytes = Math.min(readBytesDefault, foldBatches * batchBytes);
-      const read = await journal.readAfter(at, limitBytes);
-      const batches = read.filter((batch) => batch.index <= upTo);
-      if (batches.length === 0) {
-        if ((await journal.head()).index > at) continue; // A read may lag behind the head.
-        throw new Error(`the journal has no batch ${at + 1}`);
-      }
-      batchBytes = Math.ceil(
-        read.reduce((sum, { encoded }) => sum + encoded.length, 0) / read.length,
-      );
-      at = await thread.call("fold", batches);
-    }
+  #fold(thread: SnapshotThread, from: number, upTo: number): Promise<void> {
+    return feedThread({ ...this.#options, thread, signal: this.#ending.signal }, from, upTo);
   }
 
   /** Sends the in-memory state to the thread, as a last resort when no snapshot reaches the journal. */
@@ -350,11 +331,4 @@ function digestIn(batch: StoredBatch | undefined): string {
     if ("digest" in entry && entry.kind !== "snapshotTaken") return entry.digest;
   }
   throw new Error(`there is no digest in batch ${batch.index}`);
-}
-
-type SnapshotThread = ThreadCaller<SnapshotCalls, string>;
-
-function startSnapshotThread(name: string): SnapshotThread {
-  const thread = startThread(new URL("./snapshot-thread.ts", import.meta.url), { name });
-  return new ThreadCaller(thread, { decodeError: (why: string) => new Error(why) });
 }

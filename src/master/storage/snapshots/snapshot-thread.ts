@@ -3,10 +3,13 @@
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
 import { createState, type State } from "../../../core/state.ts";
-import type { StoredBatch } from "../../../journal/journal.ts";
+import { decodeBatch } from "../../../journal/batch.ts";
+import type { Head, StoredBatch } from "../../../journal/journal.ts";
+import { asError } from "../../../lib/as-error.ts";
 import { collectInSteps } from "../../../lib/garbage.ts";
 import { serveCalls } from "../../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
+import { readSegment, type Segment } from "../history/segment.ts";
 import { decodeWhole, loadSnapshot, snapshotChunks } from "./snapshot-state.ts";
 import { writeSnapshot } from "./snapshots.ts";
 
@@ -17,10 +20,20 @@ export interface SnapshotCalls {
   replace(bytes: Uint8Array): void;
   /** Applies contiguous batches. Returns the new index. */
   fold(batches: readonly StoredBatch[]): number;
+  /** Applies a segment's batches up to `last`, or none of them unless their hash chain ends in that batch. */
+  foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOutcome>;
   digest(): string;
   /** Writes the snapshot into `dir` and verifies it. This must be the last call. */
   finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
 }
+
+type ChainEnd = Pick<Head, "index" | "hash">;
+
+type SegmentOutcome =
+  | { readonly kind: "folded" }
+  /** The segment was sealed or pruned a moment ago. */
+  | { readonly kind: "gone" }
+  | { readonly kind: "unusable"; readonly why: string };
 
 const collectAboveBytes = 1024 * 1024;
 
@@ -36,12 +49,8 @@ const handlers: SnapshotCalls = {
   replace(bytes) {
     state = decodeWhole(bytes);
   },
-  fold(batches) {
-    for (const batch of batches) {
-      if (batch.index > state.index) foldBatch(state, batch, witness.check);
-    }
-    return state.index;
-  },
+  fold,
+  foldSegment,
   digest: digestOfAll,
   finish,
 };
@@ -49,6 +58,39 @@ const handlers: SnapshotCalls = {
 serveCalls<SnapshotCalls, string>(handlers, {
   encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
 });
+
+function fold(batches: readonly StoredBatch[]): number {
+  for (const batch of batches) {
+    if (batch.index > state.index) foldBatch(state, batch, witness.check);
+  }
+  return state.index;
+}
+
+async function foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOutcome> {
+  let batches: readonly StoredBatch[];
+  try {
+    batches = await readChain(segment, last);
+  } catch (error) {
+    const isGone = error instanceof Error && "code" in error && error.code === "ENOENT";
+    return isGone ? { kind: "gone" } : { kind: "unusable", why: asError(error).message };
+  }
+  fold(batches);
+  return { kind: "folded" };
+}
+
+/** Each batch holds the hash of the one before it, so the last hash vouches for all of them. */
+async function readChain(segment: Segment, last: ChainEnd): Promise<StoredBatch[]> {
+  const batches = (await readSegment(segment))
+    .filter(({ index }) => index > state.index && index <= last.index)
+    .map(({ index, bytes }) => decodeBatch(bytes, index));
+  let expected = last.hash;
+  for (const { index, hash, previousHash } of batches.toReversed()) {
+    if (hash !== expected) throw new Error(`its batch ${index} differs from the journal's`);
+    expected = previousHash;
+  }
+  if (batches[0]?.index !== state.index + 1) throw new Error(`it has no batch ${state.index + 1}`);
+  return batches;
+}
 
 async function finish(dir: string) {
   const { journalId, index, term, time, wall } = state;
