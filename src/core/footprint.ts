@@ -46,6 +46,8 @@ const bytesPerClientKey = 200;
 const bytesPerTimer = 100;
 /** A job that is loaded with its inputs in a buffer no longer shares its columns. */
 const bytesPerBuffer = 600;
+/** About what the estimate charges for a delayed or suspended job with a small input. */
+const bytesPerWaitingJob = 1_200;
 export const bytesPerTask = stateBytesPerTask + runBytesPerTask;
 
 export const noGrowth: Growth = { bytes: 0, offHeap: 0 };
@@ -101,6 +103,11 @@ export function bytesOfState(state: State): number {
     entries * bytesPerMapEntry +
     state.timers.heap.length * bytesPerTimer
   );
+}
+
+/** Roughly the part of the estimate that is in use now, without the jobs that are packed. It differs between masters. */
+export function bytesUnpacked(state: State): number {
+  return bytesOfState(state) - state.jobs.packedCount * bytesPerWaitingJob;
 }
 
 /** The memory of parts that are not in the state yet, once their tasks have run. */

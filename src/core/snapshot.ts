@@ -17,9 +17,8 @@ import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
 import { featureLevels, appsLevel, stepsLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
-import { isRun } from "./packing/job-table.ts";
 import { packWaiting } from "./packing/pack.ts";
-import { RowRun } from "./packing/rows.ts";
+import { joinRows, RowRun, type ReadRows } from "./packing/rows.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
@@ -102,9 +101,9 @@ export function encodeState(state: State): Plain {
 
 /** The items of a snapshot's `jobs`, in order. Each is encoded when it is taken, and packed rows are not copied. */
 export function encodeJobs(state: State): { count: number; items: Iterable<Plain> } {
-  const stored = storesRows(state) ? [...state.jobs.items()] : undefined;
+  const stored = storesRows(state) ? [...state.jobs.grouped()] : undefined;
   function* items() {
-    for (const item of stored ?? state.jobs.values()) yield isRun(item) ? item.rows : encodeJob(item);
+    for (const item of stored ?? state.jobs.values()) yield Array.isArray(item) ? joinRows(item) : encodeJob(item);
   }
   return { count: stored?.length ?? state.jobs.size, items: items() };
 }
@@ -282,9 +281,10 @@ function encodeKinds({ byNumber, next, unused }: State["kinds"]) {
 
 /**
  * Rebuilds the state from the result of `encodeState`. Throws if the snapshot version is unknown.
- * `jobs` replaces the jobs in `data`, so that the caller need not hold them all in memory.
+ * `jobs` replaces the jobs in `data`, so that the caller need not hold them all in memory. If it has a function in
+ * place of a run of packed jobs, the state does not hold those rows either, and calls it whenever it needs them.
  */
-export function decodeState(data: Plain, jobs?: Iterable<Plain>): State {
+export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): State {
   const loose = data as Loose; // the snapshot's digest was verified before
   const known = Array.from({ length: snapshotVersion }, (_, before) => before + 1);
   if (!known.some((version) => version === loose["version"])) {
@@ -335,7 +335,9 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain>): State {
     state.workerNumbers.set(worker.info.id, worker.number);
   if (loose["kinds"]) decodeKinds(state, loose["kinds"] as Loose);
   for (const item of jobs ?? (loose["jobs"] as Plain[])) {
-    if (item instanceof Uint8Array) restoreRun(state, item);
+    if (typeof item === "function") restoreRun(state, new RowRun(state, { read: item, start: 0 }));
+    // The bytes are copied, because they may be a view of a whole chunk of the file.
+    else if (item instanceof Uint8Array) restoreRun(state, new RowRun(state, new Uint8Array(item)));
     else restoreJob(state, decodeJob(state, item));
     packWaiting(state);
   }
@@ -366,9 +368,7 @@ function restoreJob(state: State, job: Job): void {
   if (job.flow?.hasSlept) job.kind.sleeps = true;
 }
 
-/** The bytes are copied, because they may be a view of a whole chunk of the file. */
-function restoreRun(state: State, rows: Uint8Array): void {
-  const run = new RowRun(state, new Uint8Array(rows));
+function restoreRun(state: State, run: RowRun): void {
   const jobs = run.jobs();
   state.jobs.addRun(run, jobs.length);
   for (const job of jobs) {

@@ -72,11 +72,17 @@ export class ChunkWriter extends ExactEncoder {
 
 export class ChunkReader extends ExactDecoder {
   readonly #chunks: Iterator<Uint8Array>;
+  #bytesTaken = 0;
 
   /** Each chunk is copied before the next one is requested. */
   constructor(chunks: Iterator<Uint8Array>) {
     super();
     this.#chunks = chunks;
+  }
+
+  /** The position in the document at which the next value begins. */
+  get offset(): number {
+    return this.#bytesTaken - (this.bytes.length - this.pos);
   }
 
   /** Reads the head of a map, and returns the number of its keys. */
@@ -135,6 +141,7 @@ export class ChunkReader extends ExactDecoder {
       }
       buffer.set(next.value, length);
       length += next.value.length;
+      this.#bytesTaken += next.value.length;
     }
     if (length === unread.length) throw new Error("the data ends in the middle of a value");
     this.setBuffer(buffer.subarray(0, length));

@@ -13,7 +13,7 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import type { ScalingTimes } from "../autoscaler/times.ts";
 import { systemClock } from "../lib/clock.ts";
-import { bytesOfState } from "../core/footprint.ts";
+import { bytesUnpacked } from "../core/footprint.ts";
 import { featureLevels } from "../core/masters/feature-level.ts";
 import { regularWorkers } from "../core/on-worker.ts";
 import type { State } from "../core/state.ts";
@@ -91,7 +91,7 @@ export interface RunningMaster extends AsyncDisposable {
   /** How long no client or worker has been connected. */
   unusedMs(): number;
   hasHostedWorkers(): boolean;
-  /** The estimated memory of the state. */
+  /** The estimated memory of the state, without its packed jobs. */
   stateBytes(): number;
   stop(): Promise<void>;
 }
@@ -148,7 +148,7 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const shutOut = hasTls ? [] : master.loop.peek(workersNeedingTls);
   const closed = stopped.reason;
   const unfinished = () => master.loop.peek(unfinishedIn);
-  const stateBytes = () => master.loop.peek(bytesOfState);
+  const stateBytes = () => master.loop.peek(bytesUnpacked);
   const use = { unfinished, unusedMs, stateBytes, hasHostedWorkers: () => hasHostedWorkers(master) };
   return { url, address, shutOut, token, closed, ...use, stop, [Symbol.asyncDispose]: stop };
 }

@@ -24,6 +24,8 @@ interface Row<Job> extends Numbered {
 /** The adjacent rows of one page. `number` is that of the first job. */
 export interface Run<Packed> extends Numbered {
   readonly rows: Uint8Array;
+  /** Whether the rows are read on demand instead of being held in memory. */
+  readonly isExternal: boolean;
   jobs(): Packed[];
   find(number: JobNumber): Packed | undefined;
   /** The runs before and after one of its jobs, as far as they exist. */
@@ -140,6 +142,20 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
 
   *items(): Generator<Job | Run<Packed>> {
     for (const page of this.#pages.values()) for (const item of page) yield item;
+  }
+
+  /** Like `items`, with the adjacent runs of each page in one list. */
+  *grouped(): Generator<Job | Run<Packed>[]> {
+    for (const page of this.#pages.values()) {
+      const groups: (Job | Run<Packed>[])[] = [];
+      for (const item of page) {
+        const last = groups.at(-1);
+        if (!isRun(item)) groups.push(item);
+        else if (Array.isArray(last)) last.push(item);
+        else groups.push([item]);
+      }
+      yield* groups;
+    }
   }
 
   // ── packing ────────────────────────────────────────────────────────────────────────────

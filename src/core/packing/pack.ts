@@ -9,7 +9,7 @@ import { settleHash } from "../digest.ts";
 import { fitsInRow } from "../jobs/job-snapshot.ts";
 import type { Job, PackedJob, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
-import { isRun, type Page } from "./job-table.ts";
+import { isRun, type Page, type Run } from "./job-table.ts";
 import { RowRun, writeRow } from "./rows.ts";
 
 /** The pages that became due last are left alone. They may still be filling, and a small backlog is not worth it. */
@@ -42,14 +42,14 @@ export function packPages(state: State, pages: number, wanted: (job: Job) => boo
 
 const writer = new ByteWriter();
 
-/** All rows move to one new buffer of the exact size, which frees the bytes of those that were unpacked. */
+/** All rows in memory move to one new buffer of the exact size, which frees the bytes of those that were unpacked. */
 function packPage(state: State, page: Page<Job, PackedJob>, wanted: (job: Job) => boolean) {
-  const layout: (Job | [start: number, end: number])[] = [];
+  const layout: (Job | Run<PackedJob> | [start: number, end: number])[] = [];
   writer.length = 0;
   for (const item of page) {
     const start = writer.length;
-    if (isRun(item)) writer.bytes(item.rows);
-    else if (!(mayPack(item) && wanted(item) && packJob(state, item))) {
+    if (isRun(item) && !item.isExternal) writer.bytes(item.rows);
+    else if (isRun(item) || !(mayPack(item) && wanted(item) && packJob(state, item))) {
       layout.push(item);
       continue;
     }

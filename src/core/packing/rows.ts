@@ -106,50 +106,89 @@ function writeSteps(steps: TaskSteps): void {
 
 // ── reading ──────────────────────────────────────────────────────────────────────────────
 
+/** Returns the same rows each time, from a place outside the state such as a snapshot's file. */
+export type ReadRows = () => Uint8Array;
+
+/** A range of the rows that `read` returns. */
+interface ExternalRows {
+  readonly read: ReadRows;
+  readonly start: number;
+  readonly end?: number;
+}
+
 export class RowRun implements Run<PackedJob> {
   readonly number: number;
-  readonly rows: Uint8Array;
+  readonly #source: Uint8Array | ExternalRows;
   readonly #state: Kinds;
 
-  constructor(state: Kinds, rows: Uint8Array) {
-    this.number = new ByteReader(rows).varint();
-    this.rows = rows;
+  constructor(state: Kinds, source: Uint8Array | ExternalRows) {
+    this.#source = source;
     this.#state = state;
+    this.number = new ByteReader(this.rows).varint();
+  }
+
+  get rows(): Uint8Array {
+    const source = this.#source;
+    return source instanceof Uint8Array ? source : source.read().subarray(source.start, source.end);
+  }
+
+  get isExternal(): boolean {
+    return !(this.#source instanceof Uint8Array);
   }
 
   jobs(): PackedJob[] {
+    const { rows } = this;
     const jobs: Row[] = [];
-    for (const reader = new ByteReader(this.rows); reader.left > 0;)
-      jobs.push(new Row(this.#state, this.rows, reader));
+    for (const reader = new ByteReader(rows); reader.left > 0;)
+      jobs.push(new Row(this.#state, rows, reader));
     return jobs;
   }
 
   find(number: number): PackedJob | undefined {
-    const reader = this.#seek(number);
-    const job = reader.left > 0 ? new Row(this.#state, this.rows, reader) : undefined;
+    const { rows } = this;
+    const reader = seek(rows, number);
+    const job = reader.left > 0 ? new Row(this.#state, rows, reader) : undefined;
     return job?.number === number ? job : undefined;
   }
 
   around(number: number): [RowRun[], RowRun[]] {
-    const reader = this.#seek(number);
-    const before = this.rows.subarray(0, reader.offset);
+    const { rows } = this;
+    const reader = seek(rows, number);
+    const before = this.#part(0, reader.offset);
     skipRow(reader);
-    const after = this.rows.subarray(reader.offset);
-    const runOf = (rows: Uint8Array) => (rows.length > 0 ? [new RowRun(this.#state, rows)] : []);
-    return [runOf(before), runOf(after)];
+    return [before, this.#part(reader.offset, rows.length)];
   }
 
-  /** Returns a reader at the first row that has this number or a higher one, or else at the end. */
-  #seek(number: number): ByteReader {
-    const reader = new ByteReader(this.rows);
-    while (reader.left > 0) {
-      const start = reader.offset;
-      if (skipRow(reader) < number) continue;
-      reader.offset = start;
-      break;
-    }
-    return reader;
+  #part(start: number, end: number): RowRun[] {
+    if (start === end) return [];
+    const source = this.#source;
+    const part =
+      source instanceof Uint8Array
+        ? source.subarray(start, end)
+        : { read: source.read, start: source.start + start, end: source.start + end };
+    return [new RowRun(this.#state, part)];
   }
+}
+
+/** Returns the rows of adjacent runs as those of one run. */
+export function joinRows(runs: readonly Run<PackedJob>[]): Uint8Array {
+  const [first] = runs;
+  if (first && runs.length === 1) return first.rows;
+  const joined = new ByteWriter();
+  for (const { rows } of runs) joined.bytes(rows);
+  return joined.done();
+}
+
+/** Returns a reader at the first row that has this number or a higher one, or else at the end. */
+function seek(rows: Uint8Array, number: number): ByteReader {
+  const reader = new ByteReader(rows);
+  while (reader.left > 0) {
+    const start = reader.offset;
+    if (skipRow(reader) < number) continue;
+    reader.offset = start;
+    break;
+  }
+  return reader;
 }
 
 /** Returns the job's number. */

@@ -1,4 +1,4 @@
-// Starts the snapshot thread, and brings its state up to an index.
+// Starts and stops the snapshot thread, and brings its state up to an index.
 //
 // The thread reads the batches from this master's history, a segment at a time. That costs the main thread and
 // the journal's engine one read per segment, and works alike on every engine. The journal remains the authority:
@@ -29,6 +29,12 @@ const pageBatches = 64;
 export function startSnapshotThread(name: string): SnapshotThread {
   const thread = startThread(new URL("./snapshot-thread.ts", import.meta.url), { name });
   return new ThreadCaller(thread, { decodeError: (why: string) => new Error(why) });
+}
+
+export async function stopSnapshotThread(thread: SnapshotThread): Promise<void> {
+  // A thread that has died has no open file.
+  await thread.call("close").catch(() => {});
+  await thread[Symbol.asyncDispose]();
 }
 
 /** Feeds the thread the batches after `from`, until it reaches `upTo` or the signal aborts. */

@@ -31,7 +31,8 @@ import type { History } from "../history/history.ts";
 import type { Durable } from "../../deciding/loop/loop-ports.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { StandbyProgress } from "../../masters/peers/peer-ports.ts";
-import { feedThread, startSnapshotThread, type SnapshotThread } from "./snapshot-feed.ts";
+import { feedThread, startSnapshotThread, stopSnapshotThread } from "./snapshot-feed.ts";
+import type { SnapshotThread } from "./snapshot-feed.ts";
 import { decodeOpen, encodeSnapshot } from "./snapshot-state.ts";
 import { latestUsableFile, openLatest, type SnapshotFile } from "./snapshots.ts";
 import { trimLimit } from "./trim-limit.ts";
@@ -230,7 +231,7 @@ export class SnapshotKeeper implements AsyncDisposable {
       log.info("snapshot taken", { index: made.index, digest: made.digest });
       if (loop.leads) await propose({ loop }, { kind: "noteSnapshot", ...made }).catch(ifDeposed);
     } finally {
-      await thread[Symbol.asyncDispose]();
+      await stopSnapshotThread(thread);
     }
     // Standbys do this too, because they may become the leader before their next snapshot.
     const older = await this.#usable(madeIndex - 1);
@@ -242,7 +243,8 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** Returns the digest recorded in this batch, and the digest of the prior state rebuilt from disk (L10). */
   async refold(index: number): Promise<Refolded> {
     const { journal } = this.#options;
-    await using thread = startSnapshotThread("refold");
+    const thread = startSnapshotThread("refold");
+    await using _stop = { [Symbol.asyncDispose]: () => stopSnapshotThread(thread) };
     const from = await this.#usable(index - 1);
     const at = await thread.call("begin", journal.journalId, from?.file);
     await this.#fold(thread, at, index - 1);

@@ -1,5 +1,8 @@
 // The thread that takes snapshots, so that the leader's loop does not have to (A4). It folds the batches
 // after the last snapshot into that snapshot's state, writes the file, and verifies it by loading it.
+//
+// Packed jobs stay in the snapshot's file, and are copied from there into the next one. The thread holds only their
+// indexes and the jobs that the batches touch, so a large backlog of waiting jobs is not in memory twice.
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
 import { createState, type State } from "../../../core/state.ts";
@@ -10,8 +13,8 @@ import { collectInSteps } from "../../../lib/garbage.ts";
 import { serveCalls } from "../../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
 import { readSegment, type Segment } from "../history/segment.ts";
-import { decodeWhole, loadSnapshot, snapshotChunks } from "./snapshot-state.ts";
-import { writeSnapshot } from "./snapshots.ts";
+import { decodeOpen, decodeWhole, snapshotChunks } from "./snapshot-state.ts";
+import { openSnapshot, writeSnapshot, type OpenSnapshot } from "./snapshots.ts";
 
 export interface SnapshotCalls {
   /** Starts from a snapshot file, or from the empty state. Returns the state's index. */
@@ -23,8 +26,10 @@ export interface SnapshotCalls {
   /** Applies a segment's batches up to `last`, or none of them unless their hash chain ends in that batch. */
   foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOutcome>;
   digest(): string;
-  /** Writes the snapshot into `dir` and verifies it. This must be the last call. */
+  /** Writes the snapshot into `dir` and verifies it. Only `close` may follow. */
   finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
+  /** Drops the state, and closes the file that it was loaded from. */
+  close(): Promise<void>;
 }
 
 type ChainEnd = Pick<Head, "index" | "hash">;
@@ -38,12 +43,14 @@ type SegmentOutcome =
 const collectAboveBytes = 1024 * 1024;
 
 let state: State = createState("");
+let source: OpenSnapshot | undefined;
 
 const witness = new DigestWitness();
 
 const handlers: SnapshotCalls = {
   async begin(journalId, file) {
-    state = file === undefined ? createState(journalId) : await loadSnapshot(file);
+    if (file === undefined) state = createState(journalId);
+    else await load(file);
     return state.index;
   },
   replace(bytes) {
@@ -53,11 +60,23 @@ const handlers: SnapshotCalls = {
   foldSegment,
   digest: digestOfAll,
   finish,
+  close,
 };
 
 serveCalls<SnapshotCalls, string>(handlers, {
   encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
 });
+
+async function load(file: string): Promise<void> {
+  source = await openSnapshot(file);
+  state = decodeOpen(source, { rowsInFile: true });
+}
+
+async function close(): Promise<void> {
+  state = createState("");
+  await source?.[Symbol.asyncDispose]();
+  source = undefined;
+}
 
 function fold(batches: readonly StoredBatch[]): number {
   for (const batch of batches) {
@@ -102,9 +121,9 @@ async function finish(dir: string) {
   const header = { journalId, index, term, time, wall, digest: own };
   const written = await writeSnapshot(dir, { ...header, bytes: snapshotChunks(state) });
   // Let go of this state first, or the process would hold three.
-  state = createState("");
+  await close();
   if (written.size > collectAboveBytes) await collectInSteps();
-  await loadSnapshot(written.file);
+  await load(written.file);
   return { index, digest: own, file: written.file, size: written.size };
 }
 

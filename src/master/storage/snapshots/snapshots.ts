@@ -58,6 +58,8 @@ export interface OpenSnapshot extends SnapshotHeader, AsyncDisposable {
   readonly size: number;
   /** Reads the encoded state. Each chunk is overwritten by the next. */
   chunks(): Iterator<Uint8Array>;
+  /** Reads a range of the encoded state into a new buffer. */
+  read(offset: number, length: number): Uint8Array;
 }
 
 export interface Usable<Read> {
@@ -170,7 +172,9 @@ export async function openSnapshot(file: string): Promise<OpenSnapshot> {
     const end = (await handle.stat()).size - hashBytes;
     const chunks = () => chunksOf(handle, bytes.byteOffset, end);
     const size = end - bytes.byteOffset;
-    return { ...header, size, chunks, [Symbol.asyncDispose]: () => handle.close() };
+    const start = bytes.byteOffset;
+    const read = (offset: number, length: number) => rangeOf(handle, file, start + offset, length);
+    return { ...header, size, chunks, read, [Symbol.asyncDispose]: () => handle.close() };
   } catch (error) {
     await handle.close();
     throw error;
@@ -185,6 +189,12 @@ function* chunksOf({ fd }: FileHandle, start: number, end: number): Generator<Ui
     at += bytesRead;
     yield chunk.subarray(0, bytesRead);
   }
+}
+
+function rangeOf({ fd }: FileHandle, file: string, start: number, length: number): Uint8Array {
+  const range = Buffer.allocUnsafeSlow(length);
+  if (readSync(fd, range, 0, length, start) < length) throw corrupt(file, "it was truncated");
+  return range;
 }
 
 async function verify(file: string, keptMax: number): Promise<Snapshot> {
