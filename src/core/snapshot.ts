@@ -103,7 +103,8 @@ export function encodeState(state: State): Plain {
 export function encodeJobs(state: State): { count: number; items: Iterable<Plain> } {
   const stored = storesRows(state) ? [...state.jobs.grouped()] : undefined;
   function* items() {
-    for (const item of stored ?? state.jobs.values()) yield Array.isArray(item) ? joinRows(item) : encodeJob(item);
+    for (const item of stored ?? state.jobs.values())
+      yield Array.isArray(item) ? joinRows(item) : encodeJob(item);
   }
   return { count: stored?.length ?? state.jobs.size, items: items() };
 }

@@ -29,7 +29,11 @@ export function isWallDoubted(state: State): boolean {
 }
 
 /** The wall-clock time at which the job's delay ends, if it goes by that clock too. */
-export function delayEndWall({ delayMs, createdWall, ignoresWall }: ScannedJob): number | undefined {
+export function delayEndWall({
+  delayMs,
+  createdWall,
+  ignoresWall,
+}: ScannedJob): number | undefined {
   return delayMs === 0 || ignoresWall ? undefined : createdWall + delayMs;
 }
 

@@ -149,7 +149,12 @@ export async function startMaster(options: MasterOptions): Promise<RunningMaster
   const closed = stopped.reason;
   const unfinished = () => master.loop.peek(unfinishedIn);
   const stateBytes = () => master.loop.peek(bytesUnpacked);
-  const use = { unfinished, unusedMs, stateBytes, hasHostedWorkers: () => hasHostedWorkers(master) };
+  const use = {
+    unfinished,
+    unusedMs,
+    stateBytes,
+    hasHostedWorkers: () => hasHostedWorkers(master),
+  };
   return { url, address, shutOut, token, closed, ...use, stop, [Symbol.asyncDispose]: stop };
 }
 

@@ -9,6 +9,8 @@ export function isAsking({ tasks }: Pick<Job, "tasks">, task: number): boolean {
 }
 
 /** How many of the job's tasks ask, and when they end as failed. */
-export function asksOf({ flow }: Pick<Job, "flow">): { tasks: number; untilWall: number } | undefined {
+export function asksOf({
+  flow,
+}: Pick<Job, "flow">): { tasks: number; untilWall: number } | undefined {
   return flow && flow.asking > 0 ? { tasks: flow.asking, untilWall: flow.askUntilWall } : undefined;
 }

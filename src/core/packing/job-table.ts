@@ -113,7 +113,8 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
   *scan(order: ScanOrder = {}): Generator<Job | Packed> {
     const { newestFirst, beyond } = order;
     for (const [key, page] of newestFirst ? [...this.#pages].reverse() : this.#pages) {
-      if (beyond !== undefined && (newestFirst ? key > pageOf(beyond) : key < pageOf(beyond))) continue;
+      if (beyond !== undefined && (newestFirst ? key > pageOf(beyond) : key < pageOf(beyond)))
+        continue;
       const jobs: (Job | Packed)[] = [];
       for (const item of page) {
         if (isRun(item)) jobs.push(...item.jobs());

@@ -204,15 +204,22 @@ describe("a backlog", () => {
     for (let number = 1; number <= jobs; number += 2) cluster.job(number);
     packPages(cluster.state, Infinity, () => true);
     const { jobs: table, timers, wallTimers } = cluster.state;
-    const sizes = [...table.items()].map((item) => (isRun(item) ? item.rows.buffer.byteLength : NaN));
+    const sizes = [...table.items()].map((item) =>
+      isRun(item) ? item.rows.buffer.byteLength : NaN,
+    );
     expect(sizes.reduce((sum, bytes) => sum + bytes) / jobs).toBeLessThanOrEqual(bytesMax);
-    expect([...timers.heap, ...wallTimers.heap].filter((one) => typeof one !== "number")).toEqual([]);
+    expect([...timers.heap, ...wallTimers.heap].filter((one) => typeof one !== "number")).toEqual(
+      [],
+    );
   });
 
   test("is scanned in the order of its numbers, whichever jobs are packed", () => {
     const cluster = new WaitingCluster();
     const { jobs } = cluster.state;
-    const all = Array.from({ length: 300 }, () => cluster.submit({ spec: { delayMs: day } }).number);
+    const all = Array.from(
+      { length: 300 },
+      () => cluster.submit({ spec: { delayMs: day } }).number,
+    );
     cluster.packAll();
     for (const number of [300, 128, 1, 127, 200, 201]) cluster.job(number);
     const numbers = (order: Parameters<typeof jobs.scan>[0]) =>
@@ -220,7 +227,9 @@ describe("a backlog", () => {
     expect(numbers({})).toEqual(all);
     expect(numbers({ beyond: 130 })).toEqual(all.slice(130));
     expect(numbers({ newestFirst: true, beyond: 256 })).toEqual(all.slice(0, 255).reverse());
-    expect(Array.from(jobs.unpacked(), ({ number }) => number)).toEqual([1, 127, 128, 200, 201, 300]);
+    expect(Array.from(jobs.unpacked(), ({ number }) => number)).toEqual([
+      1, 127, 128, 200, 201, 300,
+    ]);
     expect([jobs.size, jobs.has(301), jobs.has(0)]).toEqual([300, false, false]);
   });
 });

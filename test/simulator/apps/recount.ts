@@ -28,7 +28,9 @@ export function recountApps(state: State): number {
       job.callerId !== "" && !(job.retriedBy ?? job.idReusedBy) && !state.deleting.has(job.number),
   );
   // An archive with a gap lets an id in twice, and the newer job then has it.
-  const newest = new Map(holders.map((job) => [callerKey(job.spec.task, job.callerId), job.number]));
+  const newest = new Map(
+    holders.map((job) => [callerKey(job.spec.task, job.callerId), job.number]),
+  );
   same(state.callerIds.size, newest.size, "callerIds");
   for (const [key, number] of newest) same(state.callerIds.get(key) ?? 0, number, `the id ${key}`);
   for (const job of state.deleting) holds(state.jobs.has(job), `job ${job} is deleting and gone`);

@@ -6,7 +6,7 @@
 import { stateOf, workerOf } from "../../../core/columns.ts";
 import { asksOf, isAsking } from "../../../core/flows/asks.ts";
 import { wholeJob } from "../../../core/packing/scanned.ts";
-import type { ScannedJob, State } from "../../../core/state.ts";
+import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
 import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
 import { count } from "../../../protocol/text.ts";
@@ -168,7 +168,7 @@ export interface LiveTasks {
 export function liveTasks(
   sight: TaskSight,
   state: State,
-  job: ScannedJob,
+  job: Job,
   { terms, limit, place }: Listing,
 ): LiveTasks {
   const filter = new TaskFilter(sight, state, terms);

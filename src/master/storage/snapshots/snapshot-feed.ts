@@ -73,7 +73,10 @@ async function feedSegment(
   const outcome = await thread.call("foldSegment", segment, { index: last, hash });
   if (outcome.kind === "unusable") {
     const { file } = segment;
-    log.warn("history segment is unusable; reading the journal instead", { file, why: outcome.why });
+    log.warn("history segment is unusable; reading the journal instead", {
+      file,
+      why: outcome.why,
+    });
   }
   return outcome.kind === "folded";
 }

@@ -42,7 +42,10 @@ export interface SnapshotKeeperOptions {
   readonly dir: string;
   readonly journal: Journal;
   readonly archive: Archive;
-  readonly history: Pick<History, "durable" | "trouble" | "wantsSnapshot" | "prune" | "segmentWith">;
+  readonly history: Pick<
+    History,
+    "durable" | "trouble" | "wantsSnapshot" | "prune" | "segmentWith"
+  >;
   readonly log: Log;
   /** Journal bytes and batches after which a snapshot is made. */
   readonly everyBytes?: number | undefined;
