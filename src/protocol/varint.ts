@@ -12,7 +12,7 @@ export class ByteWriter {
     this.#room(8);
     let rest = value;
     while (rest >= 0x80) {
-      this.#bytes[this.length++] = (rest % 0x80) | 0x80;
+      this.#bytes[this.length++] = (rest & 0x7f) | 0x80;
       rest = Math.floor(rest / 0x80);
     }
     this.#bytes[this.length++] = rest;
@@ -57,8 +57,13 @@ export class ByteReader {
   }
 
   varint(): number {
-    let value = 0;
-    let scale = 1;
+    const first = this.byte();
+    return first < 0x80 ? first : this.#longVarint(first);
+  }
+
+  #longVarint(first: number): number {
+    let value = first & 0x7f;
+    let scale = 0x80;
     for (;;) {
       const byte = this.byte();
       value += (byte & 0x7f) * scale;
@@ -80,7 +85,8 @@ export class ByteReader {
 
   zigzag(): number {
     const value = this.varint();
-    return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
+    // The remainder of a large number takes much longer than a mask.
+    return (value & 1) === 0 ? value / 2 : -(value + 1) / 2;
   }
 
   byte(): number {

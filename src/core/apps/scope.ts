@@ -91,9 +91,10 @@ export function checkKeyChange(state: State, { by, concurrency }: JobSpec): Refu
   const before = state.keyPaces.get(key)?.rate;
   const keepsRate = !rate || (rate.count === before?.count && rate.perMs === before.perMs);
   if ((limit === use.limit && keepsRate) || !appsWithToken(state).has(app)) return undefined;
+  const mayHaveKey = mayHaveValue(key);
   for (const job of state.jobs.scan()) {
     if (job.ended !== "" || appOfJob(job.kind.spec) === app) continue;
-    if (!mayHaveValue(job, key) || job.spec.concurrency?.key !== key) continue;
+    if (!mayHaveKey(job) || job.spec.concurrency?.key !== key) continue;
     const message = `Jobs outside app ${app} use the concurrency key "${key}" with another limit or rate.`;
     return refuse("forbidden", message, {
       hint: `Keys are shared by the entire cluster. Use another key, or the same limit (${use.limit}) and no rate.`,

@@ -210,6 +210,9 @@ class Row implements PackedJob {
   readonly #failures: number;
   readonly #textsAt: number;
   readonly #restAt: number;
+  /** The `numberNames`, once one of them was read, and the offset after them. */
+  #numbers: number[] | undefined;
+  #stepsAt = 0;
 
   /** Moves the reader to the next row. */
   constructor(state: Kinds, rows: Uint8Array, reader: ByteReader) {
@@ -243,7 +246,7 @@ class Row implements PackedJob {
   }
 
   get steps() {
-    return this.#parking > 0 ? readSteps(this.#restFrom(numberNames.length)) : undefined;
+    return this.#parking > 0 ? readSteps(this.#afterNumbers()) : undefined;
   }
 
   get id() {
@@ -312,8 +315,8 @@ class Row implements PackedJob {
   }
 
   toJob(): Job {
-    const reader = this.#restFrom(0);
-    const numbers = numberNames.map(() => reader.zigzag());
+    const numbers = this.#readNumbers();
+    const reader = this.#afterNumbers();
     const steps = this.#parking > 0 && readSteps(reader);
     const [time = 0, delayMs = 0, wall = 0] = numbers;
     // oxfmt-ignore
@@ -350,13 +353,20 @@ class Row implements PackedJob {
   }
 
   #integer(name: (typeof numberNames)[number]): number {
-    return this.#restFrom(numberNames.indexOf(name)).zigzag();
+    return this.#readNumbers()[numberNames.indexOf(name)] ?? 0;
   }
 
-  #restFrom(place: number): ByteReader {
+  #readNumbers(): number[] {
+    if (this.#numbers) return this.#numbers;
     const reader = new ByteReader(this.#rows, this.#restAt);
-    reader.skip(place);
-    return reader;
+    this.#numbers = numberNames.map(() => reader.zigzag());
+    this.#stepsAt = reader.offset;
+    return this.#numbers;
+  }
+
+  #afterNumbers(): ByteReader {
+    this.#readNumbers();
+    return new ByteReader(this.#rows, this.#stepsAt);
   }
 }
 
@@ -389,16 +399,19 @@ function readWait(reader: ByteReader): OpenWait {
 function readList<T>(reader: ByteReader, readItem: (reader: ByteReader) => T): readonly T[] {
   const length = reader.varint();
   if (length === 0) return nothing;
-  const items: T[] = [];
-  while (items.length < length) items.push(readItem(reader));
-  // A copy has no spare room.
-  return items.slice();
+  // A literal and `concat` make arrays without spare room.
+  let items = [readItem(reader)];
+  while (items.length < length) items = items.concat([readItem(reader)]);
+  return items;
 }
+
+/** A start reads millions of short strings, so there is one reusable array for each length. */
+const shortUnits = Array.from({ length: 64 }, (_, length) => Array.from({ length }, () => 0));
 
 function readText(reader: ByteReader): string {
   const length = reader.varint();
   if (length === 0) return "";
-  const units: number[] = [];
-  while (units.length < length) units.push(reader.varint());
+  const units = shortUnits[length] ?? [];
+  for (let i = 0; i < length; i++) units[i] = reader.varint();
   return String.fromCharCode.apply(null, units);
 }

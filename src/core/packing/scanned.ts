@@ -15,18 +15,20 @@ export function isChild(job: ScannedJob): boolean {
   return !isPacked(job) && job.spec.childOf !== undefined;
 }
 
-/** A fast test that spares a scan the decoding of most rows. If it fails, the job's id and caller's id lack the text. */
-export function mayMention(job: ScannedJob, text: string): boolean {
-  return !isPacked(job) || job.mentions(text);
-}
+export type JobTest = (job: ScannedJob) => boolean;
 
-/** The same for the value of a label. It spares an object the parsing of its labels too. */
-export function mayHaveLabel(job: ScannedJob, value: string): boolean {
-  const json = JSON.stringify(value);
-  return isPacked(job) ? job.mentions(json) : job.labels.includes(json);
+/** A fast test that spares a scan the decoding of most rows. A job that fails it lacks the text in both its ids. */
+export function mayMention(text: string): JobTest {
+  return (job) => !isPacked(job) || job.mentions(text);
 }
 
 /** The same for a string among the job's rare fields. */
-export function mayHaveValue(job: ScannedJob, value: string): boolean {
-  return !isPacked(job) || job.mentions(JSON.stringify(value));
+export function mayHaveValue(value: string): JobTest {
+  return mayMention(JSON.stringify(value));
+}
+
+/** The same for the value of a label. It spares an object the parsing of its labels too. */
+export function mayHaveLabel(value: string): JobTest {
+  const json = JSON.stringify(value);
+  return (job) => (isPacked(job) ? job.mentions(json) : job.labels.includes(json));
 }

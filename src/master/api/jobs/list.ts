@@ -8,7 +8,7 @@ import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
 import { isBeyond, type ScanOrder } from "../../../core/packing/job-table.ts";
 import { isChild, mayHaveLabel, mayHaveValue } from "../../../core/packing/scanned.ts";
-import { mayMention, wholeJob } from "../../../core/packing/scanned.ts";
+import { mayMention, wholeJob, type JobTest } from "../../../core/packing/scanned.ts";
 import type { JobSettings, Kind, ScannedJob, State } from "../../../core/state.ts";
 import {
   holds,
@@ -291,17 +291,19 @@ function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
   const onKind = terms.filter(({ field }) => kindFields.has(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
   const phases = jobPhases.filter((phase) => holds(onPhase, (field) => inPhase(phase)[field]));
+  const [fitsKind, fitsOthers] = [testOfTerms(onKind), testOfTerms(others)];
   const kinds = new Map<Kind, boolean>();
   // This spares the jobs of other kinds a visit to their tasks, which is most of the cost of a scan.
   const mayFit = (job: ScannedJob) =>
-    fitsTerms(job, onKind) &&
+    fitsKind(job) &&
     phases.some((one) => jobsInPhase(job.kind, one, false) + jobsInPhase(job.kind, one, true) > 0);
   const fits = (job: ScannedJob) => {
     const { kind } = job;
-    if (!kinds.has(kind)) kinds.set(kind, mayFit(job));
-    const phase = kinds.get(kind) && phaseOf(job);
+    let isOfKind = kinds.get(kind);
+    if (isOfKind === undefined) kinds.set(kind, (isOfKind = mayFit(job)));
+    const phase = isOfKind && phaseOf(job);
     if (!phase || !phases.includes(phase) || !states.includes(jobStateOf(job))) return false;
-    return others.length === 0 || fitsTerms(job, others);
+    return others.length === 0 || fitsOthers(job);
   };
   const mayWait = states.includes("waiting") && phases.some((phase) => phase !== "running");
   return { fits, mayWait };
@@ -346,20 +348,25 @@ const kindFields = new Map<string, (spec: JobSettings) => FieldValue>([
   ["app", appOfJob],
 ]);
 
-/** Whether a job in the state matches the terms, none of which is about `state`. */
-export function fitsTerms(job: ScannedJob, terms: readonly Term[]): boolean {
-  return terms.every((term) =>
-    lacksValues(job, term) ? term.not : holds([term], (field) => valueOf(job, field)),
-  );
+/** Returns a test of whether a job in the state matches the terms, none of which is about `state`. */
+export function testOfTerms(terms: readonly Term[]): JobTest {
+  const tests = terms.map((term): JobTest => {
+    const hints = hintsOf(term);
+    return (job) =>
+      hints?.some((mayHave) => mayHave(job)) === false
+        ? term.not
+        : holds([term], (field) => valueOf(job, field));
+  });
+  return (job) => tests.every((test) => test(job));
 }
 
-/** Rules out most jobs without parsing their labels or rows, which would hold up the loop when millions wait. */
-function lacksValues(job: ScannedJob, term: Term): boolean {
-  if (term.kind !== "is") return false;
+/** One test per value. They rule out most jobs without parsing, which would hold up the loop when millions wait. */
+function hintsOf(term: Term): JobTest[] | undefined {
+  if (term.kind !== "is") return undefined;
   const { field, values } = term;
-  if (field === "callerId") return !values.some((value) => mayMention(job, value));
-  if (field.startsWith(labelPrefix)) return !values.some((value) => mayHaveLabel(job, value));
-  return isTrait(field) && field !== "child" && !values.some((value) => mayHaveValue(job, value));
+  if (field === "callerId") return values.map(mayMention);
+  if (field.startsWith(labelPrefix)) return values.map(mayHaveLabel);
+  return isTrait(field) && field !== "child" ? values.map(mayHaveValue) : undefined;
 }
 
 function valueOf(job: ScannedJob, field: string): FieldValue {

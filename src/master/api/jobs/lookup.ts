@@ -48,8 +48,9 @@ export function matchesIn(state: State, ref: string): Map<string, number> {
     if (number !== undefined) found.set(ref, number);
     return found;
   }
+  const mayMatch = mayMention(ref);
   for (const job of state.jobs.scan()) {
-    if (!mayMention(job, ref) || !job.id.startsWith(ref)) continue;
+    if (!mayMatch(job) || !job.id.startsWith(ref)) continue;
     found.set(job.id, job.number);
     if (found.size >= matchesMax) break;
   }

@@ -1,8 +1,11 @@
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
+import { command } from "../../../core/flows/flows.fixture.ts";
 import { jobsPerPage } from "../../../core/packing/job-table.ts";
 import { packPages } from "../../../core/packing/pack.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 
 const store = new MemoryStore();
@@ -37,7 +40,7 @@ test("reads return the same for packed jobs, and leave them packed", async () =>
     "phase:delayed",
     "phase:delayed tenant:t1",
     "phase:delayed !tenant:t1",
-    "phase:delayed label.shop:zürich",
+    "phase:delayed label.shop=zürich",
     "phase:delayed callerId:order_1_12",
     "phase:delayed child:false task:order",
   ].map(encodeURIComponent);
@@ -56,8 +59,8 @@ test("reads return the same for packed jobs, and leave them packed", async () =>
       paths.map(async (path) => {
         const { status, json } = await world.get(path);
         expect([path, status]).toEqual([path, 200]);
-        // A cursor contains the time of its request.
-        return { ...json, nextCursor: typeof json["nextCursor"] };
+        // These two depend on the time of the request.
+        return { ...json, nextCursor: typeof json["nextCursor"], forecast: typeof json["forecast"] };
       }),
     );
   const before = await read();
@@ -68,7 +71,16 @@ test("reads return the same for packed jobs, and leave them packed", async () =>
 
 test("a leader and its standby both pack a backlog without being asked", async () => {
   await using standby = await ApiWorld.open({}, "m2", store);
-  for (let page = 2; page < 24; page++) await enqueuePage(page);
+  // The archive in memory would take too long to look up this many callers' ids.
+  const spec = { ...plainSpec, ...command, delayMs: 86_400_000 };
+  const usual = { spec, open: false, key: null, parts: [lines(1)], strictQueues: false };
+  const submit = (n: number) => {
+    const id = n.toString(16).padStart(16, "0");
+    return propose(world.master, { kind: "submit", id, archived: new Map(), ...usual }, 100);
+  };
+  await Promise.all(Array.from({ length: 22 * jobsPerPage }, (_, n) => submit(n)));
+  // A standby packs when it folds the next batch.
+  await submit(1e6);
   for (const one of [world, standby])
     await expect.poll(() => stateOf(one).jobs.packedCount).toBeGreaterThan(4 * jobsPerPage);
   expect(stateOf(standby).unsettled.size).toBe(0);

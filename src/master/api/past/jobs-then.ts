@@ -8,7 +8,7 @@ import type { Term } from "../../../protocol/filter.ts";
 import { isEndState, jobStates } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import { pageOf, type ListPage, type ListQuery } from "../http/list-query.ts";
-import { fitsTerms, readJobsListing, splitStates, wholeId } from "../jobs/list.ts";
+import { readJobsListing, splitStates, testOfTerms, wholeId } from "../jobs/list.ts";
 import { ambiguousJob, matchesIn } from "../jobs/lookup.ts";
 import { jobView } from "../jobs/view.ts";
 
@@ -50,8 +50,9 @@ export function jobsThen(
   const all = listing.terms.map((term) => withWholeIds(state, term));
   const { terms, states } = splitStates(all, jobStates);
   const sign = query.sort === "created" ? 1 : -1;
+  const fits = testOfTerms(terms);
   const fitting = [...state.jobs.scan()]
-    .filter((job) => states.includes(jobStateOf(job)) && fitsTerms(job, terms))
+    .filter((job) => states.includes(jobStateOf(job)) && fits(job))
     .sort((a, b) => (a.number - b.number) * sign);
   const page = pageOf(fitting, listing, {
     isAfter: ({ number }, place) => (number - Number(place)) * sign > 0,
