@@ -60,7 +60,11 @@ test("reads return the same for packed jobs, and leave them packed", async () =>
         const { status, json } = await world.get(path);
         expect([path, status]).toEqual([path, 200]);
         // These two depend on the time of the request.
-        return { ...json, nextCursor: typeof json["nextCursor"], forecast: typeof json["forecast"] };
+        return {
+          ...json,
+          nextCursor: typeof json["nextCursor"],
+          forecast: typeof json["forecast"],
+        };
       }),
     );
   const before = await read();
