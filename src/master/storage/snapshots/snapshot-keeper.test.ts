@@ -23,6 +23,7 @@ const history = {
   wantsSnapshot: false,
   prune: pruned,
   async write() {},
+  segmentWith: () => undefined,
 };
 
 beforeEach(async () => {

@@ -1,14 +1,20 @@
 // The thread that takes snapshots, so that the leader's loop does not have to (A4). It folds the batches
 // after the last snapshot into that snapshot's state, writes the file, and verifies it by loading it.
+//
+// Packed jobs stay in the snapshot's file, and are copied from there into the next one. The thread holds only their
+// indexes and the jobs that the batches touch, so a large backlog of waiting jobs is not in memory twice.
 
 import { createDigestMemory, digest, touchAll } from "../../../core/digest.ts";
 import { createState, type State } from "../../../core/state.ts";
-import type { StoredBatch } from "../../../journal/journal.ts";
+import { decodeBatch } from "../../../journal/batch.ts";
+import type { Head, StoredBatch } from "../../../journal/journal.ts";
+import { asError } from "../../../lib/as-error.ts";
 import { collectInSteps } from "../../../lib/garbage.ts";
 import { serveCalls } from "../../../lib/thread-calls.ts";
 import { DigestWitness, foldBatch } from "../../deciding/state-machine/replay.ts";
-import { decodeWhole, loadSnapshot, snapshotChunks } from "./snapshot-state.ts";
-import { writeSnapshot } from "./snapshots.ts";
+import { readSegment, type Segment } from "../history/segment.ts";
+import { decodeOpen, decodeWhole, snapshotChunks } from "./snapshot-state.ts";
+import { openSnapshot, writeSnapshot, type OpenSnapshot } from "./snapshots.ts";
 
 export interface SnapshotCalls {
   /** Starts from a snapshot file, or from the empty state. Returns the state's index. */
@@ -17,38 +23,93 @@ export interface SnapshotCalls {
   replace(bytes: Uint8Array): void;
   /** Applies contiguous batches. Returns the new index. */
   fold(batches: readonly StoredBatch[]): number;
+  /** Applies a segment's batches up to `last`, or none of them unless their hash chain ends in that batch. */
+  foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOutcome>;
   digest(): string;
-  /** Writes the snapshot into `dir` and verifies it. This must be the last call. */
+  /** Writes the snapshot into `dir` and verifies it. Only `close` may follow. */
   finish(dir: string): Promise<{ index: number; digest: string; file: string; size: number }>;
+  /** Drops the state, and closes the file that it was loaded from. */
+  close(): Promise<void>;
 }
+
+type ChainEnd = Pick<Head, "index" | "hash">;
+
+type SegmentOutcome =
+  | { readonly kind: "folded" }
+  /** The segment was sealed or pruned a moment ago. */
+  | { readonly kind: "gone" }
+  | { readonly kind: "unusable"; readonly why: string };
 
 const collectAboveBytes = 1024 * 1024;
 
 let state: State = createState("");
+let source: OpenSnapshot | undefined;
 
 const witness = new DigestWitness();
 
 const handlers: SnapshotCalls = {
   async begin(journalId, file) {
-    state = file === undefined ? createState(journalId) : await loadSnapshot(file);
+    if (file === undefined) state = createState(journalId);
+    else await load(file);
     return state.index;
   },
   replace(bytes) {
     state = decodeWhole(bytes);
   },
-  fold(batches) {
-    for (const batch of batches) {
-      if (batch.index > state.index) foldBatch(state, batch, witness.check);
-    }
-    return state.index;
-  },
+  fold,
+  foldSegment,
   digest: digestOfAll,
   finish,
+  close,
 };
 
 serveCalls<SnapshotCalls, string>(handlers, {
   encodeError: (error) => (error instanceof Error ? (error.stack ?? error.message) : String(error)),
 });
+
+async function load(file: string): Promise<void> {
+  source = await openSnapshot(file);
+  state = decodeOpen(source, { rowsInFile: true });
+}
+
+async function close(): Promise<void> {
+  state = createState("");
+  await source?.[Symbol.asyncDispose]();
+  source = undefined;
+}
+
+function fold(batches: readonly StoredBatch[]): number {
+  for (const batch of batches) {
+    if (batch.index > state.index) foldBatch(state, batch, witness.check);
+  }
+  return state.index;
+}
+
+async function foldSegment(segment: Segment, last: ChainEnd): Promise<SegmentOutcome> {
+  let batches: readonly StoredBatch[];
+  try {
+    batches = await readChain(segment, last);
+  } catch (error) {
+    const isGone = error instanceof Error && "code" in error && error.code === "ENOENT";
+    return isGone ? { kind: "gone" } : { kind: "unusable", why: asError(error).message };
+  }
+  fold(batches);
+  return { kind: "folded" };
+}
+
+/** Each batch holds the hash of the one before it, so the last hash vouches for all of them. */
+async function readChain(segment: Segment, last: ChainEnd): Promise<StoredBatch[]> {
+  const batches = (await readSegment(segment))
+    .filter(({ index }) => index > state.index && index <= last.index)
+    .map(({ index, bytes }) => decodeBatch(bytes, index));
+  let expected = last.hash;
+  for (const { index, hash, previousHash } of batches.toReversed()) {
+    if (hash !== expected) throw new Error(`its batch ${index} differs from the journal's`);
+    expected = previousHash;
+  }
+  if (batches[0]?.index !== state.index + 1) throw new Error(`it has no batch ${state.index + 1}`);
+  return batches;
+}
 
 async function finish(dir: string) {
   const { journalId, index, term, time, wall } = state;
@@ -60,9 +121,9 @@ async function finish(dir: string) {
   const header = { journalId, index, term, time, wall, digest: own };
   const written = await writeSnapshot(dir, { ...header, bytes: snapshotChunks(state) });
   // Let go of this state first, or the process would hold three.
-  state = createState("");
+  await close();
   if (written.size > collectAboveBytes) await collectInSteps();
-  await loadSnapshot(written.file);
+  await load(written.file);
   return { index, digest: own, file: written.file, size: written.size };
 }
 
