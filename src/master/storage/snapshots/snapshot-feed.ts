@@ -1,4 +1,4 @@
-// Starts and stops the snapshot thread, and brings its state up to an index.
+// Starts and stops the snapshot thread, and brings its state up to an index (A4).
 //
 // The thread reads the batches from this master's history, a segment at a time. That costs the main thread and
 // the journal's engine one read per segment, and works alike on every engine. The journal remains the authority:
