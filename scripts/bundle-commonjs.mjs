@@ -37,7 +37,7 @@ export async function bundleCommonjs() {
   await mkdir(folder);
   const external = { packages: "external" };
   await Promise.all([
-    bundleEntry("producer", "producer", external),
+    bundleEntry("producer", "producer", { ...external, entryPoints: [join(root, "dist/producer/node.js")] }),
     bundleEntry("sdk", "sdk", {
       ...external,
       replaced: { "sdk/bundling/load-tasks.js": throughNode("sdk/bundling/load-tasks.js", "loadTasks") },

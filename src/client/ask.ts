@@ -127,10 +127,10 @@ function makeAskNow(caller: Caller) {
 }
 
 export function askByPath(caller: Caller, request: NamedRequest, options: CallOptions = {}) {
-  const { method, path, body, key, waitMs } = request;
+  const { method, path, body, key, waitMs, order } = request;
   const headers = body === undefined ? undefined : jsonType;
   return caller.call(
-    { method, path, key, waitMs, silenceMs: silenceMs + (waitMs ?? 0), headers, body },
+    { method, path, key, waitMs, silenceMs: silenceMs + (waitMs ?? 0), headers, body, order },
     options,
     async (response): Promise<unknown> => JSON.parse(await response.text()),
   );

@@ -4,6 +4,8 @@
 export interface BatchOptions<Item> {
   /** While this many batches are in flight, the next one grows. */
   readonly inFlightMax: number;
+  /** Whether the next batch must wait although there is room. It is asked again at each `add` and `release`. */
+  readonly isHeld?: () => boolean;
   /** Bounds the sum of `sizeOf` in a batch. A larger item forms a batch of its own. */
   readonly sizeMax: number;
   readonly sizeOf: (item: Item) => number;
@@ -55,14 +57,17 @@ export class Batcher<Item> {
       this.#cancel();
       this.#unschedule();
     }
-    while (this.#queue.size > 0 && this.#inFlight < this.#options.inFlightMax) this.#send();
+    while (this.#queue.size > 0 && this.#maySend()) this.#send();
     // The discarded tables of a long-lived set keep its members alive until a full garbage collection.
     if (this.#queue.size === 0) this.#queue = new Set();
   }
 
+  #maySend(): boolean {
+    return this.#inFlight < this.#options.inFlightMax && !this.#options.isHeld?.();
+  }
+
   #schedule(): void {
-    if (this.#isScheduled || this.#queue.size === 0) return;
-    if (this.#inFlight >= this.#options.inFlightMax) return;
+    if (this.#isScheduled || this.#queue.size === 0 || !this.#maySend()) return;
     this.#isScheduled = true;
     this.#cancel = this.#options.schedule(this.#onSchedule);
   }

@@ -36,6 +36,7 @@ import {
   asRefusal,
   isSilence,
   slowMasterHint,
+  type RequestOrder,
   type Transport,
   type TransportResponse,
 } from "./transport.ts";
@@ -66,6 +67,7 @@ export interface CallRequest {
   readonly silenceMs?: number;
   /** How long the master may hold the request before it responds. */
   readonly waitMs?: number | undefined;
+  readonly order?: RequestOrder | undefined;
   /** The response is a stream, so the master is watched for as long as the stream is read. */
   readonly streams?: boolean;
   /** Sees each response first, whatever its status. A SkeinError that it throws ends the call. */
@@ -233,6 +235,7 @@ export class Caller {
         stream: request.open?.(),
         signal: guard.signal,
         silenceMs: request.silenceMs ?? silenceMsDefault,
+        order: request.order,
       });
       guard.watch?.heard();
       this.#see(response);

@@ -19,6 +19,16 @@ export interface TransportRequest {
   readonly signal: AbortSignal | undefined;
   /** The longest wait for the start of the response or for its next chunk. */
   readonly silenceMs: number;
+  /** A transport that cannot keep requests in order ignores this. */
+  readonly order?: RequestOrder | undefined;
+}
+
+/** Lets a sender have several requests in flight, on a transport that keeps them in order. */
+export interface RequestOrder {
+  /** The `id` of a request in flight that this one must not overtake. */
+  readonly after: number | undefined;
+  /** The transport sets this once it has sent the request in such a way that another can follow it. */
+  id: number | undefined;
 }
 
 export interface TransportResponse {

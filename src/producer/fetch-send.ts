@@ -30,6 +30,18 @@ export type FetchSend = (
   onLines?: OnLines,
 ) => Promise<unknown>;
 
+type Received = Pick<Response, "ok" | "status" | "body" | "text"> & {
+  readonly headers: Pick<Headers, "get">;
+};
+
+/** Sends a request to one address. It is `byFetch`, except in Node, which may use a link instead. */
+export type Exchange = (
+  origin: string,
+  request: NamedRequest,
+  headers: Record<string, string>,
+  signal: AbortSignal,
+) => Promise<Received>;
+
 export function openWaitBy(send: FetchSend): OpenWait {
   return async (body, { waitMs, signal }, onLines) => {
     const path = `${producerPaths.waitJobs}?wait=${waitMs}`;
@@ -37,7 +49,7 @@ export function openWaitBy(send: FetchSend): OpenWait {
   };
 }
 
-export function sendByFetch({ origins, token }: ClusterAddress): FetchSend {
+export function sendByFetch({ origins, token }: ClusterAddress, exchange: Exchange): FetchSend {
   let turn = 0;
   /** A leader on this machine that a standby has named. */
   let learned: string | undefined;
@@ -48,9 +60,9 @@ export function sendByFetch({ origins, token }: ClusterAddress): FetchSend {
     const over = new AbortController();
     const ms = (request.waitMs ?? 0) + silenceMs * 2 ** Math.min(silences, 5);
     const forget = atLimit({ ms, signal }, () => over.abort());
-    let response: Response | undefined;
+    let response: Received | undefined;
     try {
-      response = await open(origin, token, request, over.signal);
+      response = await exchange(origin, request, headersOf(token, request), over.signal);
       const answer = await read(origin, response, onLines);
       silences = 0;
       return answer;
@@ -59,7 +71,8 @@ export function sendByFetch({ origins, token }: ClusterAddress): FetchSend {
       const isSilent = !response && signal.reason === firstLineLate;
       // A caller may abort a wait for a result, which says nothing about the master.
       if (signal.aborted && request.waitMs && !isSilent) throw thrown;
-      if (over.signal.aborted && !signal.aborted) silences++;
+      // The requests of one pipeline count as one.
+      if (over.signal.aborted && !signal.aborted && !request.order?.after) silences++;
       const error =
         thrown instanceof SkeinError ? thrown : unreachable(origin, thrown, over.signal);
       const isForeign = origin === learned && error.code === "unauthorized";
@@ -77,15 +90,17 @@ export function sendByFetch({ origins, token }: ClusterAddress): FetchSend {
   };
 }
 
-function open(origin: string, token: string, request: NamedRequest, signal: AbortSignal) {
-  const { method, path, body = null, key } = request;
+export const byFetch: Exchange = (origin, { method, path, body = null }, headers, signal) =>
+  fetch(origin + path, { method, headers, body, signal, ...always });
+
+function headersOf(token: string, { body, key }: NamedRequest) {
   const headers: Record<string, string> = { authorization: `Bearer ${token}` };
-  if (body !== null) headers["content-type"] = "application/json";
+  if (body !== undefined) headers["content-type"] = "application/json";
   if (key !== undefined) headers["idempotency-key"] = key;
-  return fetch(origin + path, { method, headers, body, signal, ...always });
+  return headers;
 }
 
-async function read(origin: string, response: Response, onLines: OnLines | undefined) {
+async function read(origin: string, response: Received, onLines: OnLines | undefined) {
   const { ok, status } = response;
   const type = response.headers.get("content-type") ?? "";
   if (ok && onLines && response.body && /ndjson/.test(type))

@@ -24,7 +24,7 @@ import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { ScheduleChangedView, ScheduleView } from "../protocol/schedules/schedule-routes.ts";
 import type { InputAnd, InputOf, JobOf, ResultOf, TaskName } from "./app-types.ts";
-import { openWaitBy, sendByFetch, type FetchSend } from "./fetch-send.ts";
+import { byFetch, openWaitBy, sendByFetch, type Exchange, type FetchSend } from "./fetch-send.ts";
 import { findPlace, variable } from "./place.ts";
 
 /** The options of `createProducer`. */
@@ -125,7 +125,11 @@ export interface Producer<App = unknown> extends Added<QueueCalls<App>> {
  * const { width } = await jobs.job("resize", id).result();
  */
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
-  const own = ownConnection(options);
+  return producerOver(options, byFetch);
+}
+
+export function producerOver<App>(options: ProducerOptions, exchange: Exchange): Producer<App> {
+  const own = ownConnection(options, exchange);
   const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
     const found = options.skein ?? ofSlot(options) ?? own();
     return act(found instanceof Promise ? await found : found);
@@ -168,12 +172,12 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
  * connection serves only the calls of one run of the microtask queue, which never spans two requests. Only the
  * choice of the master is kept, which is plain data.
  */
-function ownConnection(options: ProducerOptions): () => NamedJobs {
+function ownConnection(options: ProducerOptions, exchange: Exchange): () => NamedJobs {
   let send: FetchSend | undefined;
   let jobs: NamedJobs | undefined;
   return () => {
     if (jobs) return jobs;
-    send ??= sendByFetch(findPlace(options));
+    send ??= sendByFetch(findPlace(options), exchange);
     // Unlike `navigator.userAgent`, this global exists at every compatibility date.
     if ("WebSocketPair" in globalThis) queueMicrotask(() => (jobs = undefined));
     const wait = waitBy({ openWait: openWaitBy(send) });

@@ -6,6 +6,8 @@ import type { Readable } from "node:stream";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
+import { linkedTransport } from "../link/linked-transport.ts";
+import { Links } from "../link/links.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { Exchange } from "./exchange.ts";
 
@@ -62,9 +64,11 @@ export async function openNodeTransport(
       return exchange.response;
     };
   };
+  const links = new Links((target, signal) => dialer.connectionTo(target, signal));
   return {
-    transport: Object.assign(sends(connectionsMax), { aside: sends(1) }),
+    transport: Object.assign(linkedTransport(sends(connectionsMax), links), { aside: sends(1) }),
     close: async () => {
+      links.close();
       closing.abort();
       await Promise.all(all.map((pool) => pool.destroy()));
     },

@@ -29,10 +29,11 @@ export const layers: Readonly<Record<string, Layer>> = {
   },
   worker: { layers: ["lib", "protocol", "payloads", "files"], packages: "any", node: true },
   client: { layers: ["protocol"], packages: ["zod"], node: false },
+  link: { layers: ["client", "protocol"], packages: [], node: true },
   gateway: { layers: ["lib", "protocol", "client"], packages: [], node: true },
-  sdk: { layers: ["client", "protocol", "lib", "files"], packages: "any", node: true },
-  producer: { layers: ["client", "protocol", "sdk"], packages: [], node: false },
-  testing: { layers: [...all, "producer", "files", "gateway"], packages: "any", node: true },
+  sdk: { layers: ["client", "link", "protocol", "lib", "files"], packages: "any", node: true },
+  producer: { layers: ["client", "link", "protocol", "sdk"], packages: [], node: false },
+  testing: { layers: [...all, "link", "producer", "files", "gateway"], packages: "any", node: true },
   cli: {
     layers: [
       "autoscaler",
@@ -54,7 +55,7 @@ export const layers: Readonly<Record<string, Layer>> = {
 const slotSkein = "src/worker/slots/child/slot-skein.ts";
 
 /** `skein/worker` is also an entry point for applications, with `defineTask` and a producer. */
-const hosted = { folder: "src/worker/hosted/", layers: ["sdk", "client", "producer"] };
+const hosted = { folder: "src/worker/hosted/", layers: ["sdk", "client", "link", "producer"] };
 
 /** The basic modules of `protocol`. They import only each other. */
 const words = ["ids", "model", "limits"];

@@ -1,7 +1,8 @@
 // Encodes and sends batches of enqueues, until each has a response or its call ends (I5).
 //
-// - One request is in flight at a time, and the jobs that arrive meanwhile form the next batch. So jobs reach the
-//   leader in the order of their calls, unless it asks for one to be resent.
+// - Jobs reach the leader in the order of their calls, unless it asks for one to be resent. Over HTTP, one request
+//   is in flight at a time, and the jobs that arrive meanwhile form the next batch. A link takes several (I13).
+// - After a failure nothing is sent until all requests have ended. Those that failed are then resent in order.
 // - Every job has an id, and with `reuseId` also the key of its call, so resending it is safe.
 // - The end of one call does not affect the rest of its batch. A request is aborted when nobody waits for it.
 // - A request that is rejected entirely, as by a proxy's size limit, is resent in halves. So no caller gets an
@@ -11,6 +12,7 @@ import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts"
 import { Batcher } from "../batcher.ts";
 import { producerPaths } from "../paths.ts";
 import { backoffMs, namedRetries } from "../retry.ts";
+import type { RequestOrder } from "../transport.ts";
 import { abortReason, pause } from "../wait.ts";
 import { atLimit, isRetried, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
@@ -40,6 +42,16 @@ interface Member {
   timer: ReturnType<typeof setTimeout> | undefined;
 }
 
+interface Flight {
+  readonly members: readonly Member[];
+  readonly order: RequestOrder;
+  readonly stop: AbortController;
+  readonly release: () => void;
+  failure?: Error;
+}
+
+/** While this many requests are in flight, the next batch grows. */
+const pipelinedMax = 4;
 /** The master's limit. The table of limits is larger than this whole folder, so a test compares the two. */
 export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
@@ -55,8 +67,11 @@ export function fitting(jobs: readonly Pick<EncodedJob, "bytes">[]): number {
 
 export class EnqueueSender {
   readonly #send: Send;
+  /** In the order in which they were sent. */
+  #flights: Flight[] = [];
   readonly #batcher = new Batcher<Member>({
-    inFlightMax: 1,
+    inFlightMax: pipelinedMax,
+    isHeld: () => this.#flights.some(({ order, failure }) => !order.id || failure),
     sizeMax: requestBytesMax - envelopeBytes,
     sizeOf: ({ job }) => job.bytes + 1,
     countMax: ({ most }) => most,
@@ -64,7 +79,6 @@ export class EnqueueSender {
     schedule: (flush) => queueMicrotask(flush),
     send: (members, release) => void this.#try(members, release),
   });
-  #flight: { readonly members: readonly Member[]; readonly stop: AbortController } | undefined;
   /** Why the last request failed. It also explains the timeout of a job that waited behind it. */
   #last: SkeinError | undefined;
 
@@ -100,30 +114,40 @@ export class EnqueueSender {
           this.#batcher.delete(one);
           if (one.done) settle(one, this.#unanswered(one, limit));
         }
-        if (this.#flight?.members.every(({ done }) => !done)) this.#flight.stop.abort();
+        for (const flight of this.#flights)
+          if (flight.members.every(({ done }) => !done)) flight.stop.abort();
       });
       for (const one of members) this.#batcher.add(one);
     });
   }
 
   async #try(members: readonly Member[], release: () => void): Promise<void> {
-    const stop = new AbortController();
-    this.#flight = { members, stop };
+    const order = { after: this.#flights.at(-1)?.order.id, id: undefined };
+    const flight: Flight = { members, order, release, stop: new AbortController() };
+    const { signal } = flight.stop;
+    this.#flights.push(flight);
     for (const one of members) one.doubts++;
     const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
     try {
-      const answer = await this.#send(
-        { method: "POST", path: producerPaths.enqueue, body },
-        stop.signal,
-      );
-      const items = itemsOf(answer, members.length);
+      const request = { method: "POST", path: producerPaths.enqueue, body, order };
+      const items = itemsOf(await this.#send(request, signal), members.length);
       this.#last = undefined;
       for (const [index, one] of members.entries()) this.#answered(one, items[index]);
     } catch (error) {
-      if (!stop.signal.aborted) await this.#failed(members, error, stop.signal);
+      if (!signal.aborted)
+        flight.failure = error instanceof Error ? error : new Error(String(error));
     }
-    this.#flight = undefined;
-    release();
+    if (!flight.failure) this.#land(flight);
+    const rest = this.#flights;
+    if (rest.length === 0 || rest.some(({ failure }) => !failure)) return;
+    // Each goes back to the front of the queue, so the last goes first.
+    await Promise.all(rest.toReversed().map((one) => this.#failed(one)));
+    for (const one of rest) this.#land(one);
+  }
+
+  #land(flight: Flight): void {
+    this.#flights = this.#flights.filter((one) => one !== flight);
+    flight.release();
   }
 
   #answered(member: Member, item: Item | undefined): void {
@@ -137,22 +161,27 @@ export class EnqueueSender {
     member.timer = setTimeout(() => this.#batcher.add(member), noteFailure(member, error));
   }
 
-  async #failed(members: readonly Member[], error: unknown, stop: AbortSignal): Promise<void> {
+  async #failed({ members, order, stop, failure: error }: Flight): Promise<void> {
+    if (order.after) {
+      // It may have failed only because of the request before it, so its next try decides.
+      if (error instanceof SkeinError && error.code === "overloaded")
+        for (const one of members) one.doubts--;
+      return this.#requeue(members);
+    }
     // The newest call decides, so that none gives up before its time.
     if (isRetried(error, members.at(-1)?.limit)) {
       this.#last = error;
       const waitMs = Math.min(...members.map((one) => noteFailure(one, error)));
       this.#requeue(members);
       // An abort only ends the pause.
-      return pause(waitMs, stop).catch(() => {});
+      return pause(waitMs, stop.signal).catch(() => {});
     }
     const isOfBody = error instanceof SkeinError && [400, 413, 422].includes(error.kind.status);
     if (isOfBody && members.length > 1) {
       for (const one of members) [one.most, one.doubts] = [members.length >> 1, one.doubts - 1];
       return this.#requeue(members);
     }
-    for (const one of members)
-      settle(one, error instanceof Error ? error : new Error(String(error)));
+    for (const one of members) if (error) settle(one, error);
   }
 
   #requeue(members: readonly Member[]): void {

@@ -3,6 +3,7 @@
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { isRetryable, namedRetries } from "../retry.ts";
+import type { RequestOrder } from "../transport.ts";
 import { onAbort } from "../wait.ts";
 import type { NamedCallOptions } from "./types.ts";
 
@@ -15,6 +16,7 @@ export interface NamedRequest {
   readonly key?: string | undefined;
   /** How long the master may hold the request before it responds. */
   readonly waitMs?: number | undefined;
+  readonly order?: RequestOrder | undefined;
 }
 
 /** The same read, without the wait. */

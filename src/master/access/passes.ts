@@ -15,7 +15,7 @@ import type { Job, State, Token, Worker } from "../../core/state.ts";
 import { isCurrent, isHolding } from "../../core/tasks.ts";
 import { workerKey } from "../../payloads/transfer/grants.ts";
 import { appPassOf, passSecret } from "../../payloads/transfer/passes.ts";
-import type { PassAttempt } from "../../protocol/access/token.ts";
+import { parseToken, type PassAttempt, type TokenParts } from "../../protocol/access/token.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { appOwnerName, outboxName, ownTokenName } from "../../protocol/model/cluster.ts";
 import { readState } from "../deciding/loop/propose.ts";
@@ -32,16 +32,34 @@ interface PassesPorts extends BearersPorts {
   readonly hasOutbox: boolean;
 }
 
+const parsedMax = 4_096;
+
 export class Passes {
   readonly #clusterToken: string;
   readonly #ports: PassesPorts;
   /** The token that last vouched for a job's passes. It saves a search through all tokens. */
   readonly #vouchers = new WeakMap<Job, string>();
   readonly #appPasses = new WeakMap<WorkerInfo, PassAttempt>();
+  readonly #keys = new WeakMap<WorkerInfo, string>();
+  /** The recent passes by their text. Each step of an attempt comes with the same one. */
+  #parsed = new Map<string, TokenParts>();
+  /** The worker process whose signature the secret of a parsed pass is known to be. */
+  readonly #signers = new WeakMap<Uint8Array, WorkerInfo>();
 
   constructor(clusterToken: string, ports: PassesPorts) {
     this.#clusterToken = clusterToken;
     this.#ports = ports;
+  }
+
+  /** Like `parseToken`. A pass from here has its signature verified once, and only the state is checked each time. */
+  parse(text: string): TokenParts | undefined {
+    const known = this.#parsed.get(text);
+    if (known) return known;
+    const parts = parseToken(text);
+    if (!parts?.pass) return parts;
+    if (this.#parsed.size >= parsedMax) this.#parsed = new Map();
+    this.#parsed.set(text, parts);
+    return parts;
   }
 
   /** Returns the bearer if that needs no waiting. Otherwise call `find`. */
@@ -115,8 +133,14 @@ export class Passes {
   }
 
   #isSignedBy({ info }: Worker, secret: Uint8Array, pass: PassAttempt): boolean {
-    const key = workerKey(this.#clusterToken, info.id, info.incarnation, info.appToken);
-    return timingSafeEqual(secret, passSecret(key, pass));
+    if (this.#signers.get(secret) === info) return true;
+    const key =
+      this.#keys.get(info) ??
+      workerKey(this.#clusterToken, info.id, info.incarnation, info.appToken);
+    this.#keys.set(info, key);
+    if (!timingSafeEqual(secret, passSecret(key, pass))) return false;
+    this.#signers.set(secret, info);
+    return true;
   }
 
   #isVouchedFor(state: State, job: Job): boolean {

@@ -158,7 +158,7 @@ export class ApiWorld {
     await new Promise<void>((resolve) => api.server.listen(0, "127.0.0.1", resolve));
     world.port = (api.server.address() as AddressInfo).port;
     identity.addresses.push(`http://127.0.0.1:${world.port}`);
-    world.cutSockets = serveUpgrades({ ...api, paths: socketsOf(wired) });
+    world.cutSockets = serveUpgrades({ ...api, paths: socketsOf(wired, api) });
     world.stopMaster = () => {
       for (const part of [wired.leadership, wired.tail, wired.copies, wired.absences, wired.series])
         part.stop();

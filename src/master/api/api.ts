@@ -1,7 +1,7 @@
 // The HTTP API of a master. A request passes the auth check (http/auth.ts), is validated (http/bind.ts), and goes
 // to its route's handler (handlers.ts). Imports between the folders run in one direction:
 //
-//   past → cluster, events, logs, pictures, tokens → services → data, tasks → jobs → http
+//   link, past → cluster, events, logs, pictures, tokens → services → data, tasks → jobs → http
 //
 // - No request is handled, and no body is read, before the auth check has admitted it.
 // - Every route says which roles may use it (http/guard.ts).
@@ -41,6 +41,8 @@ import { Reads } from "./http/reads.ts";
 import { clientErrorHandler, closeServer, createHttpServer } from "./http/server.ts";
 import { TokenRequests } from "./http/token-requests.ts";
 import { ClientWatch } from "./jobs/client-watch.ts";
+import { LinkServer } from "./link/link-server.ts";
+import { serveLinkedRequests } from "./link/requests.ts";
 import { bindPeerLogRoutes } from "./logs/peer-logs.ts";
 import { drainOutbox } from "./named/outbox.ts";
 
@@ -48,6 +50,8 @@ export interface Api {
   /** The server is not listening yet. The caller handles upgrades, after calling `checkAuth`. */
   readonly server: Server;
   readonly checkAuth: AuthCheck;
+  /** The caller passes it the upgrades of its path, and closes it before it cuts the sockets. */
+  readonly links: LinkServer;
   /** Every route behind the auth check, as "METHOD /path". */
   readonly routes: readonly string[];
   /** Ends streams and long polls, and closes the server. */
@@ -115,9 +119,11 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
   bindPeerRoutes(router, context);
   bindPeerLogRoutes(router, context);
   const { server } = app;
+  const serveRequest = serveLinkedRequests({ context, handlers, checkAuth, newId, answerMs });
   return {
     server,
     checkAuth,
+    links: new LinkServer(master, clock, serveRequest),
     routes: router.all,
     async close() {
       master.outbox?.stop();
@@ -223,7 +229,7 @@ function createApp(master: Master, front: RequestHooks, newId: () => string): Fa
     },
     clientErrorHandler,
   });
-  app.setErrorHandler(createErrorHandler(master, master.nearest));
+  app.setErrorHandler(createErrorHandler(master));
   app.setNotFoundHandler((request, reply) => {
     const message = `${noRouteText} ${request.method} ${request.url.slice(0, 200)}.`;
     const hint = "GET /v1/openapi.json lists all routes.";

@@ -1,7 +1,7 @@
 // What a master opens before it has its state: the proxy port (D14), and a stand-in on its own port (D15). A start
 // on PostgreSQL may wait for the database or for a download, and a platform ends a container that fails /livez.
 
-import type { RequestListener, Server } from "node:http";
+import { IncomingMessage, type RequestListener, type Server } from "node:http";
 import { systemClock } from "../../lib/clock.ts";
 import type { Log } from "../../lib/log.ts";
 import { isPortTaken, listenOn } from "../../lib/port/listen-on.ts";
@@ -10,6 +10,7 @@ import { SharedPort } from "../../lib/port/shared-port.ts";
 import { certificateFor, newKey } from "../../lib/tls/certificate.ts";
 import { SkeinError, withSkeinCode } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
+import { linkPath } from "../../protocol/routes/link.ts";
 import { answerWhileStarting } from "./http/probes.ts";
 import { sendRawProblem } from "./http/problems.ts";
 import { markProxied } from "./http/proxied.ts";
@@ -19,7 +20,7 @@ export class ExtraPorts implements AsyncDisposable {
   readonly #plan: ListenPlan;
   readonly #log: Log;
   readonly #proxy: { readonly port: number; readonly server: Server } | undefined;
-  #listener: RequestListener = notYet;
+  #api: Server | undefined;
   #standIn: { close(): Promise<void> } | undefined;
 
   constructor(plan: ListenPlan, proxyPort: number | undefined, log: Log) {
@@ -31,9 +32,15 @@ export class ExtraPorts implements AsyncDisposable {
         hint: "Use a different port for --proxy-port, such as 7430.",
       });
     }
-    const server = createHttpServer((request, response) => {
+    const listener: RequestListener = (request, response) => {
       markProxied(request);
-      this.#listener(request, response);
+      if (this.#api) this.#api.emit("request", request, response);
+      else notYet(request, response);
+    };
+    const server = createHttpServer(listener, { IncomingMessage: ProxiedMessage });
+    server.on("upgrade", (request, socket, head) => {
+      markProxied(request);
+      if (!this.#api?.emit("upgrade", request, socket, head)) socket.destroy();
     });
     this.#proxy = { port: proxyPort, server: server.on("clientError", clientErrorHandler) };
   }
@@ -52,8 +59,8 @@ export class ExtraPorts implements AsyncDisposable {
   }
 
   /** Gives the requests of the proxy port to the API. */
-  async serve(listener: RequestListener): Promise<void> {
-    this.#listener = listener;
+  async serve(api: Server): Promise<void> {
+    this.#api = api;
     await this.#openProxy().catch(withSkeinCode);
   }
 
@@ -88,6 +95,22 @@ export class ExtraPorts implements AsyncDisposable {
     const shared = new SharedPort({ http, tls, lacksPinnedKey: true, log: this.#log, ...times });
     this.#standIn = { close: () => shared.close().then(() => closeServer(http)) };
     await shared.listen(host, port);
+  }
+}
+
+/**
+ * Only a link is upgraded on the proxy port. Any other request with `Upgrade`, such as one that offers h2c, is served
+ * as plain HTTP. Node 20 has no `shouldUpgradeCallback`, but it asks this property.
+ */
+class ProxiedMessage extends IncomingMessage {
+  declare wantsUpgrade: boolean | null;
+
+  get upgrade(): boolean {
+    return this.wantsUpgrade === true && this.url === linkPath;
+  }
+
+  set upgrade(wanted: boolean | null) {
+    this.wantsUpgrade = wanted;
   }
 }
 

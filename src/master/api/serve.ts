@@ -5,7 +5,8 @@ import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { sessionPath } from "../../protocol/messages.ts";
 import { peerPath } from "../../protocol/routes.ts";
-import { createApi } from "./api.ts";
+import { linkPath } from "../../protocol/routes/link.ts";
+import { createApi, type Api } from "./api.ts";
 import type { ExtraPorts } from "./extra-ports.ts";
 import type { Master } from "../wiring/parts.ts";
 import { servePeers } from "../masters/peers/peer-server.ts";
@@ -32,14 +33,15 @@ export async function serve(
   const { server, checkAuth } = api;
   const { log, tls } = master;
   const unusedMs = watchUse(server);
-  opening.defer(serveUpgrades({ server, checkAuth, paths: socketsOf(master) }));
+  opening.defer(serveUpgrades({ server, checkAuth, paths: socketsOf(master, api) }));
+  opening.defer(() => api.links.close());
   const onMoved = (address: string) => moved(master, address);
   const port = { http: server, plan, tls, log, onMoved, silentMs: limits.silentConnectionMs };
   await extra.endStandIn();
   const listeners = await openListeners(port).catch(withSkeinCode);
   closePort = () => listeners.close();
   master.identity.addresses.push(listeners.address);
-  await extra.serve((request, response) => server.emit("request", request, response));
+  await extra.serve(server);
   return { ...listeners, unusedMs };
 }
 
@@ -58,7 +60,7 @@ function watchUse(server: Server): () => number {
   return () => (open > 0 ? 0 : systemClock.now() - closedAt);
 }
 
-export function socketsOf(master: Master): Record<string, ServeSocket> {
+export function socketsOf(master: Master, { links }: Api): Record<string, ServeSocket> {
   const { sessions, copies, peers, log, tls, nearest } = master;
   return {
     [sessionPath]: serveSessions({
@@ -69,6 +71,7 @@ export function socketsOf(master: Master): Record<string, ServeSocket> {
       isBlob: (hash) => master.blobs.isBlob(hash),
       ...(tls && { nearest }),
     }),
+    [linkPath]: links,
     [peerPath]: servePeers({ peers, log }),
   };
 }

@@ -3,13 +3,17 @@
 
 import type { Transport } from "../../client/transport.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
+import { linkedTransport } from "../../link/linked-transport.ts";
+import { Links } from "../../link/links.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { HttpPool } from "../sessions/http-pool.ts";
 
 /** Its idle connections close automatically, and do not keep the process alive. */
 export function poolTransport(token: string, connections: number): Transport {
   const dialer = new Dialer({ pin: parseToken(token)?.pin });
-  return Object.assign(sendOn(dialer, connections), { aside: sendOn(dialer, 1) });
+  const links = new Links((target, signal) => dialer.connectionTo(target, signal));
+  const transport = linkedTransport(sendOn(dialer, connections), links);
+  return Object.assign(transport, { aside: sendOn(dialer, 1) });
 }
 
 function sendOn(dialer: Dialer, connections: number): Transport {

@@ -9,7 +9,9 @@ import type { Access } from "../bearer.ts";
 
 /** Like a route, a socket must say who may use it (D7). */
 export interface ServeSocket extends Access {
-  readonly serve: (socket: WebSocket, request: IncomingMessage) => void;
+  /** Says why an admitted client cannot have this socket now. */
+  refusal?(): SkeinError | undefined;
+  serve(socket: WebSocket, request: IncomingMessage): void;
 }
 
 export interface UpgradesOptions {
@@ -39,6 +41,8 @@ export function serveUpgrades(options: UpgradesOptions): () => void {
         const error = new SkeinError("not_found", "There is no WebSocket endpoint at this path.");
         return rejectUpgrade(socket, toProblem(error));
       }
+      const refusal = endpoint.refusal?.();
+      if (refusal) return rejectUpgrade(socket, toProblem(refusal));
       sockets.handleUpgrade(request, socket, head, (webSocket) => {
         request.socket.setNoDelay(true);
         endpoint.serve(webSocket, request);

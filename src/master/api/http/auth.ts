@@ -151,11 +151,11 @@ function identify(request: IncomingMessage, own: Uint8Array, options: AuthOption
   // The token's length is not secret. Its characters are compared in constant time.
   const given = Buffer.from(text);
   if (given.length === own.length && timingSafeEqual(given, own)) return ownBearer;
-  const named = parseToken(text);
+  const { passes } = options;
+  const named = passes ? passes.parse(text) : parseToken(text);
   if (!named) return unknownToken();
   const { secret, pass } = named;
   if (!pass) return byHash(request, hashOfSecret(secret), options);
-  const { passes } = options;
   if (!passes) return unknownToken();
   return passes.known(secret, pass) ?? passes.find(secret, pass).catch(asRefusal);
 }

@@ -8,13 +8,14 @@ import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Route } from "../../../protocol/route.ts";
 import { readQuery, routes, type ReadQuery, type RouteName } from "../../../protocol/routes.ts";
-import { bearerOf } from "../../access/bearer.ts";
+import { linkedRoutes, linkHeader } from "../../../protocol/routes/link.ts";
+import { bearerOf, type Access } from "../../access/bearer.ts";
 import { checkNotRefused } from "./failing-journal.ts";
 import { asLeader } from "./final-answers.ts";
 import { chosenFields, isUnchanged, preferredWaitMs, withFields } from "./get-response.ts";
 import { acts, recordingRoutes, type Router } from "./guard.ts";
 import { answered, JsonText, rawRoutes } from "./handler.ts";
-import type { ApiContext, Call, Handler, Handlers } from "./handler.ts";
+import type { ApiContext, Call, GuardedCall, Handler, Handlers } from "./handler.ts";
 import { askedMoment, looksBack } from "./reads.ts";
 import { parseBody, parseJson, schemaError } from "./validation.ts";
 
@@ -76,6 +77,23 @@ const unconfirmed = new Set<RouteName>([
   "stepDown",
 ]);
 
+const bytesMax: Partial<Record<RouteName, number>> = {
+  submitJobs: limits.groupBytesMax,
+  enqueue: limits.enqueueBytesMax,
+  namedResults: limits.groupBytesMax,
+  waitJobs: limits.groupBytesMax,
+  part: limits.partBytesMax,
+  // A client may escape each character of an event as six. A slot's values are JSON inside JSON.
+  sendEvent: 6 * limits.jobEventBytesMax,
+  sendNamedEvent: 6 * limits.jobEventBytesMax,
+  attemptSteps: 6 * limits.partBytesMax,
+  putSmallPayloads: 2 * limits.smallPayloadsMax * limits.blobBytesAbove,
+  setService: limits.deployBytesMax,
+  setSchedule: limits.deployBytesMax,
+  gatewayBeat: limits.beatBytesMax,
+  probe: limits.probeBytesMax + jsonBytesMax,
+};
+
 export function bindRoutes(
   app: FastifyInstance,
   context: ApiContext,
@@ -83,36 +101,15 @@ export function bindRoutes(
   { router, submitBytesMax, answerMs }: BindOptions,
 ): void {
   addParsers(app);
-  app.addHook("onSend", (_request, reply, _payload, done) => {
+  app.addHook("onSend", (request, reply, _payload, done) => {
     reply.headers(context.reads.headers());
+    if (linkedRoutes.has(request.url)) reply.header(linkHeader, "1");
     done();
   });
-  const bytesMax: Partial<Record<RouteName, number>> = {
-    submit: submitBytesMax,
-    submitJobs: limits.groupBytesMax,
-    enqueue: limits.enqueueBytesMax,
-    namedResults: limits.groupBytesMax,
-    waitJobs: limits.groupBytesMax,
-    part: limits.partBytesMax,
-    // A client may escape each character of an event as six. A slot's values are JSON inside JSON.
-    sendEvent: 6 * limits.jobEventBytesMax,
-    sendNamedEvent: 6 * limits.jobEventBytesMax,
-    attemptSteps: 6 * limits.partBytesMax,
-    putSmallPayloads: 2 * limits.smallPayloadsMax * limits.blobBytesAbove,
-    setService: limits.deployBytesMax,
-    setSchedule: limits.deployBytesMax,
-    gatewayBeat: limits.beatBytesMax,
-    probe: limits.probeBytesMax + jsonBytesMax,
-  };
   // The cast is safe: the table's keys are the route names.
   for (const name of Object.keys(routes) as RouteName[]) {
     const route: Route = routes[name];
-    const access = {
-      may: route.may,
-      act: acts[name] ?? "do this",
-      recordsSteps: recordingRoutes.has(name),
-    };
-    router.route(access, {
+    router.route(accessTo(name), {
       method: route.method,
       // The router needs a literal colon doubled, as in jobs:cancel.
       url: route.path.replace(/(?<!\/):/g, "::"),
@@ -120,7 +117,7 @@ export function bindRoutes(
       exposeHeadRoute:
         route.method === "GET" &&
         (route.gives === undefined || name === "payload" || name === "kept"),
-      bodyLimit: bytesMax[name] ?? jsonBytesMax,
+      bodyLimit: name === "submit" ? submitBytesMax : bodyBytesMax(name),
       onRequest: checkType(route),
       handler: unbounded.has(name)
         ? (request, reply) => handle(context, handlers, name, request, reply)
@@ -128,6 +125,15 @@ export function bindRoutes(
             bounded(handle(context, handlers, name, request, reply), request, reply, answerMs),
     });
   }
+}
+
+export function accessTo(name: RouteName): Access {
+  const { may }: Route = routes[name];
+  return { may, act: acts[name] ?? "do this", recordsSteps: recordingRoutes.has(name) };
+}
+
+export function bodyBytesMax(name: Exclude<RouteName, "submit">): number {
+  return bytesMax[name] ?? jsonBytesMax;
 }
 
 /** Keeps bodies as bytes, so that each route can parse its own. */
@@ -199,16 +205,27 @@ async function handle(
     moment
       ? handlers.atMoment(context, moment, typed)
       : (handlers[name] as Handler<RouteName>)(context, typed);
-  const { scope } = call.bearer;
-  const run = scope ? () => handlers.guardScope(context, scope, name, call).then(serve) : serve;
-  const isChange = route.method !== "GET" && !unconfirmed.has(name);
-  if (isChange || submits.has(name)) checkNotRefused(context.master);
-  const answer = await (isChange ? asLeader<unknown>(context, run, bytes.length) : run());
+  const answer = await runHandler(context, handlers, name, call, serve);
   if (answer === answered) return reply;
   reply.code(route.status ?? 200).header("content-type", jsonType);
   const text =
     answer instanceof JsonText ? answer.text : JSON.stringify(withFields(answer, fields));
   return route.method === "GET" && isUnchanged(request, reply, text) ? reply.send() : text;
+}
+
+/** Calls `serve` under the rules that apply to a valid request, whether it came over HTTP or on a link. */
+export function runHandler(
+  context: ApiContext,
+  handlers: Handlers,
+  name: RouteName,
+  call: GuardedCall & Pick<Call<RouteName>, "bearer" | "bytes">,
+  serve: () => Promise<unknown>,
+): Promise<unknown> {
+  const { scope } = call.bearer;
+  const run = scope ? () => handlers.guardScope(context, scope, name, call).then(serve) : serve;
+  const isChange = routes[name].method !== "GET" && !unconfirmed.has(name);
+  if (isChange || submits.has(name)) checkNotRefused(context.master);
+  return isChange ? asLeader(context, run, call.bytes.length) : run();
 }
 
 /** Returns the query without `atLeast`, `strong` and `at`. `Prefer: wait` fills in a missing `wait`. */
@@ -237,16 +254,24 @@ function bounded(
   const { wait } = request.query as { wait?: string };
   const waitMs = wait === undefined ? preferredWaitMs(request) : waitQuery.safeParse(wait).data;
   const pastMs = looksBack(request) ? pastLimits.pastTurnMs + pastLimits.pastAnswerMs : 0;
-  const ms = answerMs + (waitMs || 0) + pastMs;
+  return withinTime(answer, request, answerMs + (waitMs || 0) + pastMs, reply);
+}
+
+export function withinTime(
+  answer: Promise<unknown>,
+  { method }: Pick<FastifyRequest, "method">,
+  ms: number,
+  reply?: FastifyReply,
+): Promise<unknown> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => {
-      if (!reply.sent) reject(tooLate(request, ms));
+      if (!reply?.sent) reject(tooLate(method, ms));
     }, ms);
     answer.then(resolve, reject).finally(() => clearTimeout(timer));
   });
 }
 
-function tooLate({ method }: FastifyRequest, ms: number): SkeinError {
+function tooLate(method: string, ms: number): SkeinError {
   const seconds = Math.ceil(ms / 1_000);
   const details = { retryAfter: 1 };
   return method === "GET" || method === "HEAD"

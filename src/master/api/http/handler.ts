@@ -4,6 +4,7 @@ import type { FastifyReply, FastifyRequest } from "fastify";
 import type { z } from "zod";
 import type { Clock } from "../../../lib/clock.ts";
 import type { RouteName, routes } from "../../../protocol/routes.ts";
+import type { LinkedRoute } from "../../../protocol/routes/link.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { TokenAuthenticator } from "../../access/bearers.ts";
 import type { JournalEnd } from "../../access/journal-end.ts";
@@ -59,6 +60,20 @@ export interface Call<Name extends RouteName> {
   readonly reply: FastifyReply;
 }
 
+/** The part of a request that exists on a link too. */
+export type BareRequest = Pick<
+  FastifyRequest,
+  "id" | "method" | "url" | "headers" | "query" | "raw" | "protocol"
+>;
+
+/** The call of a route that is also served on links, where a handler cannot send the response itself. */
+export interface LinkedCall<Name extends LinkedRoute> extends Omit<Call<Name>, "request" | "reply"> {
+  readonly request: BareRequest;
+  readonly reply?: FastifyReply;
+  /** Lets the link's next request begin before this one has ended. Call it once all changes are in the inbox. */
+  readonly onQueued?: () => void;
+}
+
 /** Routes whose body is more than one JSON object. */
 export const rawRoutes = ["submit", "enqueue", "part", "putPayload", "pushLogs"] as const;
 export type RawRoute = (typeof rawRoutes)[number];
@@ -97,7 +112,7 @@ export type MomentHandler = (
 export interface GuardedCall {
   readonly params: unknown;
   readonly query: unknown;
-  readonly request: FastifyRequest;
+  readonly request: BareRequest;
 }
 
 export type Handlers = { readonly [Name in RouteName]: Handler<Name> } & {

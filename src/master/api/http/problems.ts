@@ -3,20 +3,21 @@
 
 import type { FastifyReply, FastifyRequest } from "fastify";
 import type { ServerResponse } from "node:http";
-import { isFull, SkeinError, toProblem, type ErrorCode } from "../../../protocol/errors.ts";
+import { isFull, SkeinError, toProblem } from "../../../protocol/errors.ts";
+import type { ErrorCode, Problem } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
+import type { BareRequest } from "./handler.ts";
 import { isProxied } from "./proxied.ts";
 
 export const problemType = "application/problem+json";
 
 export function sendProblem(reply: FastifyReply, error: SkeinError, status?: number): FastifyReply {
-  const problem = toProblem(withInstance(error, reply.request.id));
-  const { retryAfter } = error.details;
-  if (retryAfter !== undefined) reply.header("retry-after", Math.max(1, Math.ceil(retryAfter)));
-  if (problem.status === 503 && retryAfter === undefined) reply.header("retry-after", 1);
+  const problem = problemOf(error, reply.request.id);
+  const seconds = retryAfterOf(problem.status, error.details.retryAfter);
+  if (seconds !== undefined) reply.header("retry-after", seconds);
   return (
     reply
       .code(status ?? problem.status)
@@ -32,7 +33,7 @@ export function sendRawProblem(
   error: SkeinError,
   instance: string,
 ): void {
-  const problem = toProblem(withInstance(error, instance));
+  const problem = problemOf(error, instance);
   const { retryAfter = 1 } = error.details;
   if (problem.status === 503) {
     response.setHeader("retry-after", Math.max(1, Math.ceil(retryAfter)));
@@ -41,41 +42,45 @@ export function sendRawProblem(
   response.end(JSON.stringify(problem));
 }
 
+/** The value of a problem's Retry-After header, if it has one. */
+export function retryAfterOf(status: number, seconds: number | undefined): number | undefined {
+  if (seconds === undefined) return status === 503 ? 1 : undefined;
+  return Math.max(1, Math.ceil(seconds));
+}
+
 /** Fastify's error handler. */
-export function createErrorHandler(
-  master: Pick<
-    Master,
-    "log" | "refusals" | "loop" | "troubles" | "journal" | "leadership" | "memory"
-  >,
-  nearest: (address: string) => string,
-) {
-  const { log, refusals } = master;
+export function createErrorHandler(master: Master) {
   return (error: unknown, request: FastifyRequest, reply: FastifyReply): void => {
-    const known = toSkeinError(error, request);
-    if (!known || known.kind.status === 500) {
-      const { id: requestId, method, url } = request;
-      log.error("request failed", { requestId, method, url, error: known?.cause ?? error });
-    }
-    if (known?.code === "forbidden" || known?.code === "unauthorized") {
-      const refused = { code: known.code, detail: known.message, instance: request.id };
-      refusals.request(request.raw, refused, bearerOf(request.raw).name);
-    }
     // The rest of the body may still arrive, and would be misread as the next request.
     if (!request.raw.complete) reply.header("connection", "close");
-    const told = known
-      ? withEngineAdvice(master, heldIfFull(master, request, known))
-      : new SkeinError("internal", "The master failed to process the request.");
-    // The client of a proxy cannot reach the leader's own address.
-    if (isProxied(request.raw)) return void sendProblem(reply, withoutLeader(told));
-    // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
-    sendProblem(reply, request.protocol === "http" ? withLeaderAt(nearest, told) : told);
+    sendProblem(reply, explainFailure(master, toSkeinError(error, request) ?? error, request));
   };
+}
+
+/** Logs the failure of an admitted request if it is unexpected or a refusal, and returns the error for the client. */
+export function explainFailure(master: Master, error: unknown, request: BareRequest): SkeinError {
+  const known = error instanceof SkeinError ? error : undefined;
+  if (!known || known.kind.status === 500) {
+    const { id: requestId, method, url } = request;
+    master.log.error("request failed", { requestId, method, url, error: known?.cause ?? error });
+  }
+  if (known?.code === "forbidden" || known?.code === "unauthorized") {
+    const refused = { code: known.code, detail: known.message, instance: request.id };
+    master.refusals.request(request.raw, refused, bearerOf(request.raw).name);
+  }
+  const told = known
+    ? withEngineAdvice(master, heldIfFull(master, request, known))
+    : new SkeinError("internal", "The master failed to process the request.");
+  // The client of a proxy cannot reach the leader's own address.
+  if (isProxied(request.raw)) return withoutLeader(told);
+  // Plain HTTP comes from this machine, so that client can reach a leader here on loopback too.
+  return request.protocol === "http" ? withLeaderAt(master.nearest, told) : told;
 }
 
 /** A running task is told to wait for room (D12). */
 export function heldIfFull(
   { loop, troubles, memory }: Pick<Master, "loop" | "troubles" | "memory">,
-  request: FastifyRequest,
+  request: BareRequest,
   error: SkeinError,
 ): SkeinError {
   // Any other overload may last until the caller itself has ended.
@@ -119,9 +124,13 @@ function withoutLeader({ code, message, hint, details }: SkeinError): SkeinError
   return new SkeinError(code, message, { ...rest, hint });
 }
 
-function withInstance(error: SkeinError, instance: string): SkeinError {
+export function problemOf(error: SkeinError, instance: string): Problem {
   const { code, message, hint, details } = error;
-  return new SkeinError(code, message, { ...details, hint, instance });
+  return toProblem(new SkeinError(code, message, { ...details, hint, instance }));
+}
+
+export function bodyTooLarge(bytesMax: number): SkeinError {
+  return new SkeinError("too_large", `The body exceeds this route's limit of ${bytesMax} bytes.`);
 }
 
 /** Translates Fastify's errors. Returns undefined for an unexpected error. */
@@ -129,10 +138,7 @@ function toSkeinError(error: unknown, request: FastifyRequest): SkeinError | und
   if (error instanceof SkeinError) return error;
   if (!(error instanceof Error)) return undefined;
   const { code, statusCode } = error as Error & { code?: string; statusCode?: number };
-  if (code === "FST_ERR_CTP_BODY_TOO_LARGE") {
-    const most = request.routeOptions.bodyLimit;
-    return new SkeinError("too_large", `The body exceeds this route's limit of ${most} bytes.`);
-  }
+  if (code === "FST_ERR_CTP_BODY_TOO_LARGE") return bodyTooLarge(request.routeOptions.bodyLimit);
   if (code === "FST_ERR_CTP_INVALID_MEDIA_TYPE") {
     return new SkeinError("unsupported_media", "The request's content type is not supported.");
   }

@@ -146,7 +146,7 @@ interface Query {
 }
 
 /** Whether the process of the past takes part in the answer. */
-export function looksBack({ query }: FastifyRequest): boolean {
+export function looksBack({ query }: Pick<FastifyRequest, "query">): boolean {
   const { at, waited } = query as Query;
   return at !== undefined || waited === "true";
 }

@@ -1,6 +1,7 @@
 // The underlying HTTP server: its limits, its response to malformed requests, and its shutdown.
 
-import { createServer, type IncomingMessage, type RequestListener, type Server } from "node:http";
+import { createServer } from "node:http";
+import type { IncomingMessage, RequestListener, Server, ServerOptions } from "node:http";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import { problemType } from "./problems.ts";
 import { continueUnlessUpload, isUploading } from "./upload-body.ts";
@@ -12,14 +13,15 @@ const checkMs = 5_000;
 /** An upload may take longer (upload-body.ts). */
 const requestMs = 20 * 60_000;
 /** Longer than any client's idle timeout, so the server never closes a connection as a request starts. */
-const keepAliveMs = 65_000;
+export const keepAliveMs = 65_000;
 const connectionsMax = 4_096;
 /** The grace period for responses in progress when the master stops. */
-const closeMs = 2_000;
+export const closeMs = 2_000;
 
-export function createHttpServer(listener: RequestListener): Server {
+export function createHttpServer(listener: RequestListener, options?: ServerOptions): Server {
   const server = createServer(
     {
+      ...options,
       maxHeaderSize: headerBytesMax,
       headersTimeout: headersMs,
       requestTimeout: requestMs,

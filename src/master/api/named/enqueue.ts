@@ -17,7 +17,7 @@ import { isEndState, type JobSpec } from "../../../protocol/model.ts";
 import type { GivenOptions } from "../../../protocol/model/apps.ts";
 import { toError } from "../../deciding/loop/propose.ts";
 import { confirmLead, dependsOnState, requireLead } from "../http/final-answers.ts";
-import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import type { ApiContext, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { IdLocks } from "../http/id-locks.ts";
 import { heldIfFull } from "../http/problems.ts";
 import { requestSubmit, resolveAfter, type ResolvedAfter } from "../jobs/dependencies.ts";
@@ -36,6 +36,8 @@ interface Sender {
   /** The body and the header of a request. */
   readonly bytes?: Uint8Array;
   readonly traceparent?: string | string[] | undefined;
+  /** Called with the number of members that have just entered the loop's inbox. */
+  readonly onQueued?: (count: number) => void;
 }
 
 /** A member on its way. `id` is the job's own if the caller gave none. */
@@ -52,7 +54,7 @@ interface PendingEnqueue extends CallerRef {
 
 export async function handleEnqueue(
   context: ApiContext,
-  call: Call<"enqueue">,
+  call: LinkedCall<"enqueue">,
 ): Promise<RouteResponse<"enqueue">> {
   const { master, clock } = context;
   checkCapacity(master, call.bearer);
@@ -61,7 +63,9 @@ export async function handleEnqueue(
   const { scope } = call.bearer;
   const members = scope ? await Promise.all(all.map((one) => inScope(context, scope, one))) : all;
   const { bearer: actor, bytes, request } = call;
-  const sender = { actor, bytes, traceparent: request.headers["traceparent"] };
+  // A member that repeats an id may be decided in a later round. The next request then waits for this one's end (I13).
+  const onQueued = (count: number) => void (count === members.length && call.onQueued?.());
+  const sender = { actor, bytes, traceparent: request.headers["traceparent"], onQueued };
   const answers = await enqueueMembers(context, sender, members, await requireLead(context));
   const [first] = answers;
   const isRefused = answers.every((one) => one instanceof SkeinError && isOfCluster(one));
@@ -199,6 +203,7 @@ async function decideAll(
     const done = () => --open === 0 && resolve();
     for (const wanted of unanswered) send(context, sender, wanted, { term, specs, done });
   });
+  sender.onQueued?.(unanswered.length);
   await Promise.all([decided, live.size > 0 && answerRepeats(context, [...live])]);
 }
 

@@ -7,7 +7,7 @@ import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
-import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
+import type { ApiContext, Call, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
 import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
@@ -19,7 +19,7 @@ import type { Bearer } from "../../access/bearer.ts";
 
 export async function handleAttemptSteps(
   context: ApiContext,
-  { bearer, body, query, reply }: Call<"attemptSteps">,
+  { bearer, body, query, reply }: LinkedCall<"attemptSteps">,
 ): Promise<RouteResponse<"attemptSteps">> {
   const { job, task, attempt } = present(bearer.pass, "the pass required by the route");
   const name = { job, task, attempt };
@@ -29,7 +29,7 @@ export async function handleAttemptSteps(
     body.add.length > 0
       ? await record(context, bearer, name, body)
       : {
-          count: await countLater(context, name, { after, ms: query.wait ?? 0 }, reply.raw),
+          count: await countLater(context, name, { after, ms: query.wait ?? 0 }, reply?.raw),
           records: [],
           holdsUp: false,
         };
@@ -78,7 +78,7 @@ async function countLater(
   context: ApiContext,
   attempt: AttemptName,
   { after, ms }: { readonly after: number; readonly ms: number },
-  response: ServerResponse,
+  response: ServerResponse | undefined,
 ): Promise<number> {
   const countNow = () =>
     readState(context.master, (state) => {
@@ -86,7 +86,8 @@ async function countLater(
       if ("ok" in job) throw toError(job);
       return stepsOf(job, attempt.task)?.count ?? 0;
     });
-  if (ms === 0) return countNow();
+  // A link carries no long polls.
+  if (ms === 0 || !response) return countNow();
   // Subscribe before reading, so that a record in between is not missed.
   const stops: (() => void)[] = [];
   const changed = new Promise<void>((resolve) => {

@@ -1,0 +1,177 @@
+// One link to a master, from its handshake until it closes (I12).
+//
+// - It sends each request once. When it closes, every request without a response fails, and its caller resends it.
+// - It keeps the process alive only while a request waits, and sends nothing while it is idle.
+// - It carries no request before a pong has shown that frames pass, because some proxies only accept the upgrade.
+
+import type { Socket } from "node:net";
+import type { RequestOrder } from "../client/transport.ts";
+import { abortReason, onAbort } from "../client/wait.ts";
+import { linkIdleMs, linkMessage, type ResponseHead } from "../protocol/routes/link.ts";
+import { encodeFrame, FrameReader, opcodes } from "./frames.ts";
+import { handshake, type Handshake } from "./handshake.ts";
+
+export interface LinkRequest {
+  readonly path: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+  readonly signal: AbortSignal | undefined;
+  readonly order: RequestOrder | undefined;
+}
+
+export interface LinkResponse {
+  readonly status: number;
+  header(this: void, name: string): string | undefined;
+  readonly text: string;
+}
+
+interface Waiting {
+  readonly sentAt: number;
+  readonly resolve: (response: LinkResponse) => void;
+  readonly reject: (error: Error) => void;
+  readonly forget: (() => void) | undefined;
+}
+
+const openMs = 3_000;
+/** A master responds within 12 s, if only to say that its journal does not. */
+const silenceMs = 15_000;
+const overdueMs = 1_000;
+/** A longer response closes the link, and the request is then resent over HTTP. */
+const responseBytesMax = 16 * 1024 * 1024;
+
+/** No two links share an id, so an `after` cannot be mistaken for a request of another link. */
+let lastId = 0;
+
+export class Link {
+  /** A retired link takes no more requests, and closes after its last response. */
+  state: "opening" | "open" | "retired" | "closed" = "opening";
+  /** Whether a request has succeeded on it. */
+  hasWorked = false;
+  readonly #firstId = lastId + 1;
+  readonly #opening = new AbortController();
+  #socket: Socket | undefined;
+  #waiting = new Map<number, Waiting>();
+  /** By the wall clock, which also advances while a serverless function is frozen. */
+  #usedAt = Date.now();
+  #timer = setTimeout(() => this.#check(), openMs).unref();
+
+  constructor(options: Omit<Handshake, "signal">) {
+    handshake({ ...options, signal: this.#opening.signal }).then(
+      (socket) => this.#listen(socket),
+      (error: Error) => this.close(error),
+    );
+  }
+
+  /** After a long pause, the connection may be gone without a trace. */
+  get isStale(): boolean {
+    return Math.abs(Date.now() - this.#usedAt) >= linkIdleMs;
+  }
+
+  /** Whether it can send a request that must not overtake the one with this id. */
+  takes(after: number | undefined): boolean {
+    return this.state === "open" && (after === undefined || after >= this.#firstId);
+  }
+
+  send({ path, headers, body, signal, order }: LinkRequest): Promise<LinkResponse> {
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted) return reject(abortReason(signal));
+      const id = ++lastId;
+      const message = linkMessage({ id, path, headers, after: order?.after }, body);
+      if (order) order.id = id;
+      // Enqueues are batched already, but each attempt sends its own steps.
+      else this.#cork();
+      this.#socket?.ref().write(encodeFrame(opcodes.binary, message));
+      const forget = signal && onAbort(signal, () => this.#abandon(id, signal, Boolean(order)));
+      this.#waiting.set(id, { sentAt: performance.now(), resolve, reject, forget });
+      this.#usedAt = Date.now();
+    });
+  }
+
+  close(error = new Error("the connection was closed")): void {
+    if (this.state === "closed") return;
+    this.state = "closed";
+    clearTimeout(this.#timer);
+    if (this.#socket) this.#socket.destroy();
+    else this.#opening.abort();
+    for (const id of this.#waiting.keys()) this.#settle(id)?.reject(error);
+  }
+
+  /** An enqueue is aborted when it times out, which may be the only sign of a dead connection. */
+  #abandon(id: number, signal: AbortSignal, isEnqueue: boolean): void {
+    if (isEnqueue) this.#retire();
+    const waiting = this.#settle(id);
+    waiting?.reject(abortReason(signal));
+    // The requests behind it would delay the failover until their own timeouts.
+    if (isEnqueue && waiting && performance.now() - waiting.sentAt > overdueMs) this.close();
+  }
+
+  #listen(socket: Socket): void {
+    if (this.state === "closed") return void socket.destroy();
+    this.#socket = socket;
+    const reader = new FrameReader(responseBytesMax, (...frame) => this.#take(...frame));
+    socket.on("data", (chunk: Buffer) => {
+      try {
+        reader.push(chunk);
+      } catch (cause) {
+        this.close(new Error("the response is malformed", { cause }));
+      }
+    });
+    socket.on("error", (error) => this.close(error));
+    socket.on("end", () => this.close()).on("close", () => this.close());
+    socket.write(encodeFrame(opcodes.ping, ""));
+  }
+
+  #take(opcode: number, payload: Buffer): void {
+    if (opcode === opcodes.close) return this.close();
+    if (opcode === opcodes.ping) this.#socket?.write(encodeFrame(opcodes.pong, payload));
+    else if (opcode !== opcodes.pong) this.#respond(payload.toString());
+    else if (this.state === "opening") this.state = "open";
+  }
+
+  #respond(message: string): void {
+    const end = message.indexOf("\n");
+    const { id, status, headers }: Partial<ResponseHead> = JSON.parse(message.slice(0, end));
+    if (end < 0 || typeof id !== "number" || typeof status !== "number" || !headers)
+      throw new TypeError("a message has no valid head");
+    this.hasWorked ||= status < 300;
+    // This master may no longer lead, and a proxy chooses another one only for a new connection.
+    if (status >= 500) this.#retire();
+    const text = message.slice(end + 1);
+    this.#settle(id)?.resolve({ status, header: (name) => headers[name], text });
+  }
+
+  #settle(id: number): Waiting | undefined {
+    const waiting = this.#waiting.get(id);
+    this.#waiting.delete(id);
+    waiting?.forget?.();
+    if (this.#waiting.size > 0) return waiting;
+    this.#waiting = new Map();
+    this.#socket?.unref();
+    if (this.state === "retired") this.close();
+    return waiting;
+  }
+
+  #retire(): void {
+    if (this.state === "open") this.state = "retired";
+  }
+
+  /** Joins the frames of one run of the microtask queue into one write. */
+  #cork(): void {
+    const socket = this.#socket;
+    if (!socket || socket.writableCorked > 0) return;
+    socket.cork();
+    process.nextTick(() => socket.uncork());
+  }
+
+  /** One timer serves all requests. It never waits longer than `silenceMs`, so it is not late for a new one. */
+  #check(): void {
+    const [oldest] = this.#waiting.values();
+    if (this.state === "opening" || (!oldest && this.isStale)) return this.close();
+    const leftMs = silenceMs - (oldest ? performance.now() - oldest.sentAt : 0);
+    if (leftMs > 0) this.#timer = setTimeout(() => this.#check(), leftMs).unref();
+    else {
+      const error = new Error(`no response within ${silenceMs / 1_000} s`);
+      this.close(Object.assign(error, { wasOpen: true }));
+    }
+  }
+}

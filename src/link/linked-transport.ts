@@ -1,0 +1,29 @@
+// Puts links under the HTTP transport of a client, which keeps retrying and failing over as it does without them.
+
+import type { Transport, TransportResponse } from "../client/transport.ts";
+import { linkedRoutes, linkHeader } from "../protocol/routes/link.ts";
+import type { LinkResponse } from "./link.ts";
+import type { Links } from "./links.ts";
+
+export function linkedTransport(http: Transport, links: Links): Transport {
+  return async (request) => {
+    const { url, headers, body, signal, order } = request;
+    const slash = url.indexOf("/", "https://".length);
+    const [origin, path] = [url.slice(0, slash), url.slice(slash)];
+    if (typeof body !== "string" || !linkedRoutes.has(path)) return http(request);
+    const linked = links.send(origin, { path, headers, body, signal, order });
+    if (linked) return responseOf(await linked);
+    const response = await http(request);
+    if (response.status < 300 && response.header(linkHeader)) links.offered(origin);
+    return response;
+  };
+}
+
+function responseOf({ status, header, text }: LinkResponse): TransportResponse {
+  const bytes = async () => new TextEncoder().encode(text);
+  return { status, header, text: async () => text, bytes, body: chunksOf(bytes) };
+}
+
+async function* chunksOf(bytes: () => Promise<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield await bytes();
+}

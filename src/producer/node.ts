@@ -1,0 +1,37 @@
+// `skein/producer` under the export condition "node". It is the same producer, whose enqueues also use a link.
+// Bundles for browsers and edge runtimes get index.ts, and so none of the link's code.
+
+import { Links } from "../link/links.ts";
+import { linkHeader } from "../protocol/routes/link.ts";
+import { byFetch, type Exchange } from "./fetch-send.ts";
+import { producerOver, type Producer, type ProducerOptions } from "./producer.ts";
+
+export { SkeinError } from "../protocol/errors.ts";
+
+export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
+  return producerOver(options, isNode() ? withLinks() : byFetch);
+}
+
+/** Bun, Deno and workerd also match the condition, but implement only a part of Node's sockets. */
+function isNode(): boolean {
+  // This layer has no types for Node.
+  const { process } = globalThis as { process?: { getBuiltinModule?: unknown } };
+  const isOther = ["Bun", "Deno", "WebSocketPair"].some((name) => name in globalThis);
+  return process?.getBuiltinModule !== undefined && !isOther;
+}
+
+function withLinks(): Exchange {
+  const links = new Links();
+  return async (origin, request, headers, signal) => {
+    const { path, body = "", order } = request;
+    const linked = links.send(origin, { path, headers, body, signal, order });
+    if (!linked) {
+      const response = await byFetch(origin, request, headers, signal);
+      if (response.ok && response.headers.get(linkHeader)) links.offered(origin);
+      return response;
+    }
+    const { status, header, text } = await linked;
+    const get = (name: string) => header(name) ?? null;
+    return { ok: status < 300, status, headers: { get }, body: null, text: async () => text };
+  };
+}

@@ -1,0 +1,42 @@
+// The wire format of a link: a WebSocket that carries the most frequent requests of the API (I12).
+//
+// Each message is one request or one response. It consists of a head, which is one line of JSON, and the body that
+// HTTP would carry. Responses may arrive in any order.
+
+import type { routes } from "../routes.ts";
+
+export const linkPath = "/v1/link";
+/** A master sets this header on the HTTP responses of the routes that it also serves on a link. */
+export const linkHeader = "skein-link";
+
+export type LinkedRoute = "enqueue" | "attemptSteps";
+type LinkedPath = (typeof routes)[LinkedRoute]["path"];
+
+/** These are POST requests without a query, so none of them is a long poll. */
+export const linkedRoutes: ReadonlyMap<string, LinkedRoute> = new Map<LinkedPath, LinkedRoute>([
+  ["/v1/enqueue", "enqueue"],
+  ["/v1/attempt/steps", "attemptSteps"],
+]);
+
+/** A client closes a link that it has not used for this long, which is before a proxy or a master would. */
+export const linkIdleMs = 30_000;
+
+export interface RequestHead {
+  /** It increases with each request of a link. */
+  readonly id: number;
+  readonly path: string;
+  /** Each request has its own token, because the attempts of a slot share a link. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** The id of a request that this one must not overtake. If that one is rejected, so is this one. */
+  readonly after?: number | undefined;
+}
+
+export interface ResponseHead {
+  readonly id: number;
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+export function linkMessage(head: RequestHead | ResponseHead, body: string): string {
+  return `${JSON.stringify(head)}\n${body}`;
+}
