@@ -3,10 +3,10 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 import { expect, test } from "vitest";
 
-test("the producer is small, and has no Node module, no package and nothing of the SDK", async () => {
+async function bundled(entryPoint: string) {
   // For the neutral platform, an import of a Node module is an error.
   const { outputFiles, metafile } = await build({
-    entryPoints: ["producer/index.ts"],
+    entryPoints: [entryPoint],
     absWorkingDir: join(import.meta.dirname, ".."),
     platform: "neutral",
     bundle: true,
@@ -14,11 +14,20 @@ test("the producer is small, and has no Node module, no package and nothing of t
     write: false,
     metafile: true,
   });
-  const inputs = Object.keys(metafile.inputs);
+  return { inputs: Object.keys(metafile.inputs), code: outputFiles[0]?.text ?? "" };
+}
+
+test("the producer is small, and has no Node module, no package and nothing of the SDK", async () => {
+  const { inputs, code } = await bundled("producer/index.ts");
   expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
-  const code = outputFiles[0]?.text ?? "";
   expect(code).toContain("/v1/enqueue");
   // A fifth of it is the table of errors.
   expect(code.length).toBeLessThan(39_000);
   expect(gzipSync(code).length).toBeLessThan(16_000);
+});
+
+test("its form for Node adds only the link, and bundles for any platform too", async () => {
+  const { inputs, code } = await bundled("producer/node.ts");
+  expect(inputs.filter((path) => !/^(producer|client|protocol|link)\//.test(path))).toEqual([]);
+  expect(code.length).toBeLessThan(47_000);
 });

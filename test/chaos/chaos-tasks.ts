@@ -30,17 +30,20 @@ export interface Given {
  */
 const parent = process.ppid;
 
-export const chaosWork = defineTask({
-  name: "chaos-work",
-  run: async (work: Work, ctx) => {
-    note(work.log, "start", ctx);
-    await busy(work, ctx);
-    note(work.log, "end", ctx);
-    const value = valueFor(work, ctx);
-    if (ctx.attempt <= work.failing) throw new Error(value);
-    return value;
-  },
-});
+async function runWork(work: Work, ctx: TaskContext): Promise<string> {
+  note(work.log, "start", ctx);
+  await busy(work, ctx);
+  note(work.log, "end", ctx);
+  const value = valueFor(work, ctx);
+  if (ctx.attempt <= work.failing) throw new Error(value);
+  return value;
+}
+
+export const chaosWork = defineTask({ name: "chaos-work", run: runWork });
+
+export const chaosNamed = defineTask({ name: "chaos-named", run: runWork });
+/** The app of the workers, in a round with a producer. */
+export const tasks = [chaosNamed];
 
 /** Takes and returns stored payloads, and logs the checksums of both. */
 export const chaosPayload = defineTask({

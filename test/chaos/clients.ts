@@ -1,9 +1,10 @@
 /** Clients that keep sending different kinds of requests during faults, and record the responses. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { SkeinError, type JobHandle, type JobView, type Skein } from "skein";
+import type { Producer } from "skein/producer";
 import { errorKinds } from "../../src/protocol/errors.ts";
 import type { Random } from "../simulator/random.ts";
-import { chaosPayload, chaosWork, type PayloadWork, type Work } from "./chaos-tasks.ts";
+import { chaosNamed, chaosPayload, chaosWork, type PayloadWork, type Work } from "./chaos-tasks.ts";
 import { outcomesOf } from "./facts.ts";
 import { always, now, storedValue, type Cancel, type Input, type SeenOutcome } from "./history.ts";
 import { filler, sumOf } from "./payloads.ts";
@@ -15,6 +16,7 @@ export interface ClientsOptions {
   /** The addresses of all masters. */
   readonly masters: () => readonly string[];
   readonly token: string;
+  readonly producer?: Producer | undefined;
   readonly recorder: Recorder;
   readonly random: Random;
   /** The file that user code writes to. */
@@ -26,7 +28,7 @@ export interface ClientsOptions {
 }
 
 /** Longer than any round leaves a cluster without a leader. */
-const patienceMs = 120_000;
+export const patienceMs = 120_000;
 
 type Way = (at: Asking) => Promise<void>;
 
@@ -61,6 +63,8 @@ export class Clients {
       cancel: (at) => this.#cancel(at),
       reader: (at) => this.#readAnywhere(at),
     };
+    const { producer } = options;
+    if (producer) ways["producer"] = (at) => this.#enqueue(producer, at);
     this.#loops = Object.entries(ways).map(([client, way]) => this.#loop(client, way));
   }
 
@@ -113,6 +117,22 @@ export class Clients {
       ...make(),
       log: this.#o.log,
     }));
+  }
+
+  /** Enqueues that overlap, so that a link has several in flight. */
+  async #enqueue(producer: Producer, { client }: Asking): Promise<void> {
+    const calls: Promise<void>[] = [];
+    for (const input of this.#inputs(3, () => ({ ms: 0, failing: 0 }))) {
+      const told = this.#o.recorder.submit(client, { key: null, inputs: [plain(input)] });
+      calls.push(
+        producer.enqueue(chaosNamed.name, input).then(
+          ({ jobId }) => told({ kind: "ok", job: jobId }),
+          (error: unknown) => told(answerOf(error)),
+        ),
+      );
+      await sleep(1);
+    }
+    await Promise.all(calls);
   }
 
   /** A submit that waits for its result. */

@@ -1,5 +1,5 @@
 // npm run chaos -- [--minutes N] [--seed S] [--engine sqlite|etcd|postgres] [--nemesis name,name] [--masters N]
-//   [--round-seconds N] [--trace]
+//   [--round-seconds N] [--nginx] [--trace]
 //
 // Rounds of seeds S, S + 1 … until the time is over. Without --nemesis each round draws its own.
 
@@ -18,12 +18,14 @@ const { values } = parseArgs({
     engine: { type: "string" },
     nemesis: { type: "string" },
     masters: { type: "string", default: "3" },
+    nginx: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     "round-seconds": { type: "string", default: "20" },
   },
 });
 
 const masters = Number(values.masters);
+const producer = values.nginx ? "nginx" : "relay";
 const began = performance.now();
 const endAt = began + Number(values.minutes) * 60_000;
 const sum = { rounds: 0, strikes: 0, tasks: 0, terms: 0, failed: 0 };
@@ -34,9 +36,9 @@ for (let seed = Number(values.seed); sum.rounds === 0 || performance.now() < end
   const seconds = Number(values["round-seconds"]);
   const tell = values.trace ? (line: string) => console.log(`${clock()}  ${line}`) : undefined;
   const more = `--engine ${engine} --nemesis ${names.join(",")} --round-seconds ${seconds}`;
-  const again = `  again: npm run chaos -- --seed ${seed} --masters ${masters} ${more}`;
+  const again = `  again: npm run chaos -- --seed ${seed} --masters ${masters} ${more}${values.nginx ? " --nginx" : ""}`;
   sum.rounds++;
-  const asked = { seed, engine, nemeses: names, seconds, masters, tell };
+  const asked = { seed, engine, nemeses: names, seconds, masters, producer, tell } as const;
   const round = await runRound(asked).catch((error: unknown) => {
     // Print only the stack, because an error object may reference sockets and processes.
     const text = error instanceof Error ? error.stack : String(error);

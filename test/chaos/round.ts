@@ -6,10 +6,13 @@ import { join } from "node:path";
 import { cp, mkdtemp, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
+import { createProducer } from "skein/producer";
+import { builtApp } from "../../bench/built-app.ts";
 import { until } from "../processes/process-cluster.ts";
 import { Random } from "../simulator/random.ts";
+import { openFront, type Front } from "../tools/link-front.ts";
 import { check } from "./checker.ts";
-import { Clients } from "./clients.ts";
+import { Clients, patienceMs } from "./clients.ts";
 import { now, saveHistory, type History } from "./history.ts";
 import { nemeses, type NemesisName } from "./nemeses.ts";
 import type { Nemesis } from "./nemesis.ts";
@@ -27,6 +30,8 @@ export interface RoundOptions {
   readonly workers?: number;
   /** The pause between a client's requests. The default is 5 to 40 ms. */
   readonly paceMs?: readonly [least: number, most: number];
+  /** Adds a producer whose links are cut in the middle of their frames. It passes nginx, or only the relay. */
+  readonly producer?: "relay" | "nginx" | undefined;
   /** Receives progress messages. */
   readonly tell?: ((line: string) => void) | undefined;
 }
@@ -56,7 +61,10 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     ...(random.chance(0.5) ? { SKEIN_SNAPSHOT_BATCHES: "400" } : {}),
   };
   const size = { engine, masters, workers, gated, whims };
-  await using world = await World.start({ ...size, env, tell });
+  const nginx = options.producer === "nginx";
+  await using front =
+    options.producer && (await openFront({ masters, random: new Random(`front ${seed}`), nginx }));
+  await using world = await World.start({ ...size, env, tell, ...(front && withApp(front)) });
   tell(`a cluster of ${masters} masters in ${world.cluster.dir}`);
   const recorder = new Recorder();
   const log = join(world.cluster.dir, "runs");
@@ -64,6 +72,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     connect: (retryMs) => world.connect(retryMs),
     masters: () => world.cluster.urls,
     token: world.cluster.token,
+    producer: front && (await producerOf(world, front)),
     recorder,
     random: random.fork("clients"),
     log,
@@ -76,7 +85,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
     return 0;
   });
   await world.heal();
-  tell("healed");
+  tell(front ? `healed; the proxy saw ${front.summary()}` : "healed");
   const settled = await settle(world, clients, troubles);
   for (const trouble of troubles) tell(trouble);
   const history: History = {
@@ -95,6 +104,16 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
   const kept = violations.length > 0 ? await keep(world, history) : undefined;
   const terms = history.batches.at(-1)?.term ?? 0;
   return { violations, history, strikes, tasks: clients.asked, terms, kept };
+}
+
+function withApp({ masterArgs }: Front) {
+  const app = builtApp(new URL("./chaos-tasks.ts", import.meta.url));
+  return { cluster: { masterArgs, workerArgs: ["--app", app] } };
+}
+
+async function producerOf(world: World, front: Front) {
+  await using skein = await world.connect(10_000);
+  return createProducer({ ...(await front.admit(skein.client, "web")), callTimeout: patienceMs });
 }
 
 async function strike(world: World, random: Random, options: RoundOptions): Promise<number> {

@@ -8,7 +8,7 @@ import type { NemesisName } from "./nemeses.ts";
 import { postgresNemeses } from "./postgres-nemeses.ts";
 import { runRound, type RoundOptions } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
-import { variants } from "../tools/run-mode.ts";
+import { isRelease, variants } from "../tools/run-mode.ts";
 
 const names = <Name extends NemesisName>(of: Readonly<Record<Name, unknown>>) =>
   Object.keys(of) as Name[];
@@ -61,7 +61,7 @@ test.skipIf(!hasPostgres())(
 );
 
 async function keeps(options: Omit<RoundOptions, "seconds">): Promise<void> {
-  const round = await runRound({ ...options, seconds: 1 });
+  const round = await runRound({ ...options, seconds: 1, producer: isRelease ? "relay" : undefined });
   const { violations, history, strikes, tasks, terms, kept } = round;
   expect(violations, `history and data are kept in ${kept}`).toEqual([]);
   expect(tasks).toBeGreaterThan(0);

@@ -42,7 +42,7 @@ export interface ProcessClusterOptions {
   /** Gives each worker its own host name and data directory, so that blobs travel by HTTP, not by links. */
   readonly machines?: boolean;
   /** Added to the arguments of every master. */
-  readonly masterArgs?: readonly string[];
+  readonly masterArgs?: readonly string[] | ((id: string) => readonly string[]);
   /** Added to the arguments of every worker. */
   readonly workerArgs?: readonly string[];
   /** The number of CPUs that each worker offers. The default is 1. */
@@ -118,7 +118,7 @@ export class ProcessCluster implements AsyncDisposable {
     const { journal, advertise, spawned, masterArgs = [] } = this.#options;
     const child = this.spawn([
       ...args,
-      ...masterArgs,
+      ...(typeof masterArgs === "function" ? masterArgs(master.id) : masterArgs),
       ...(journal === undefined ? [] : ["--journal", journal]),
       ...(advertise ? ["--advertise", advertise(master)] : []),
     ]);

@@ -31,14 +31,17 @@ export function manifestOf(sources: readonly Source[], path = "package.json"): M
 /** Returns the entry points in package.json: executables, exports, and files that scripts run. */
 function entryPoints(sources: readonly Source[]): readonly string[] {
   const { bin = {}, exports = {}, scripts = {} } = manifestOf(sources);
-  const targets = Object.values(exports).map((one) =>
-    typeof one === "string" ? one : (one["types"] ?? ""),
-  );
+  const targets = Object.values(exports).flatMap(targetsOf);
   const published = [...Object.values(bin), ...targets].map((target) =>
     target.replace(/^\.\/dist\//, "src/").replace(/\.(js|d\.ts)$/, ".ts"),
   );
   const started = Object.values(scripts).flatMap((script) => script.split(/\s+/));
   return [...published, ...started];
+}
+
+/** Conditions may be nested. */
+function targetsOf(target: unknown): string[] {
+  return typeof target === "string" ? [target] : Object.values(Object(target)).flatMap(targetsOf);
 }
 
 /** Programs that are started by hand, and files that are loaded without an import. */

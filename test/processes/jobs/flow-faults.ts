@@ -3,17 +3,21 @@ import { execFile } from "node:child_process";
 import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
+import { createProducer, SkeinError } from "skein/producer";
 import { away, type Fault } from "../../tools/bucket-proxy.ts";
+import type { Front } from "../../tools/link-front.ts";
 import type { Postgres } from "../../tools/postgres.ts";
 import { cli } from "../process-cluster.ts";
 import { hasEnded, until } from "../tools.ts";
 import { workers, type Target } from "./faults.ts";
 import type { FlowHosts } from "./flow-hosts.ts";
+import { taskOf } from "./flow-tasks.ts";
 
 export interface FlowTarget extends Target {
   /** The module that the workers watch. */
   readonly app: string;
   readonly hosts: FlowHosts;
+  readonly front: Front;
   /** Only on PostgreSQL. */
   readonly cloud: Cloud | undefined;
   /** The longest that a worker or a master may take to stop or to start. */
@@ -59,6 +63,30 @@ async function reloadApp({ app }: FlowTarget): Promise<string> {
   // The workers notice the change a moment later.
   await sleep(1_000);
   return "";
+}
+
+/** A producer repeats an id while its token is revoked. The audit would find a job that it created afterwards. */
+async function revokeToken({ client, front, random, boundMs }: FlowTarget): Promise<string> {
+  const name = `leaver-${random.hex(8)}`;
+  const jobs = createProducer({ ...(await front.admit(client, name)), callTimeout: boundMs });
+  const refusalOf = (id: string) =>
+    jobs.enqueue(taskOf(1), 1, { id }).then(
+      () => undefined,
+      (error: unknown) => (error instanceof SkeinError ? error.code : String(error)),
+    );
+  const before = front.seen.chunks;
+  const repeats = (async () => {
+    for (;;) {
+      const refusal = await refusalOf("1");
+      if (refusal) return refusal;
+    }
+  })();
+  await until(() => front.seen.chunks > before + 100, boundMs);
+  await client.endTokens(name);
+  const refusals = [await repeats, await refusalOf(name)];
+  if (refusals.some((code) => code !== "unauthorized"))
+    throw new Error(`a revoked token got ${refusals.join(" and ")}`);
+  return name;
 }
 
 /** Each master returns on its own files after the journal was trimmed past them, and then the operator waits. */
@@ -117,6 +145,7 @@ export function orderlyFaults(cloud: Cloud | undefined): Record<string, Act> {
     "worker deployed": deployWorker,
     "host deployed": deployHost,
     "app reloaded": reloadApp,
+    "token revoked": revokeToken,
   };
   if (!cloud) return { ...deploys, "rolling reboot": rebootMasters };
   return {

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SkeinError } from "skein";
-import { createProducer, type Producer } from "skein/producer";
+import { createProducer, type Producer, type ProducerOptions } from "skein/producer";
 import type { Random } from "../../simulator/random.ts";
 import type { ProcessCluster } from "../process-cluster.ts";
 import { approvalOf, hostLabels, is, napMs, patienceMs, taskOf } from "./flow-tasks.ts";
@@ -23,6 +23,8 @@ export interface LoadOptions {
   readonly notes: string;
   /** A job that has not ended after this long counts as lost. */
   readonly stalledMs: number;
+  /** The second producer has this address and token. */
+  readonly proxied: ProducerOptions;
 }
 
 export class FlowLoad {
@@ -36,8 +38,8 @@ export class FlowLoad {
 
   constructor({ urls, token }: ProcessCluster, options: LoadOptions) {
     const { rate, stalledMs } = options;
-    const producer = () => createProducer({ url: urls.join(), token, callTimeout: stalledMs });
-    this.#producers = [producer(), producer()];
+    const producer = (place: ProducerOptions) => createProducer({ ...place, callTimeout: stalledMs });
+    this.#producers = [producer({ url: urls.join(), token }), producer(options.proxied)];
     this.#o = options;
     let sent = 0;
     this.#timer = setInterval(() => {

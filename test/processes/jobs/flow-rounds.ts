@@ -9,6 +9,7 @@ import { readNotes } from "../../../bench/task-notes.ts";
 import { Random } from "../../simulator/random.ts";
 import { bucketProxy } from "../../tools/bucket-proxy.ts";
 import { EtcdCluster } from "../../tools/etcd.ts";
+import { openFront } from "../../tools/link-front.ts";
 import { Postgres } from "../../tools/postgres.ts";
 import { bucketKeys, Seaweed } from "../../tools/seaweed.ts";
 import { ProcessCluster, until } from "../process-cluster.ts";
@@ -25,6 +26,8 @@ export interface SoakOptions {
   /** The longest outage. With 0, there is none, and the journal is in SQLite or etcd. */
   readonly outageMs: number;
   readonly etcd?: boolean;
+  /** One of the two producers also passes nginx. */
+  readonly nginx?: boolean;
   /** Also kills workers, shared slots and hosts. */
   readonly crashes: boolean;
   /** Jobs per second. */
@@ -52,8 +55,11 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   const app = builtApp(new URL("./flow-tasks.ts", import.meta.url));
   // A rebooting master stays away for two snapshots.
   const batches = postgres ? "2000" : "60";
+  const { nginx = false } = options;
+  await using front = await openFront({ masters: 3, random: new Random(`front ${seed}`), nginx });
   await using cluster = await ProcessCluster.start({
     masters: 3,
+    masterArgs: front.masterArgs,
     workers: workers.length,
     machines: true,
     cpus: 2,
@@ -73,12 +79,13 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   const outageMs = () => (outages++ % 4 === 0 ? longestMs : random.between(1_000, longestMs / 2));
   const cloud = postgres && bucket && { postgres, bucket, outageMs };
   const killed = new Set<number>();
-  const target = { cluster, client, random, app, hosts, cloud, boundMs, killed };
+  const target = { cluster, client, random, app, hosts, front, cloud, boundMs, killed };
   const load = new FlowLoad(cluster, {
     rate,
     random: new Random(`load ${seed}`),
     notes,
     stalledMs: boundMs,
+    proxied: await front.admit(client, "web"),
   });
   await strike(target, load, options).catch((error: unknown) =>
     load.wrong.push(String(error), cluster.stderr.slice(-2_000)),
@@ -93,6 +100,7 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
   checkAllLive(cluster);
   const jobs = await allJobs(client);
   const accounts = { told: load.told, notes: readNotes(notes), jobs, killed };
+  options.print(`The proxy saw ${front.summary()}.`);
   const missed = await summarize(client, accounts, options);
   return [
     ...auditFlows(accounts),

@@ -1,5 +1,5 @@
 /**
- * `npm run soak:apps -- [--faults 50] [--outage 120] [--etcd] [--crashes] [--only FAULT] [--rate 10] [--seed 1]` enqueues named jobs and flows
+ * `npm run soak:apps -- [--faults 50] [--outage 120] [--etcd] [--nginx] [--crashes] [--only FAULT] [--rate 10] [--seed 1]` enqueues named jobs and flows
  * during deploys, leader kills, and outages of PostgreSQL and the bucket. With `--outage 0` it runs on SQLite, and
  * with `--etcd` on etcd. Both have rolling reboots of the masters instead of outages.
  * `--crashes` also kills workers, shared slots and hosts. It fails if a job or an effect is lost or doubled.
@@ -13,6 +13,7 @@ const options = {
   faults: { type: "string", default: "50" },
   outage: { type: "string", default: "120" },
   etcd: { type: "boolean", default: false },
+  nginx: { type: "boolean", default: false },
   crashes: { type: "boolean", default: false },
   only: { type: "string", multiple: true },
   rate: { type: "string", default: "10" },

@@ -142,6 +142,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/peer/given-log-lines": "C",
   "SOCKET /v1/session": "CWw",
   "SOCKET /v1/peer": "C",
+  "SOCKET /v1/link": "SsOACP",
   "GET /v1/tokens": "AC",
   "POST /v1/tokens": "AC",
   "DELETE /v1/tokens/:name": "AC",
@@ -202,7 +203,7 @@ beforeAll(async () => {
 afterAll(() => world[Symbol.asyncDispose]());
 
 test("the table has every route and socket that a master serves", () => {
-  const sockets = Object.keys(socketsOf(world.master)).map((path) => `SOCKET ${path}`);
+  const sockets = Object.keys(socketsOf(world.master, world.api)).map((path) => `SOCKET ${path}`);
   const served = [...world.api.routes.map((route) => route.replace("HEAD", "GET")), ...sockets];
   expect(new Set(Object.keys(table))).toEqual(new Set(served));
 });

@@ -1,0 +1,207 @@
+// Producers and attempts use links against the real API, through a relay that damages them.
+
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { createClient } from "../src/client/client.ts";
+import { namedJobsOf } from "../src/client/named/over-client.ts";
+import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { systemClock } from "../src/lib/clock.ts";
+import { SharedPort } from "../src/lib/port/shared-port.ts";
+import { certificateFor, newKey, pinOf } from "../src/lib/tls/certificate.ts";
+import { Dialer } from "../src/lib/tls/dialer.ts";
+import { Link } from "../src/link/link.ts";
+import { ApiWorld, token as ownToken } from "../src/master/api/api-world.fixture.ts";
+import { running } from "../src/master/api/jobs/flow-world.fixture.ts";
+import { endName, holder, skipAhead, stall } from "../src/master/api/tokens/holders.fixture.ts";
+import { waiting } from "../src/master/api/tokens/holders.fixture.ts";
+import { createProducer } from "../src/producer/node.ts";
+import { linkIdleMs } from "../src/protocol/routes/link.ts";
+import { openNodeTransport } from "../src/sdk/node-transport.ts";
+import { poolTransport } from "../src/worker/hosted/pool-transport.ts";
+import { Random } from "./simulator/random.ts";
+import { LinkRelay } from "./tools/link-relay.ts";
+
+let world: ApiWorld;
+let relay: LinkRelay;
+let place: { url: string; token: string };
+let overHttp: number;
+
+beforeEach(async () => {
+  world = await ApiWorld.open();
+  world.master.sessions.stop();
+  await world.register("w1", { cpu: 4_000 }, manifestOf(["echo"]));
+  relay = await LinkRelay.open(() => world.port);
+  const { text: token } = await holder(world, "producer", "web");
+  place = { url: `http://127.0.0.1:${relay.port}`, token };
+  overHttp = 0;
+  world.api.server.on("request", () => overHttp++);
+});
+afterEach(async () => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+  relay[Symbol.dispose]();
+  await world[Symbol.asyncDispose]();
+});
+
+type Jobs = { enqueue(task: string, input?: unknown, options?: { id: string }): Promise<unknown> };
+
+const upTo = (count: number) => Array.from({ length: count }, (_, i) => `n${i}`);
+const nextTurn = () => new Promise((resolve) => setImmediate(resolve));
+const created = () =>
+  world.master.loop
+    .peek(({ jobs }) => [...jobs.values()].map(({ callerId }) => callerId))
+    .filter((id) => id.startsWith("n"));
+
+/** Repeats a call until it has bypassed HTTP. */
+async function untilLinked(call: () => Promise<unknown>): Promise<void> {
+  await vi.waitUntil(async () => {
+    const before = overHttp;
+    await call();
+    return overHttp === before;
+  }, waiting);
+  overHttp = 0;
+}
+
+async function linked<T extends Jobs>(jobs: T): Promise<T> {
+  await untilLinked(() => jobs.enqueue("echo"));
+  return jobs;
+}
+
+const senders: Record<string, () => Jobs> = {
+  "a producer": () => createProducer(place),
+  "a hosted worker": () => {
+    const transport = poolTransport(place.token, 4);
+    return namedJobsOf(createClient({ masters: [place.url], token: place.token, transport }));
+  },
+};
+
+test.for(Object.entries(senders))(
+  "%s sends enqueues without HTTP, and without waiting for earlier responses",
+  async ([, create]) => {
+    const jobs = await linked(create());
+    const append = stall(world, "append");
+    const proposed = vi.spyOn(world.master.loop, "request");
+    const calls = [];
+    for (const id of upTo(3)) {
+      calls.push(jobs.enqueue("echo", "é", { id }));
+      await expect.poll(() => proposed, { interval: 1 }).toHaveBeenCalledTimes(calls.length);
+    }
+    append.release();
+    await Promise.all(calls);
+    expect([created(), overHttp, relay.seen.upgrades]).toEqual([upTo(3), 0, 1]);
+  },
+);
+
+test.for(Object.entries(senders))(
+  "the jobs of %s are created once and in order, although frames are cut",
+  async ([name, create]) => {
+    const [jobs, random] = [await linked(create()), new Random(name)];
+    relay.cutAt = (length) => (random.chance(0.1) ? random.between(1, length - 1) : undefined);
+    const calls: Promise<unknown>[] = [];
+    while (relay.seen.cuts < 8) {
+      calls.push(jobs.enqueue("echo", 1, { id: `n${calls.length}` }));
+      await (calls.length % 6 === 0 ? calls.at(-1) : nextTurn());
+    }
+    await Promise.all(calls);
+    expect(created()).toEqual(upTo(calls.length));
+  },
+);
+
+test("jobs behind a rejected request keep their order", async () => {
+  const jobs = await linked(createProducer(place));
+  let fail = (_: Error) => {};
+  const lookup = new Promise<never>((_, reject) => (fail = reject));
+  vi.spyOn(world.archive, "mayHave").mockReturnValueOnce(true);
+  vi.spyOn(world.archive, "callerJobs").mockReturnValueOnce(lookup);
+  const calls = [];
+  for (const id of upTo(6)) {
+    calls.push(jobs.enqueue("echo", 1, { id }));
+    await nextTurn();
+  }
+  await expect.poll(() => world.archive.callerJobs).toHaveBeenCalled();
+  fail(new Error("the disk failed"));
+  await Promise.all(calls);
+  expect(created()).toEqual(upTo(6));
+});
+
+test("a single enqueue opens no link, and with SKEIN_LINK=0 none does", async () => {
+  await createProducer(place).enqueue("echo");
+  vi.stubEnv("SKEIN_LINK", "0");
+  const jobs = createProducer(place);
+  for (const id of upTo(5)) await jobs.enqueue("echo", 1, { id });
+  expect([overHttp, relay.seen.upgrades]).toEqual([6, 0]);
+});
+
+test.for(["rejects", "swallows"] as const)(
+  "behind a proxy that %s links, enqueues use HTTP, and the upgrade is not tried for each",
+  async (mode) => {
+    relay.mode = mode;
+    const jobs = createProducer(place);
+    vi.spyOn(performance, "now").mockReturnValue(performance.now());
+    for (const id of upTo(20)) await jobs.enqueue("echo", 1, { id });
+    expect([created(), overHttp, relay.seen.upgrades]).toEqual([upTo(20), 20, 1]);
+  },
+);
+
+test("a link that falls silent is replaced", async () => {
+  const jobs = await linked(createProducer({ ...place, callTimeout: "1m" }));
+  relay.mode = "swallows";
+  const first = jobs.enqueue("echo", 1, { id: "n0" });
+  await nextTurn();
+  await Promise.all([first, jobs.enqueue("echo", 1, { id: "n1" })]);
+  relay.mode = "passes";
+  await linked(jobs);
+  expect([created(), relay.seen.upgrades]).toEqual([upTo(2), 2]);
+});
+
+test("a link is not trusted after a long pause, as in a thawed function", async () => {
+  const jobs = await linked(createProducer(place));
+  const { chunks } = relay.seen;
+  skipAhead(linkIdleMs);
+  await jobs.enqueue("echo");
+  expect([overHttp, relay.seen.chunks]).toEqual([1, chunks]);
+});
+
+test("a revoked token fails with its reason", async () => {
+  const jobs = await linked(createProducer(place));
+  await endName(world, "web");
+  await expect(jobs.enqueue("echo")).rejects.toMatchObject({ code: "unauthorized" });
+});
+
+test("steps travel on a link, and one whose response is cut is recorded once", async () => {
+  const { jobId } = await createProducer(place).enqueue("echo");
+  const token = (await running(world, jobId)).headers["authorization"]?.split(" ")[1];
+  const { transport, close } = await openNodeTransport(new Dialer());
+  onTestFinished(close);
+  const client = createClient({ masters: [place.url], token, transport });
+  await untilLinked(() => client.attemptSteps({ after: 0 }));
+  const steps = upTo(4).map((name) => ({ type: "value", name, value: "1" }) as const);
+  for (const [after, step] of steps.entries()) {
+    if (after === 3) relay.cutAt = (length, from) => (from === "master" ? length - 1 : undefined);
+    await client.attemptSteps({ after, request: after + 1, add: [step] });
+  }
+  expect([overHttp, relay.seen.cuts]).toEqual([1, 1]);
+  expect((await client.attemptSteps({ after: 0, wait: 0 })).records).toEqual(steps);
+});
+
+test("over TLS, a link opens only to the owner of the pinned key", async () => {
+  const key = newKey();
+  const { server } = world.api;
+  const options = { http: server, silentMs: 5_000, clock: systemClock, log: world.master.log };
+  const shared = new SharedPort({ ...options, tls: { key, certificate: certificateFor(key) } });
+  const origin = `https://127.0.0.1:${(await shared.listen("127.0.0.1", 0)).port}`;
+  onTestFinished(() => shared.close());
+  let upgrades = 0;
+  server.on("upgrade", () => upgrades++);
+  const stateWith = async (pin: string | undefined) => {
+    const dialer = new Dialer({ pin });
+    const connect = pin === undefined ? undefined : dialer.connectionTo.bind(dialer);
+    const link = new Link({ origin, authorization: `Bearer ${ownToken}`, connect });
+    await vi.waitUntil(() => link.state !== "opening", waiting);
+    const { state } = link;
+    link.close();
+    return state;
+  };
+  const pins = [pinOf(key), pinOf(newKey()), undefined];
+  expect(await Promise.all(pins.map(stateWith))).toEqual(["open", "closed", "closed"]);
+  expect(upgrades).toBe(1);
+});
