@@ -6,12 +6,14 @@ import { request as send, type IncomingMessage } from "node:http";
 import { createServer } from "node:net";
 import { text } from "node:stream/consumers";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { WebSocket } from "ws";
 import { silentLog } from "../../lib/log.ts";
 import { listenOn } from "../../lib/port/listen-on.ts";
 import { planListening } from "../../lib/port/listen-options.ts";
 import { hashOfSecret } from "../../lib/tls/certificate.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { formatToken } from "../../protocol/access/token.ts";
+import { linkMessage, linkPath } from "../../protocol/routes/link.ts";
 import { listening, newFolder, patient } from "../listening.fixture.ts";
 import { ExtraPorts } from "./extra-ports.ts";
 
@@ -69,6 +71,31 @@ describe("the proxy port", () => {
     expect((await leader.call("/v1/whoami", { at: leader.url, headers: claimed })).status).toBe(
       421,
     );
+  });
+
+  test("of the leader accepts links under the same rules, and no other upgrade", async () => {
+    const { leader, standby, tokenOf, headers } = await pair();
+    const upgraded = async (at: string, path: string, by: Record<string, string>) => {
+      const socket = new WebSocket(at + path, { headers: { host: page.host, ...by } });
+      const status = await new Promise((resolve) => {
+        socket.on("error", () => {}).on("open", () => resolve(101));
+        socket.on("unexpected-response", (_, response) => resolve(response.statusCode));
+      });
+      onTestFinished(() => socket.terminate());
+      return { socket, status };
+    };
+    const pinned = await tokenOf("olga", "admin", "ab".repeat(16));
+    const tries = await Promise.all([
+      upgraded(leader.at, linkPath, headers),
+      upgraded(leader.at, linkPath, pinned),
+      upgraded(standby.at, linkPath, headers),
+      upgraded(leader.at, "/v1/session", headers),
+      upgraded(leader.at, "/v1/whoami", headers),
+    ]);
+    expect(tries.map(({ status }) => status)).toEqual([101, 403, 503, 404, 200]);
+    const [{ socket }] = tries;
+    socket.send(linkMessage({ id: 1, path: "/v1/enqueue", headers: pinned }, '{"jobs":[]}'));
+    expect(String(await once(socket, "message"))).toContain("does not accept a token with a pin");
   });
 
   test("logs a browser in at any master, but not with the code of another kind of token", async () => {
