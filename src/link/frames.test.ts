@@ -8,7 +8,8 @@ const seeded = { seed: 1, numRuns: 300 };
 function frame(opcode: number, payload: Uint8Array, isFinal = true): Buffer {
   const { length } = payload;
   const long = Buffer.from(length.toString(16).padStart(16, "0"), "hex");
-  const size = length < 126 ? [length] : length < 65_536 ? [126, ...long.subarray(6)] : [127, ...long];
+  const size =
+    length < 126 ? [length] : length < 65_536 ? [126, ...long.subarray(6)] : [127, ...long];
   return Buffer.concat([Buffer.from([(isFinal ? 128 : 0) + opcode, ...size]), payload]);
 }
 
@@ -33,7 +34,10 @@ function read(chunks: readonly Buffer[], bytesMax = 100_000) {
 
 const cuts = fc.array(fc.oneof(fc.nat(12), fc.nat()), { maxLength: 8 });
 const payloads = fc
-  .tuple(fc.oneof(fc.nat(300), fc.constantFrom(125, 126, 65_535, 65_536)), fc.string({ minLength: 1 }))
+  .tuple(
+    fc.oneof(fc.nat(300), fc.constantFrom(125, 126, 65_535, 65_536)),
+    fc.string({ minLength: 1 }),
+  )
   .map(([length, fill]) => Buffer.alloc(length, fill));
 
 test("messages are read unchanged, however they are fragmented and chunked", () => {
@@ -64,7 +68,11 @@ test("a stream that is cut yields only its complete messages", () => {
 });
 
 test("damaged bytes have the same effect in any chunks, and never yield more than the limit", () => {
-  const parts = [frame(1, Buffer.alloc(130), false), frame(9, Buffer.alloc(2)), frame(0, Buffer.alloc(9))];
+  const parts = [
+    frame(1, Buffer.alloc(130), false),
+    frame(9, Buffer.alloc(2)),
+    frame(0, Buffer.alloc(9)),
+  ];
   const damage = fc.array(fc.tuple(fc.constantFrom(0, 1, 2, 3, 134, 135, 138, 139), fc.nat(255)));
   const errors = new Set<string | undefined>();
   const property = fc.property(damage, fc.uint8Array(), cuts, (changes, tail, at) => {

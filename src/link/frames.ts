@@ -3,7 +3,14 @@
 // `ws` does this everywhere else in Skein. But applications bundle `skein/producer`, and bundlers break on the
 // optional addons of `ws` and on its `require` calls. The WebSocket of Node 22 cannot let an idle process exit.
 
-export const opcodes = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
+export const opcodes = {
+  continuation: 0,
+  text: 1,
+  binary: 2,
+  close: 8,
+  ping: 9,
+  pong: 10,
+} as const;
 
 const knownOpcodes: ReadonlySet<number> = new Set(Object.values(opcodes));
 const finalBit = 0x80;

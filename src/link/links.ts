@@ -71,7 +71,9 @@ export class Links {
     const { authorization } = headers;
     const isDue = now >= address.retryAt && now - address.offeredAt < linkIdleMs;
     const mayOpen = isDue && authorization !== undefined;
-    address.link = mayOpen ? new Link({ origin, authorization, connect: this.#connect }) : undefined;
+    address.link = mayOpen
+      ? new Link({ origin, authorization, connect: this.#connect })
+      : undefined;
     return address.link;
   }
 }

@@ -61,7 +61,11 @@ test.skipIf(!hasPostgres())(
 );
 
 async function keeps(options: Omit<RoundOptions, "seconds">): Promise<void> {
-  const round = await runRound({ ...options, seconds: 1, producer: isRelease ? "relay" : undefined });
+  const round = await runRound({
+    ...options,
+    seconds: 1,
+    producer: isRelease ? "relay" : undefined,
+  });
   const { violations, history, strikes, tasks, terms, kept } = round;
   expect(violations, `history and data are kept in ${kept}`).toEqual([]);
   expect(tasks).toBeGreaterThan(0);

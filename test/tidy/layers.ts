@@ -33,7 +33,11 @@ export const layers: Readonly<Record<string, Layer>> = {
   gateway: { layers: ["lib", "protocol", "client"], packages: [], node: true },
   sdk: { layers: ["client", "link", "protocol", "lib", "files"], packages: "any", node: true },
   producer: { layers: ["client", "link", "protocol", "sdk"], packages: [], node: false },
-  testing: { layers: [...all, "link", "producer", "files", "gateway"], packages: "any", node: true },
+  testing: {
+    layers: [...all, "link", "producer", "files", "gateway"],
+    packages: "any",
+    node: true,
+  },
   cli: {
     layers: [
       "autoscaler",

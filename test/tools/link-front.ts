@@ -72,7 +72,9 @@ async function startNginx(dir: string, port: number, target: number): Promise<Ch
            proxy_set_header Connection $http_connection;
          } } }`,
   );
-  const child = spawn("nginx", ["-p", dir, "-c", "nginx.conf", "-e", "errors"], { stdio: "inherit" });
+  const child = spawn("nginx", ["-p", dir, "-c", "nginx.conf", "-e", "errors"], {
+    stdio: "inherit",
+  });
   await once(child, "spawn");
   await until(() => existsSync(join(dir, "pid")));
   return child;

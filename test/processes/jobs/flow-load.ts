@@ -38,7 +38,8 @@ export class FlowLoad {
 
   constructor({ urls, token }: ProcessCluster, options: LoadOptions) {
     const { rate, stalledMs } = options;
-    const producer = (place: ProducerOptions) => createProducer({ ...place, callTimeout: stalledMs });
+    const producer = (place: ProducerOptions) =>
+      createProducer({ ...place, callTimeout: stalledMs });
     this.#producers = [producer({ url: urls.join(), token }), producer(options.proxied)];
     this.#o = options;
     let sent = 0;

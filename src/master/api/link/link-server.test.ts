@@ -21,6 +21,8 @@ beforeEach(async () => {
   store = new MemoryStore();
   world = await ApiWorld.open({}, "m1", store);
   world.master.sessions.stop();
+  // As the real archive's filter does, this spares a new id the lookup.
+  vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   await world.register("w1", { cpu: 4_000 }, manifestOf(["order"]));
   web = await holder(world, "producer", "web");
 });
@@ -36,7 +38,10 @@ async function open(opener = web) {
   const { socket } = await upgrade(world, linkPath, opener);
   const takers = new Map<number, (response: Response) => void>();
   socket.on("message", (message: Buffer) => {
-    const [head, json] = message.toString().split("\n").map((line) => JSON.parse(line));
+    const [head, json] = message
+      .toString()
+      .split("\n")
+      .map((line) => JSON.parse(line));
     takers.get(head.id)?.({ ...head, json });
   });
   const send = (body: unknown, { by = opener, after, path = "/v1/enqueue" }: Sending = {}) => {
@@ -89,7 +94,12 @@ test("a request gets the same response, log line and metric as over HTTP", async
   const outcome = ({ status, json }: Pick<Response, "status" | "json">) => {
     const logged = refusals().map(({ fields }) => [fields["what"], fields["by"], fields["why"]]);
     world.logged.length = 0;
-    return { status, json: { ...json, instance: "" }, logged, counted: answered.mock.lastCall?.slice(0, 3) };
+    return {
+      status,
+      json: { ...json, instance: "" },
+      logged,
+      counted: answered.mock.lastCall?.slice(0, 3),
+    };
   };
   const answered = vi.spyOn(world.master.metrics, "answered");
   for (const [body, by, path = "/v1/enqueue"] of cases) {
@@ -178,7 +188,10 @@ test("a link with too many open requests is not read until some have ended", asy
 });
 
 test("revoking a token cuts its link, and drops the requests that have not begun", async () => {
-  const [{ send, read, closed }, other] = [await open(), await open(await holder(world, "producer", "api"))];
+  const [{ send, read, closed }, other] = [
+    await open(),
+    await open(await holder(world, "producer", "api")),
+  ];
   const lookup = slowLookup("a");
   void send(order("a"));
   void send(order("b"), { after: 1 });
@@ -199,7 +212,9 @@ test("a token that expires gets no further request through", async () => {
 });
 
 test("a link outlives the pass that opened it, but a remembered pass ends with its attempt", async () => {
-  const { json } = await world.post("/v1/enqueue", { jobs: [{ task: "order" }, { task: "order" }] });
+  const { json } = await world.post("/v1/enqueue", {
+    jobs: [{ task: "order" }, { task: "order" }],
+  });
   const [one = "", two = ""] = (json["items"] as { jobId: string }[]).map(({ jobId }) => jobId);
   const [first, second] = [await running(world, one), await running(world, two)];
   const { send } = await open(first);
