@@ -21,7 +21,7 @@
 
 import { MasterList } from "./master-list.ts";
 import { addresses } from "./paths.ts";
-import { parseToken } from "../protocol/access/token.ts";
+import { parseToken, tokenTraits } from "../protocol/access/token.ts";
 import {
   asWaiting,
   fromProblem,
@@ -126,7 +126,7 @@ export class Caller {
   constructor(options: CallerOptions) {
     const { masters, token, accepts, transport, retryMs, lifetime, onRefused } = options;
     this.#waitsForRoom = options.waitsForRoom === true;
-    this.hasPass = parseToken(token ?? "")?.pass !== undefined;
+    this.hasPass = tokenTraits(token ?? "").isPass;
     this.#lifetime = lifetime;
     this.#patience = options.patience;
     this.#onRefused = onRefused;

@@ -33,13 +33,11 @@ export function handshake({ origin, authorization, connect, signal }: Handshake)
       "sec-websocket-key": key,
     };
     const options = { path: linkPath, headers, signal };
-    const { get } = process.getBuiltinModule("node:http");
+    const http = process.getBuiltinModule("node:http");
+    const ofScheme = target.protocol === "https:" ? process.getBuiltinModule("node:https") : http;
     const request = connect
-      ? get({ ...options, createConnection: connect(target, signal) })
-      : (target.protocol === "https:" ? process.getBuiltinModule("node:https") : { get }).get(
-          target,
-          { ...options, agent: false },
-        );
+      ? http.get({ ...options, createConnection: connect(target, signal) })
+      : ofScheme.get(target, { ...options, agent: false });
     request.on("socket", (socket) => socket.unref());
     request.on("error", reject);
     request.on("response", ({ statusCode }) => {

@@ -1,6 +1,6 @@
 // Finds the addresses and the token of a producer, and rejects those with which `fetch` would expose the token.
 
-import { parseToken, passUrlName } from "../protocol/access/token.ts";
+import { passUrlName, tokenTraits } from "../protocol/access/token.ts";
 import { SkeinError } from "../protocol/errors.ts";
 
 export interface ClusterAddress {
@@ -24,10 +24,10 @@ export function findPlace(given: {
     throw invalid(`The producer has no ${missing}.`, hint);
   }
   if (!/^[!-~]+$/.test(token)) throw invalid("The token is malformed.", "Copy it again.");
-  const parts = parseToken(token);
+  const { hasPin, isPass } = tokenTraits(token);
   // The address of a command's pass is a tunnel of its worker, which checks the pin.
-  const isTunnelled = parts?.pass !== undefined && urls === variable(passUrlName);
-  if (parts?.pin !== undefined && !isTunnelled) {
+  const isTunnelled = isPass && urls === variable(passUrlName);
+  if (hasPin && !isTunnelled) {
     const hint = `Create one without a pin by running ${create}. In Node, connect() from "skein" accepts any token.`;
     throw invalid("This token has a pin, which fetch cannot verify. The token was not sent.", hint);
   }

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { formatToken, newToken, parseToken } from "./token.ts";
+import { formatToken, newToken, parseToken, tokenTraits } from "./token.ts";
 
 const half = fc.uint8Array({ minLength: 16, maxLength: 16 });
 
@@ -37,4 +37,19 @@ test("a pass has a pin as every token does, and one spelling", () => {
   for (const other of [`${text}.1`, text.replace(".7.", ".07."), text.replace(".12", "")]) {
     expect(parseToken(other)).toBeUndefined();
   }
+});
+
+test("a token has a pin if any of its 128 bits is set, whatever its secret is", () => {
+  const secret = new Uint8Array(16).fill(255);
+  const pass = { job: 1, task: 0, attempt: 1 };
+  for (let bit = 0n; bit < 128n; bit++) {
+    const pin = (1n << bit).toString(16).padStart(32, "0");
+    expect(tokenTraits(formatToken({ secret, pin }))).toEqual({ hasPin: true, isPass: false });
+  }
+  const holds = fc.property(half, (any) => {
+    const text = formatToken({ secret: any, pin: undefined, pass });
+    expect(tokenTraits(text)).toEqual({ hasPin: false, isPass: true });
+  });
+  fc.assert(holds);
+  expect(tokenTraits("the cluster's own")).toEqual({ hasPin: false, isPass: false });
 });

@@ -58,6 +58,13 @@ export function parseToken(text: string): TokenParts | undefined {
   return { ...parts, pass: { job, task, attempt } };
 }
 
+/** What `parseToken` would find, without decoding the token. A producer's bundle needs only this. */
+export function tokenTraits(text: string): { readonly hasPin: boolean; readonly isPass: boolean } {
+  const [, body, numbers] = shape.exec(text) ?? [];
+  // The pin begins in the middle of a character, and no pin is all zeros.
+  return { hasPin: !!body && !/[AQgw]A{21}$/.test(body), isPass: !!numbers };
+}
+
 export function toHex(bytes: Uint8Array): string {
   let hex = "";
   for (const byte of bytes) hex += (byte < 16 ? "0" : "") + byte.toString(16);
