@@ -155,12 +155,12 @@ export class Link {
     if (this.state === "open") this.state = "retired";
   }
 
-  /** Joins the frames of one run of the microtask queue into one write. */
+  /** Joins the frames of attempts that continue together into one write. */
   #cork(): void {
     const socket = this.#socket;
     if (!socket || socket.writableCorked > 0) return;
     socket.cork();
-    process.nextTick(() => socket.uncork());
+    queueMicrotask(() => socket.uncork());
   }
 
   /** One timer serves all requests. It never waits longer than `silenceMs`, so it is not late for a new one. */
