@@ -78,8 +78,6 @@ export class Link {
       const id = ++lastId;
       const message = linkMessage({ id, path, headers, after: order?.after }, body);
       if (order) order.id = id;
-      // Enqueues are batched already, but each attempt sends its own steps.
-      else this.#cork();
       this.#socket?.ref().write(encodeFrame(opcodes.binary, message));
       const forget = signal && onAbort(signal, () => this.#abandon(id, signal, Boolean(order)));
       this.#waiting.set(id, { sentAt: performance.now(), resolve, reject, forget });
@@ -153,14 +151,6 @@ export class Link {
 
   #retire(): void {
     if (this.state === "open") this.state = "retired";
-  }
-
-  /** Joins the frames of attempts that continue together into one write. */
-  #cork(): void {
-    const socket = this.#socket;
-    if (!socket || socket.writableCorked > 0) return;
-    socket.cork();
-    queueMicrotask(() => socket.uncork());
   }
 
   /** One timer serves all requests. It never waits longer than `silenceMs`, so it is not late for a new one. */
