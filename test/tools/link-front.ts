@@ -58,9 +58,11 @@ export type Front = Awaited<ReturnType<typeof openFront>>;
 /** The location is the one that docs/reference/apps.md recommends. */
 async function startNginx(dir: string, port: number, target: number): Promise<ChildProcess> {
   const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"];
+  // For root, nginx looks up a default group that some systems lack.
+  const user = process.getuid?.() === 0 ? "user root root;" : "";
   writeFileSync(
     join(dir, "nginx.conf"),
-    `daemon off; master_process off; pid pid; events {}
+    `${user} daemon off; master_process off; pid pid; events {}
      http { access_log off; ${folders.map((one) => `${one}_temp_path ${one};`).join(" ")}
        server { listen 127.0.0.1:${port};
          location / {

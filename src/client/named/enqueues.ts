@@ -52,8 +52,6 @@ interface Flight {
 
 /** While this many requests are in flight, the next batch grows. */
 const pipelinedMax = 4;
-/** On a link, this many jobs leave without waiting for more, so the leader works while the program prepares the rest. */
-const earlyJobs = 32;
 /** The master's limit. The table of limits is larger than this whole folder, so a test compares the two. */
 export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
@@ -71,7 +69,6 @@ export class EnqueueSender {
   readonly #send: Send;
   /** In the order in which they were sent. */
   #flights: Flight[] = [];
-  #isPipelined = false;
   readonly #batcher = new Batcher<Member>({
     inFlightMax: pipelinedMax,
     isHeld: () => this.#flights.some(({ order, failure }) => !order.id || failure),
@@ -120,9 +117,7 @@ export class EnqueueSender {
         for (const flight of this.#flights)
           if (flight.members.every(({ done }) => !done)) flight.stop.abort();
       });
-      let queued = 0;
-      for (const one of members) queued = this.#batcher.add(one);
-      if (queued >= earlyJobs && this.#isPipelined) this.#batcher.flush();
+      for (const one of members) this.#batcher.add(one);
     });
   }
 
@@ -152,7 +147,6 @@ export class EnqueueSender {
 
   #land(flight: Flight): void {
     this.#flights = this.#flights.filter((one) => one !== flight);
-    this.#isPipelined = flight.order.id !== undefined;
     flight.release();
   }
 
