@@ -14,7 +14,8 @@ export interface WaitOptions extends CallOptions {
 }
 
 export interface ServiceClient {
-  services(options?: CallOptions): Promise<{ readonly items: readonly ServiceView[] }>;
+  /** With `waitMs`, the leader holds the call until there is a service. */
+  services(options?: WaitOptions): Promise<{ readonly items: readonly ServiceView[] }>;
   service(name: string, options?: CallOptions): Promise<ServiceDetailView>;
   serviceWhy(name: string, options?: CallOptions): Promise<ServiceWhyView>;
   /** Creates, deploys, scales or rolls back a service. All retries use the same idempotency key. */
@@ -41,7 +42,7 @@ export interface ServiceClient {
 export function serviceCalls(ask: AskRoute, keys: IdempotencyKeys) {
   const waiting = ({ waitMs }: WaitOptions = {}) => ({ query: { wait: waitMs }, waitMs });
   return {
-    services: (options) => ask("services", {}, options),
+    services: (options) => ask("services", waiting(options), options),
     service: (service, options) => ask("service", { params: { service } }, options),
     serviceWhy: (service, options) => ask("serviceWhy", { params: { service } }, options),
     setService: (service, json, options) => {

@@ -66,6 +66,12 @@ export function decodeChecked(bytes: Uint8Array, hash: string): StoredBatch {
   return Object.assign(decodeHeader(bytes), { bytes: entries, encoded: bytes, hash });
 }
 
+/** The bytes that any successor of this batch has, and their offset: the previous hash and the journal id. */
+export function linkTo({ hash, journalId }: Pick<StoredBatch, "hash" | "journalId">) {
+  const id = Buffer.from(journalId);
+  return { at: 56, bytes: Buffer.concat([Buffer.from(hash, "hex"), Buffer.of(id.length), id]) };
+}
+
 /** Decodes only the header of an encoded batch, without any checks. */
 export function decodeHeader(given: Uint8Array): BatchHeader {
   const bytes = asBuffer(given);

@@ -154,6 +154,11 @@ export interface Journal extends AsyncDisposable {
   /** Verifies the chain starting at `from` (default: the oldest batch). Throws a halt if it is damaged. */
   verify(from?: number): Promise<void>;
   /**
+   * The highest head that any call has found. A follower that has reached it needs no further read to know that its
+   * last one was complete. Absent unless `readAfter` finds the head too.
+   */
+  readonly highestHead?: number;
+  /**
    * Calls `notify` when any writer may have appended, and returns a function that unsubscribes. Notifications
    * can be spurious or lost, so followers must also poll. Absent if the engine has no other writers or no
    * notifications.

@@ -20,7 +20,8 @@ import {
   passBarrier,
   probeAppend,
 } from "./postgres/batches.ts";
-import { selectEnds, selectPage, type JournalBounds } from "./postgres/batches.ts";
+import { renewalBytesMax, selectEnds, selectPage, selectShortPage } from "./postgres/batches.ts";
+import type { JournalBounds, Page } from "./postgres/batches.ts";
 import { connect } from "./postgres/connections.ts";
 import type { Database } from "./postgres/database.ts";
 import { DatabaseFailure, unusable } from "./postgres/errors.ts";
@@ -98,6 +99,8 @@ class PostgresJournal implements Journal {
   #doubted: number | undefined;
   /** The latest append. A candidate's poll may see its row before its response has come. */
   #sent: { readonly hash: string; readonly result: Promise<AppendResult> } | undefined;
+  /** The last batch that was read, if it was small and came alone. The next one is probably a renewal too. */
+  #renewal: StoredBatch | undefined;
   readonly #failures: Failures;
   #probedAt = -Infinity;
 
@@ -111,6 +114,10 @@ class PostgresJournal implements Journal {
 
   get warnings(): readonly EngineWarning[] {
     return [...this.#failures.warnings, ...this.database.warnings];
+  }
+
+  get highestHead(): number {
+    return this.#seen;
   }
 
   get failure(): Journal["failure"] {
@@ -221,24 +228,30 @@ class PostgresJournal implements Journal {
 
   async #page(after: number, limitBytes: number) {
     const before = this.#seen;
-    const { trimmed, head, rows } = await this.#failures.noting(
-      "read",
-      selectPage(this.database, after, limitBytes),
-    );
+    const page = this.#select(after, limitBytes);
+    const { trimmed, head, previous, rows } = await this.#failures.noting("read", page);
     this.#saw(head, before);
     const batches: StoredBatch[] = [];
     if (after < trimmed || after >= head) return { trimmed, batches };
-    for (const [at, { index, base64 }] of rows.entries()) {
-      if (index === after) continue;
-      const batch = decodeBatch(Buffer.from(base64, "base64"), index);
+    for (const { index, bytes } of rows) {
+      const batch = decodeBatch(bytes, index);
       const trimmedRow = { ...batch, index: after, hash: batch.previousHash };
-      checkNext(this.journalId, batches.at(-1) ?? rows[at - 1] ?? trimmedRow, batch);
+      checkNext(this.journalId, batches.at(-1) ?? previous ?? trimmedRow, batch);
       if (batch.hash === this.#sent?.hash) await this.#sent.result;
       if (index === this.#doubted) await this.#confirm(batch);
       batches.push(batch);
     }
-    if (batches.length === 0) throw gap(after + 1, undefined);
+    const [first] = batches;
+    if (!first) throw gap(after + 1, undefined);
+    const isRenewal = first.index === head && first.encoded.length <= renewalBytesMax;
+    this.#renewal = isRenewal ? first : undefined;
     return { trimmed, batches };
+  }
+
+  async #select(after: number, limitBytes: number): Promise<Page> {
+    const known = this.#renewal;
+    const short = known?.index === after ? await selectShortPage(this.database, known) : undefined;
+    return short ?? (await selectPage(this.database, after, limitBytes));
   }
 
   /** `before` is what had been seen when the read began, because an append may overtake a read. */

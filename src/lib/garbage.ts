@@ -5,6 +5,7 @@ import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
 import * as vm from "node:vm";
 import { systemClock, type Clock } from "./clock.ts";
+import { onNextTick, restTickMs } from "./deadline.ts";
 
 export interface Collectable {
   /** How long the event loop has been busy since the thread began. */
@@ -49,6 +50,8 @@ export interface Measurable {
 }
 
 const nearLookMs = 200;
+/** Below this share of the limit, a process does not get near it within a second. */
+const farShare = 0.3;
 
 /** Collects more often as the process nears `bytesMax`. V8 does not know that limit, or what other threads use. */
 export function collectNear(
@@ -63,8 +66,9 @@ export function collectNear(
     isDue: (growth, { rss }) => rss > 0.6 * bytesMax && growth > bytesMax / 16,
   });
   const look = () => {
+    const isFar = thread.sizes().rss < farShare * bytesMax;
     check();
-    cancel = clock.after(nearLookMs, look);
+    cancel = onNextTick(clock, isFar ? restTickMs : nearLookMs, look);
   };
   let cancel = clock.after(nearLookMs, look);
   return { [Symbol.dispose]: () => cancel() };

@@ -10,6 +10,5 @@ export function startStoreThreads(): AsyncDisposable {
     journal,
     "journal-reads": journal,
     archive: new URL("./storage/archive/sqlite/archive-thread.ts", import.meta.url),
-    logs: new URL("./storage/logs/log-thread.ts", import.meta.url),
   });
 }

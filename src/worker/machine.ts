@@ -3,6 +3,7 @@
 import { statfs } from "node:fs/promises";
 import { type Capacity, usable } from "../lib/capacity.ts";
 import type { CancelTimer, Clock } from "../lib/clock.ts";
+import { onNextTick } from "../lib/deadline.ts";
 import type { Log } from "../lib/log.ts";
 import { firstProgram } from "../lib/proc.ts";
 import type { WorkerLoad } from "../protocol/messages.ts";
@@ -49,7 +50,7 @@ export class MachineMonitor {
     } catch {
       // The value is only informational, so keep the last one.
     }
-    if (!this.#stopped) this.#timer = this.#clock.after(lookMs, () => void this.start());
+    if (!this.#stopped) this.#timer = onNextTick(this.#clock, lookMs, () => void this.start());
   }
 
   stop(): void {

@@ -183,6 +183,7 @@ function createLoop(
     stuck: () => {},
     deposed: () => {
       world.timeline.trace(`${process.name} leads no more`);
+      parts().tail.resume();
       parts().sessions.deposed();
       parts().services?.deposed();
       parts().planner?.stop();

@@ -6,14 +6,15 @@ import { delay } from "../../lib/abort.ts";
 import type { Child } from "./children.ts";
 import type { Service } from "./supervisor.ts";
 
-/** A replica takes about as long to start as this wait and the start of a gateway together. */
+const waitMs = 30_000;
+/** A standby does not hold the call. A replica takes about as long to start as this and a gateway's start together. */
 const lookMs = 250;
 
 /** Resolves when the cluster has a service, which may be in its journal already. Rejects only on an abort. */
 export async function firstService(client: Client, signal: AbortSignal): Promise<void> {
   for (;;) {
     // The call fails while a master is being restarted.
-    const page = await client.services({ signal, retryMs: 0 }).catch(() => undefined);
+    const page = await client.services({ signal, retryMs: 0, waitMs }).catch(() => undefined);
     signal.throwIfAborted();
     if (page && page.items.length > 0) return;
     await delay(lookMs, signal);

@@ -4,7 +4,8 @@
 // An append only inserts, and the primary key is its fence (J2). A head row that each append updated would leave
 // dead versions, and those slow every append while the application holds a long transaction.
 
-import { emptyHead, type EncodedBatch, type Head } from "../journal.ts";
+import { linkTo } from "../batch.ts";
+import { emptyHead, type EncodedBatch, type Head, type StoredBatch } from "../journal.ts";
 import { durably, isReadOnly, type Database } from "./database.ts";
 import { sql, type Sql } from "./sql.ts";
 
@@ -36,10 +37,10 @@ export function batchesLayout(schema: Sql): Sql {
 /** Returns whether this call stored the batch. */
 export async function insertBatch(database: Database, batch: EncodedBatch): Promise<boolean> {
   const { index, previousHash, term, hash, batchId, bytes } = batch;
-  const [row] = await database.append<{ append: boolean }>(
-    sql`select ${database.schema}.append(${[index - 1, previousHash, term, hash, batchId, bytes]})`,
-  );
-  return row?.append === true;
+  const values = [index - 1, previousHash, term, hash, batchId, bytes];
+  // A row without columns is the shortest response.
+  const call = sql`select from ${database.schema}.append(${values}) stored where stored`;
+  return (await database.append(call)).length > 0;
 }
 
 /** Needs all that an append needs, but stores nothing, because no batch has this index. */
@@ -74,13 +75,14 @@ export async function selectEnds(database: Database): Promise<JournalBounds | un
 export interface Page {
   readonly trimmed: number;
   readonly head: number;
-  /** Begins with the row at `after`, if that is still there, but without its bytes. */
-  readonly rows: readonly (Head & { readonly base64: string })[];
+  /** The batch at `after`, if that is still there. */
+  readonly previous: Head | undefined;
+  readonly rows: readonly { readonly index: number; readonly bytes: Buffer }[];
 }
 
 export async function selectPage(database: Database, after: number, bytes: number): Promise<Page> {
   const { schema } = database;
-  const rows = await database.read<Omit<Page, "rows"> & Page["rows"][number]>(sql`
+  const rows = await database.read<Pick<Page, "trimmed" | "head"> & Head & { base64: string }>(sql`
     select (select trimmed from ${schema}.cluster), (select max(index) from ${schema}.batches) as head,
       coalesce(index, -1) as index, term, hash, batch_id as "batchId",
       case when index > ${after} then encode(bytes, 'base64') else '' end as base64
@@ -89,7 +91,39 @@ export async function selectPage(database: Database, after: number, bytes: numbe
       and (index <= ${after + 1} or total - ${totalBefore(schema, sql`${after + 1}`)} <= ${bytes})
     order by index`);
   const { trimmed = 0, head = 0 } = rows[0] ?? {};
-  return { trimmed, head, rows: rows.filter(({ index }) => index >= 0) };
+  const later = rows
+    .filter(({ index }) => index > after)
+    .map(({ index, base64 }) => ({ index, bytes: Buffer.from(base64, "base64") }));
+  return { trimmed, head, previous: rows.find(({ index }) => index === after), rows: later };
+}
+
+/** A renewal is no larger than this, even with the longest journal id. */
+export const renewalBytesMax = 160;
+
+/**
+ * Reads the page after `previous` with a quarter of the traffic, if it is empty or has only a renewal. Returns
+ * undefined otherwise. The standby of an idle cluster reads five million such pages per month, and providers charge
+ * for what a database sends. So the response has one column, without the bytes that the reader already knows.
+ */
+export async function selectShortPage(
+  database: Database,
+  previous: StoredBatch,
+): Promise<Page | undefined> {
+  const link = linkTo(previous);
+  const span = sql`from ${link.at + 1} for ${link.bytes.length}`;
+  const [row] = await database.read<{ b: string | null }>(sql`
+    select case when index > ${previous.index} then encode(overlay(bytes placing '' ${span}), 'base64') end as b
+    from (select * from ${database.schema}.batches order by index desc limit 1) head
+    where (index = ${previous.index} and hash = ${previous.hash})
+      or (index = ${previous.index + 1} and length(bytes) <= ${renewalBytesMax}
+        and encode(substring(bytes ${span}), 'hex') = ${link.bytes.toString("hex")})`);
+  if (!row) return undefined;
+  // No trim reaches the head, so none has passed `previous`.
+  if (row.b === null) return { trimmed: 0, head: previous.index, previous, rows: [] };
+  const rest = Buffer.from(row.b, "base64");
+  const bytes = Buffer.concat([rest.subarray(0, link.at), link.bytes, rest.subarray(link.at)]);
+  const index = previous.index + 1;
+  return { trimmed: 0, head: index, previous, rows: [{ index, bytes }] };
 }
 
 function totalBefore(schema: Sql, index: Sql): Sql {

@@ -82,11 +82,18 @@ export class OutboxTable {
   readonly schema: string;
   readonly #database: Database;
   readonly #table: Sql;
+  readonly #due: Sql;
 
   constructor(database: Database) {
     this.schema = database.schemaName;
     this.#database = database;
     this.#table = sql`${database.schema}.outbox`;
+    this.#due = sql`from ${this.#table} where retry <= now() order by retry, place`;
+  }
+
+  /** Cheaper than a `read` that finds nothing, for which the server still describes every column. */
+  async hasRows(): Promise<boolean> {
+    return (await this.#database.bulk(sql`select ${this.#due} limit 1`)).length > 0;
   }
 
   /** Reads the rows of one round. New rows go before those that were refused (I9). */
@@ -95,7 +102,7 @@ export class OutboxTable {
     const rows = await this.#database.bulk<OutboxRow & { total: number }>(sql`
       select replace(row_id::text, '-', '') as row, task, id, input::text, options::text, total, ${ageMs}
       from (select *, sum(bytes) over (order by retry, place) as total from
-        (select * from ${this.#table} where retry <= now() order by retry, place limit ${roundRowsMax}) due) summed
+        (select * ${this.#due} limit ${roundRowsMax}) due) summed
       where total - bytes < ${roundBytesMax} order by retry, place`);
     const bytes = rows.at(-1)?.total ?? 0;
     return { rows, isFull: rows.length === roundRowsMax || bytes >= roundBytesMax };

@@ -4,6 +4,7 @@
 import { isIPv4, type AddressInfo } from "node:net";
 import { hostname } from "node:os";
 import { systemClock } from "../clock.ts";
+import { onEveryTick } from "../deadline.ts";
 import { isLoopback } from "../tls/dialer.ts";
 import { PortRefused } from "./port-refused.ts";
 import { isPortTaken, listenOn } from "./listen-on.ts";
@@ -51,12 +52,12 @@ export async function openShared(
     throw new PortRefused("usage", message, { hint: `Use \`--listen --advertise ${host}\`.` });
   }
   const { address, look } = addressOf(bound, options);
-  const timer = setInterval(() => {
+  const stopLooking = onEveryTick(systemClock, lookMs, () => {
     look?.();
     void certificate?.look().then((isNew) => isNew && shared.present(certificate.pair));
-  }, lookMs).unref();
+  });
   const close = () => {
-    clearInterval(timer);
+    stopLooking();
     return shared.close();
   };
   const { port } = bound;

@@ -24,6 +24,7 @@ export type PerformingParts = Pick<
   readonly blobs?: Master["blobs"];
   readonly services?: Master["services"];
   readonly planner?: Master["planner"];
+  readonly outbox?: Master["outbox"];
 };
 
 /** Brings the parts up to date with a newly loaded state. Loading applies batches without performing them. */
@@ -58,6 +59,7 @@ export function perform(
       sessions.elected(state.term, state);
       services?.elected(state);
       master.planner?.start();
+      master.outbox?.elected();
       // The previous leader may have died between appending a trim and carrying it out.
       if (state.trimIndex > 0) trim(master, state.trimIndex, halt);
     }

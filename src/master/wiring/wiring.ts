@@ -271,6 +271,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     rebuild: (why) => void rebuild(options, parts(), why),
     stuck: () => parts().stoppedWriters?.stuck(),
     deposed() {
+      parts().tail.resume();
       parts().sessions.deposed();
       parts().services.deposed();
       parts().planner.stop();
@@ -330,6 +331,7 @@ function wireTail({ stores, loop, log, halt }: Wiring): JournalTail {
     log,
     loop,
     readAfter: (index, done) => void readInStep(journal, archive, index).then(done, done),
+    highestHead: () => journal.highestHead,
     head: (done) => void journal.head().then(({ index }) => done(index), done),
     overtaken: (why) => loop.overtaken(why),
     halt,

@@ -8,6 +8,7 @@ import type { StartedAttempt } from "../../core/workers/worker.ts";
 import { brakeText } from "../../core/explain/silence.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
+import { Deadline, restTickMs } from "../../lib/deadline.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { LossCause } from "../../protocol/model/workers.ts";
 import type { SessionsPorts } from "./session-ports.ts";
@@ -18,8 +19,8 @@ interface BoundSessions {
   startedBy(worker: number): StartedAttempt[];
   /** The worker's loss is durable. */
   lost(worker: number, incarnation: string, reason: string): void;
-  /** Called every `tickMs` while this master leads. */
-  tick(): void;
+  /** Called on each check while this master leads. Returns whether a deadline is near. */
+  tick(): boolean;
 }
 
 /** The leader's record of whether a worker is alive. */
@@ -30,26 +31,26 @@ interface Watch {
   dialling: boolean;
 }
 
-/** How often deadlines are checked. A gap of more than twice this is a stall. */
+/** How often deadlines are checked while one is near. A check that is later than this follows a stall. */
 const tickMs = 250;
+/** Workers ping once per second. Up to this silence, one check per second still comes before every deadline. */
+const overdueMs = limits.suspectAfterMs / 2;
 
 export class WorkerLiveness {
   readonly #ports: SessionsPorts;
   readonly #sessions: BoundSessions;
   readonly #watches = new Map<number, Watch>();
-  #lastTick: number;
+  readonly #checks: Deadline;
   #brakeUntil = 0;
-  #stopped = false;
 
   constructor(ports: SessionsPorts, sessions: BoundSessions) {
     this.#ports = ports;
     this.#sessions = sessions;
-    this.#lastTick = ports.clock.now();
-    ports.clock.after(tickMs, () => this.#tick());
+    this.#checks = new Deadline(ports.clock, (lateMs) => this.#tick(lateMs));
   }
 
   stop(): void {
-    this.#stopped = true;
+    this.#checks.stop();
   }
 
   elected(state: State): void {
@@ -58,6 +59,7 @@ export class WorkerLiveness {
     for (const worker of state.workers.values()) {
       if (worker.state !== "lost" && worker.state !== "gone") this.watch(worker.number, now);
     }
+    this.#checks.byTick(tickMs);
   }
 
   deposed(): void {
@@ -88,20 +90,22 @@ export class WorkerLiveness {
     if (watch) watch.heardAt = this.#ports.clock.now();
   }
 
-  #tick(): void {
-    if (this.#stopped) return;
-    const now = this.#ports.clock.now();
-    const stall = now - this.#lastTick - tickMs;
-    this.#lastTick = now;
+  /** The checks begin with an election and end with the term. */
+  #tick(stall: number): void {
+    const { clock, loop } = this.#ports;
+    if (!loop.leads) return;
+    const now = clock.now();
     if (stall > tickMs) for (const watch of this.#watches.values()) watch.heardAt += stall;
-    if (this.#ports.loop.leads) {
-      this.#sessions.tick();
-      const unwatched = this.#ports.loop.peek((state) => unwatchedWorkers(this.#watches, state));
-      for (const worker of unwatched) this.watch(worker, now);
-      for (const [worker, watch] of this.#watches) this.#check(worker, watch, now);
-      if (this.#ports.loop.peek(canReleaseBrake)) this.#releaseIfAllAreBack();
+    let isNear = this.#sessions.tick();
+    const unwatched = loop.peek((state) => unwatchedWorkers(this.#watches, state));
+    for (const worker of unwatched) this.watch(worker, now);
+    for (const [worker, watch] of this.#watches) {
+      this.#check(worker, watch, now);
+      isNear ||= now - watch.heardAt > overdueMs || !this.#sessions.isBound(worker);
     }
-    this.#ports.clock.after(tickMs, () => this.#tick());
+    const isBraked = loop.peek(canReleaseBrake);
+    if (isBraked) this.#releaseIfAllAreBack();
+    this.#checks.byTick(isNear || isBraked ? tickMs : restTickMs);
   }
 
   #check(worker: number, watch: Watch, now: number): void {
@@ -144,6 +148,7 @@ export class WorkerLiveness {
     const info = this.#ports.loop.peek((state) => state.workers.get(worker)?.info);
     const watch = this.#watches.get(worker);
     if (info?.incarnation !== incarnation || !this.#ports.loop.leads) return;
+    this.#checks.byTick(tickMs);
     if (watch?.dialling === true) return;
     if (watch) watch.dialling = true;
     this.#ports.dial(info, (answers) => {

@@ -38,6 +38,10 @@ export class Recalls {
     return new Set(this.#restsSince.keys());
   }
 
+  get isAnyResting(): boolean {
+    return this.#restsSince.size > 0;
+  }
+
   /** Whether any worker's rest has ended since the last call. */
   restIsOver(): boolean {
     const { size } = this.#restsSince;

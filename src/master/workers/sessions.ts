@@ -69,6 +69,7 @@ export class WorkerSessions {
       lost: (worker, incarnation, reason) => this.#lost(worker, incarnation, reason),
       tick: () => {
         if (this.recalls.restIsOver()) ports.loop.poke();
+        return this.recalls.isAnyResting;
       },
     });
   }

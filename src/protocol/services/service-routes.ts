@@ -67,7 +67,8 @@ export const serviceRoutes = {
     method: "GET",
     path: "/v1/services",
     may: may.view,
-    summary: "All services, sorted by name",
+    summary: "All services, sorted by name; on the leader, ?wait=MS waits for the first service",
+    query: z.object({ wait }),
     answer: z.object({ items: z.array(serviceSchema) }),
   },
   service: {

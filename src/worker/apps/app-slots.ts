@@ -11,6 +11,7 @@
 // - A module that enqueues at its top level is loaded once more when its version is registered, even if no job comes.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import { Deadline, restTickMs } from "../../lib/deadline.ts";
 import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
@@ -46,6 +47,8 @@ export interface AppSlotsOptions {
 }
 
 const lookMs = 200;
+/** An editor saves a file in several steps. */
+const settleMs = 100;
 const retryMs = { first: 1_000, max: 10_000 };
 const misfitsMax = 3;
 const ailmentCharsMax = 300;
@@ -63,7 +66,8 @@ export class AppSlots implements Executor, AppOffer {
   #renewing: Promise<void> | undefined;
   /** The version for which `registered` has started a process. */
   #startedVersion: string | undefined;
-  #watchTimer: CancelTimer | undefined;
+  readonly #fileChecks: Deadline;
+  #fileEvents: Disposable | undefined;
   /** Ends the current wait of `#renew`. */
   #wake: (() => void) | undefined;
 
@@ -71,7 +75,8 @@ export class AppSlots implements Executor, AppOffer {
     this.#o = options;
     this.#app = options.first;
     this.#names = offeredNames(options.first.manifest.tasks);
-    if (options.watch) this.#watch();
+    this.#fileChecks = new Deadline(options.clock, () => this.#checkFiles());
+    this.#watch();
   }
 
   get manifest(): Manifest {
@@ -182,16 +187,23 @@ export class AppSlots implements Executor, AppOffer {
   /** Resolves when no load is under way. The executor stops the slots. */
   async close(): Promise<void> {
     this.#ending.abort();
-    this.#watchTimer?.();
+    this.#fileChecks.stop();
+    this.#fileEvents?.[Symbol.dispose]();
     this.#wake?.();
     await this.#renewing;
   }
 
+  /** Events only speed up the check, because some file systems send none. */
   #watch(): void {
-    this.#watchTimer = this.#o.clock.after(lookMs, () => {
-      if (!this.#renewing && !this.#app.files.areSame()) this.#renewSoon();
-      this.#watch();
-    });
+    if (!this.#o.watch) return;
+    this.#fileEvents?.[Symbol.dispose]();
+    this.#fileEvents = this.#app.files.watch(() => this.#fileChecks.within(settleMs));
+    this.#fileChecks.within(settleMs);
+  }
+
+  #checkFiles(): void {
+    this.#fileChecks.byTick(restTickMs);
+    if (!this.#renewing && !this.#app.files.areSame()) this.#renewSoon();
   }
 
   /** Schedules a reload. It is deferred to a microtask, because the agent may be in the middle of a dispatch. */
@@ -220,6 +232,7 @@ export class AppSlots implements Executor, AppOffer {
     if (isNew || !this.#app.files.areSame()) await this.#drain();
     if (this.#ending.signal.aborted) return;
     this.#app = next;
+    this.#watch();
     this.#names = offeredNames(next.manifest.tasks);
     if (isNew) this.#o.onVersion();
     if (this.#ailing === undefined) return;

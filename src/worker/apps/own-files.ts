@@ -4,7 +4,7 @@
 // node_modules, so path aliases and the packages of a workspace count. The lockfile stands for all other packages.
 
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { existsSync, readFileSync, realpathSync, statSync, watch } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -70,6 +70,22 @@ export class OwnFiles {
       noted.stamp = stamp;
     }
     return true;
+  }
+
+  /** Calls `onEvent` when a file may have changed. It watches folders, because editors replace files. */
+  watch(onEvent: () => void): Disposable {
+    const folders = new Set([...this.#files.keys()].map((path) => dirname(path)));
+    const watchers = [...folders].flatMap((folder) => {
+      try {
+        const watcher = watch(folder, { persistent: false }, (_event, name) => {
+          if (name === null || this.#files.has(join(folder, name))) onEvent();
+        });
+        return [watcher.on("error", onEvent)];
+      } catch {
+        return []; // The folder is gone, or the system has no watches left. The caller polls too.
+      }
+    });
+    return { [Symbol.dispose]: () => watchers.forEach((watcher) => watcher.close()) };
   }
 }
 

@@ -10,7 +10,8 @@
 import type { Socket } from "node:net";
 import type { IncomingMessage } from "node:http";
 import { WebSocket, type RawData } from "ws";
-import type { CancelTimer, Clock } from "../../lib/clock.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { Deadline } from "../../lib/deadline.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
 import { DialRefused } from "../../lib/tls/opening.ts";
 import type { Incarnation, WorkerId } from "../../protocol/ids.ts";
@@ -69,6 +70,7 @@ export interface MasterConnectionOptions {
 }
 
 const pingMs = 1_000;
+/** How often the silence is checked once a ping is overdue. A check that is later than this follows a stall. */
 const checkMs = 250;
 /** Messages are packed into frames of about this size. */
 const frameBytes = 1024 * 1024;
@@ -90,14 +92,13 @@ export class MasterConnection {
   #ended = false;
   #heardAt: number;
   #spokeAt: number;
-  #checkedAt: number;
   #suspectAfterMs: number = limits.suspectAfterMs;
-  #timer: CancelTimer;
+  readonly #checks: Deadline;
 
   constructor(options: MasterConnectionOptions) {
     this.#o = options;
     const { url, token, dialer, clock, identity } = options;
-    this.#heardAt = this.#spokeAt = this.#checkedAt = clock.now();
+    this.#heardAt = this.#spokeAt = clock.now();
     const target = new URL(sessionPath, url.replace(/^http/, "ws"));
     this.#socket = new WebSocket(target, {
       createConnection: dialer.connectionTo(new URL(url), this.#dialling.signal),
@@ -121,7 +122,8 @@ export class MasterConnection {
     this.#socket.on("close", (code, reason) =>
       this.#end({ kind: "lost", reason: `closed by the master: ${code} ${String(reason)}` }),
     );
-    this.#timer = clock.after(checkMs, () => this.#check());
+    this.#checks = new Deadline(clock, (lateMs) => this.#check(lateMs));
+    this.#checks.byTick(checkMs);
   }
 
   /** Bytes that the master has not taken from the socket yet. */
@@ -223,22 +225,20 @@ export class MasterConnection {
     });
   }
 
-  #check(): void {
-    if (this.#ended) return;
-    const { clock } = this.#o;
-    const now = clock.now();
+  #check(stalledMs: number): void {
+    const now = this.#o.clock.now();
     // A late timer means that this process was stalled, so frames may be waiting unread in the socket.
-    const stalledMs = now - this.#checkedAt - checkMs;
     if (stalledMs > checkMs) this.#heardAt += stalledMs;
-    this.#checkedAt = now;
     // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
     if (this.#readMore()) this.#heardAt = now;
     const silentMs = now - this.#heardAt;
     if (silentMs > this.#suspectAfterMs) {
       return this.#end({ kind: "lost", reason: `no data received for ${Math.round(silentMs)} ms` });
     }
-    this.#timer = clock.after(checkMs, () => this.#check());
-    if (this.#welcomed && now - this.#spokeAt > pingMs - checkMs) this.#write([]);
+    const isCalm = this.#welcomed && silentMs + pingMs + 2 * checkMs <= this.#suspectAfterMs;
+    const periodMs = isCalm ? pingMs : checkMs;
+    this.#checks.byTick(periodMs);
+    if (this.#welcomed && now - this.#spokeAt >= pingMs - periodMs) this.#write([]);
   }
 
   /** Whether bytes have arrived since the last call. */
@@ -251,7 +251,7 @@ export class MasterConnection {
   #end(outcome: ConnectionOutcome): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#timer();
+    this.#checks.stop();
     this.#dialling.abort();
     if (outcome.kind === "closed" && this.#socket.readyState === WebSocket.OPEN) {
       this.#socket.close(1000);

@@ -17,7 +17,8 @@ export function appSlotsOf(
   const first = apps.installed.get(plan.id);
   if (!first) return undefined;
   const loaded = (manifest: Manifest) => {
-    const files = { writes: 0, areSame: () => apps.installed.get(plan.id) === manifest };
+    const areSame = () => apps.installed.get(plan.id) === manifest;
+    const files = { writes: 0, areSame, watch: () => undefined };
     // Only a real slot reads the rest.
     return { kind: "loaded", manifest, files } as unknown as LoadedApp;
   };

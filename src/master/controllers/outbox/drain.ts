@@ -2,11 +2,13 @@
 // deletes them. It keeps no cursor, because transactions commit out of order.
 //
 // - The rows of a round are enqueued only in the term in which they were read.
+// - An outbox that has had no row for `inUseMs` is polled once per second. LISTEN would hear nothing through a pooler.
 // - No round reads before all rows with a receipt are deleted (I8). So no row makes a second job.
 
 import { receivedRows } from "../../../core/ids/outbox.ts";
 import type { OutboxRow, OutboxTable, RefusedRows } from "../../../journal/postgres/outbox.ts";
-import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { Deadline, restTickMs } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { SkeinError } from "../../../protocol/errors.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -36,8 +38,9 @@ export interface OutboxFacts {
 }
 
 const everyMs = 100;
+const inUseMs = 5 * 60_000;
 const afterFailureMs = 1_000;
-const countEveryMs = { some: 1_000, none: 5_000 };
+const countEveryMs = { some: 1_000, none: 30_000 };
 /** Dead rows behind a long transaction make a read slow. A rest this much longer leaves it a tenth of the time. */
 const restFactor = 9;
 
@@ -49,12 +52,21 @@ export class OutboxDrain {
   #countAt = 0;
   #refused: RefusedRows | undefined;
   #failure: string | undefined;
-  #cancel: CancelTimer | undefined;
+  /** When a round last found a row. */
+  #usedAt = -Infinity;
+  readonly #next: Deadline;
+  #isInRound = false;
   #isStopped = false;
 
   constructor(ports: DrainPorts) {
     this.#ports = ports;
-    this.#after(everyMs);
+    this.#next = new Deadline(ports.clock, () => void this.#run());
+    this.#next.within(everyMs);
+  }
+
+  /** A standby has no timer, so call this when it is elected. */
+  elected(): void {
+    if (!this.#isInRound) this.#next.within(0);
   }
 
   get facts(): OutboxFacts {
@@ -64,23 +76,21 @@ export class OutboxDrain {
   /** A round may be cut off anywhere, so this does not wait for a database that hangs. */
   stop(): void {
     this.#isStopped = true;
-    this.#cancel?.();
+    this.#next.stop();
   }
 
-  #after(ms: number): void {
-    if (this.#isStopped) return;
-    this.#cancel = this.#ports.clock.after(ms, () => {
-      void this.#turn().then((restMs) => this.#after(restMs));
-    });
+  async #run(): Promise<void> {
+    this.#isInRound = true;
+    const restMs = await this.#turn();
+    this.#isInRound = false;
+    if (this.#ports.loop.leads) this.#next.within(restMs);
+    else this.#refused = this.#failure = undefined;
   }
 
   /** Returns how long to rest. */
   async #turn(): Promise<number> {
     const { loop, log } = this.#ports;
-    if (!loop.leads || loop.rebuilding) {
-      this.#refused = this.#failure = undefined;
-      return everyMs;
-    }
+    if (!loop.leads || loop.rebuilding) return everyMs;
     try {
       const restMs = await this.#round(loop.peek(({ term }) => term));
       await this.#count();
@@ -98,16 +108,22 @@ export class OutboxDrain {
   async #round(term: number): Promise<number> {
     const { table, clock, enqueue } = this.#ports;
     if (this.#cleanTerm !== term) {
-      await table.remove(await readState(this.#ports, receivedRows));
+      const received = await readState(this.#ports, receivedRows);
+      await table.remove(received);
+      // An earlier leader has found rows, perhaps a moment ago.
+      if (received.length > 0) this.#usedAt = clock.now();
+      this.#countAt = 0;
       this.#cleanTerm = term;
     }
     const began = clock.now();
-    const { rows, isFull } = await table.read();
+    const isIdle = began - this.#usedAt >= inUseMs && !(await table.hasRows());
+    const { rows, isFull } = isIdle ? { rows: [], isFull: false } : await table.read();
     const readMs = clock.now() - began;
     // One slow read is usually a pause of this process, and must not delay the next jobs ninefold.
     const restMs = Math.max(everyMs, restFactor * Math.min(readMs, this.#lastReadMs));
     this.#lastReadMs = readMs;
-    if (rows.length === 0) return restMs;
+    if (rows.length === 0) return isIdle ? Math.max(restMs, restTickMs) : restMs;
+    this.#usedAt = began;
     const { done, refused, failure } = await enqueue(rows, term);
     await table.remove(done);
     await table.refuse(refused);

@@ -1,6 +1,7 @@
 // Handles blobs for one term of a leader: it takes the workers' messages and the journal's effects, and passes
 // them to the parts that decide. Nothing here outlives the term.
 
+import { Deadline, restTickMs } from "../../../lib/deadline.ts";
 import type { BlobNews, WorkerHave, WorkerStock } from "../../../protocol/data/blob-messages.ts";
 import { blockHashesMax, unpackHashes } from "../../../protocol/data/hash-block.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -17,6 +18,7 @@ import { Replication } from "./replication.ts";
 import { BlobTracker } from "./blob-tracker.ts";
 import { BlobUploader } from "./blob-uploader.ts";
 
+/** The period of the checks while blobs or workers are changing. */
 const tickMs = 250;
 /** A blob that appears by itself stays this long, because a master may be about to call it an upload. */
 const unexplainedMs = 60_000;
@@ -33,10 +35,12 @@ export class BlobTerm {
   readonly repair: Repair;
   readonly storing: BlobUploader;
   readonly #onReady: () => void;
+  readonly #checks: Deadline;
   #isReviewDue = false;
   #standbys = "";
 
   constructor(ports: BlobPorts, term: number, onReady: () => void) {
+    this.#checks = new Deadline(ports.clock, () => this.#tick());
     const locations = new LocationIndex(ports, term);
     const orders = new CopyOrders(locations, (hash) => this.#orderEnded(hash));
     this.locations = locations;
@@ -56,12 +60,14 @@ export class BlobTerm {
     this.repair = new Repair(locations, orders);
     this.lastCopies = new LastCopies(locations);
     const { repair, freeing, lastCopies } = this;
-    this.scan = new Scan({ locations, orders, repair, freeing, lastCopies, storing });
+    const onNews = () => this.#checks.byTick(tickMs);
+    this.scan = new Scan({ locations, orders, repair, freeing, lastCopies, storing, onNews });
     this.#onReady = onReady;
-    locations.after(tickMs, () => this.#tick());
+    this.#checks.byTick(tickMs);
   }
 
   end(): void {
+    this.#checks.stop();
     this.locations.end();
     this.replication.stop();
   }
@@ -79,7 +85,12 @@ export class BlobTerm {
     this.repair.soon();
     this.freeing.checkRoom();
     this.#finishDrains();
-    this.locations.after(tickMs, () => this.#tick());
+    this.#checks.byTick(this.#isAtRest ? restTickMs : tickMs);
+  }
+
+  get #isAtRest(): boolean {
+    const { scan, orders, replication, locations } = this;
+    return scan.isIdle && orders.isIdle && replication.isIdle && locations.membership.isReady;
   }
 
   /** A standby is a place for copies, as a worker is. */
@@ -154,6 +165,7 @@ export class BlobTerm {
   /** The worker was sent `drain`, which makes it wait for `relieved` again. */
   drainSent(worker: number): void {
     const holder = this.locations.membership.latest.get(worker);
+    this.#checks.byTick(tickMs);
     this.#refresh();
     if (holder?.standing !== "draining") return;
     holder.isRelieved = false;

@@ -48,6 +48,10 @@ export class CopyOrders {
     return this.#orders.size;
   }
 
+  get isIdle(): boolean {
+    return this.#orders.size === 0;
+  }
+
   has(hash: string): boolean {
     return this.#orders.has(hash);
   }

@@ -80,6 +80,10 @@ export class Replication {
     return undefined;
   }
 
+  get isIdle(): boolean {
+    return this.#waits.size === 0;
+  }
+
   /** Looks at the blobs for which no copy is under way. */
   checkIdle(): void {
     for (const hash of this.#waits.keys()) if (!this.#orders.has(hash)) this.check(hash);

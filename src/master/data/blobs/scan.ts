@@ -61,6 +61,8 @@ export interface ScanParts {
   readonly freeing: BlobCollector;
   readonly lastCopies: LastCopies;
   readonly storing: BlobUploader;
+  /** Called when a walk becomes due sooner than at rest. */
+  readonly onNews: () => void;
 }
 
 /** A slice takes a few milliseconds. */
@@ -93,8 +95,14 @@ export class Scan {
     return this.#isCurrent;
   }
 
+  get isIdle(): boolean {
+    return this.#news === "none" && !this.#walk;
+  }
+
   blobsChanged(): void {
-    if (this.#news === "none") this.#news = "blobs";
+    if (this.#news !== "none") return;
+    this.#news = "blobs";
+    this.#parts.onNews();
   }
 
   /** The next walk begins after a much shorter rest. */
@@ -102,6 +110,7 @@ export class Scan {
     this.#news = "workers";
     this.#isCurrent = false;
     this.#parts.lastCopies.workersChanged();
+    this.#parts.onNews();
   }
 
   /** The blob has lost a copy, or needs more than before. The walk may have passed it. */

@@ -1,7 +1,8 @@
 // Tails the journal: reads the batches beyond this master's state and hands them to the loop.
 //
 // - It reads when notified (by the leader, the engine or a caller) and polls every `tailMs`, so a lost
-//   notification only causes a delay.
+//   notification only causes a delay. While notifications announce only the renewals of an idle leader, it polls
+//   only if one is overdue.
 // - One read runs at a time. A request during a read causes another one, so `done` always covers everything
 //   that was in the journal at the time of the request.
 // - A leader reads no batches (J4). It only checks the head.
@@ -11,7 +12,9 @@
 import { JournalHalt } from "../../../journal/halt.ts";
 import type { StoredBatch } from "../../../journal/journal.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { Deadline, restTickMs } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
+import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "./loop.ts";
 
 export interface TailPorts {
@@ -20,6 +23,8 @@ export interface TailPorts {
   readonly loop: Loop;
   /** Batches after an index, as many as fit one read; none at the head. */
   readAfter(index: number, done: (batches: readonly StoredBatch[] | Error) => void): void;
+  /** The highest head that any read has found, if the engine's reads tell it. */
+  highestHead?(): number | undefined;
   /** Index of the journal's head. */
   head(done: (index: number | Error) => void): void;
   /** The next batch has been trimmed, so the state must be rebuilt. */
@@ -28,10 +33,14 @@ export interface TailPorts {
 }
 
 const tailMs = 200;
-const headMs = 1_000;
+/** How far the time between two renewals may be from `renewMs`. */
+const jitterMs = 100;
+/** Appends tell a leader that it was deposed, but only a read tells it that reads are failing. */
+const headMsMax = 10_000;
 
 export class JournalTail {
   readonly #ports: TailPorts;
+  readonly #poll: Deadline;
   #reading = false;
   #again: (() => void)[] = [];
   #waiting: (() => void)[] = [];
@@ -41,16 +50,31 @@ export class JournalTail {
   #answeredAt: number;
   #headAt: number;
   #headAskedAt = 0;
+  /** The leader's last batch at the previous poll. */
+  #polledIndex = 0;
+  /** Whether the latest read was a poll, rather than the result of a notification. */
+  #isPolling = false;
+  /** When the last read that found a batch began. */
+  #foundAt = -Infinity;
+  #noPollBefore = 0;
 
   constructor(ports: TailPorts) {
     this.#ports = ports;
     this.#answeredAt = ports.clock.now();
     this.#headAt = ports.clock.now();
-    this.#later();
+    this.#poll = new Deadline(ports.clock, () => this.#pollIfDue());
+    this.resume();
+  }
+
+  /** Call this when this master stops leading. Nobody notifies it until it has read who leads next. */
+  resume(): void {
+    this.#noPollBefore = 0;
+    this.#poll.within(tailMs);
   }
 
   stop(): void {
     this.#stopped = true;
+    this.#poll.stop();
   }
 
   get answeredAt(): number {
@@ -64,17 +88,22 @@ export class JournalTail {
 
   /** Calls `done` once everything now in the journal is folded in, or the read has failed. */
   look(done: () => void = () => {}): void {
+    this.#isPolling = false;
     this.#again.push(done);
     this.#read();
   }
 
-  #later(): void {
-    this.#ports.clock.after(tailMs, () => {
-      if (this.#stopped) return;
-      this.#later();
-      if (this.#ports.loop.leads) this.#watchHead();
-      else if (!this.#reading) this.look();
-    });
+  #pollIfDue(): void {
+    const { clock, loop } = this.#ports;
+    if (loop.leads) {
+      this.#poll.byTick(restTickMs);
+      return this.#watchHead();
+    }
+    const leftMs = this.#noPollBefore - clock.now();
+    this.#poll.within(leftMs > 0 ? leftMs : tailMs);
+    if (leftMs > 0 || this.#reading) return;
+    this.#isPolling = true;
+    this.#read();
   }
 
   #read(): void {
@@ -91,8 +120,9 @@ export class JournalTail {
       else {
         this.#answered();
         for (const batch of batches) loop.follow(batch);
+        if (batches.length > 0) this.#found(batches.length, asked);
         // A read is limited in size, so there may be more.
-        if (batches.length > 0) return this.#read();
+        if (batches.length > 0 && !this.#isAtHead()) return this.#read();
         this.#headAt = asked;
         loop.caughtUp();
       }
@@ -100,10 +130,25 @@ export class JournalTail {
     });
   }
 
+  #found(count: number, asked: number): void {
+    const isIdle = count === 1 && asked - this.#foundAt >= limits.renewMs - jitterMs;
+    this.#foundAt = asked;
+    if (isIdle && !this.#isPolling) this.#noPollBefore = asked + limits.renewMs + jitterMs;
+    else this.resume();
+  }
+
+  #isAtHead(): boolean {
+    const { loop } = this.#ports;
+    const head = this.#ports.highestHead?.() ?? Infinity;
+    return !loop.rebuilding && !loop.halted && loop.appliedIndex >= head;
+  }
+
   /** A leader polls the head, because one that appends no renewals would never learn that it was deposed. */
   #watchHead(): void {
     const { clock, loop } = this.#ports;
-    if (this.#reading || clock.now() - this.#headAskedAt < headMs) return;
+    const hasAppended = loop.durableIndex > this.#polledIndex;
+    this.#polledIndex = loop.durableIndex;
+    if (this.#reading || (hasAppended && clock.now() - this.#headAskedAt < headMsMax)) return;
     this.#reading = true;
     this.#headAskedAt = clock.now();
     this.#ports.head((index) => {

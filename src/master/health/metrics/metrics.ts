@@ -19,13 +19,13 @@ import type { Durable, LoopPorts } from "../../deciding/loop/loop-ports.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
 import { LatencyWatch } from "./latency-watch.ts";
+import { lagSampleMs, sampleLoopLag } from "./loop-lag.ts";
 import type { Histogram } from "./histogram.ts";
 
 /** Bucket bounds in seconds, from a millisecond to an hour. */
 const longBounds = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10, 30, 60, 300, 600, 1800, 3600];
 /** Bucket bounds in seconds, for disk, event loop and request latencies. */
 const shortBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 30];
-const lagMs = 100;
 
 const byQueue = `At most ${limits.queuesShownMax} queues are named; the rest are counted as "${other}".`;
 const byLeader = "Counted by the leader: sum over all masters.";
@@ -106,11 +106,11 @@ export class Metrics {
   readonly #lag = this.registry.histogram(
     {
       name: "skein_event_loop_lag_seconds",
-      help: `Event loop lag, measured as the delay of a ${lagMs} ms timer.`,
+      help: `Event loop lag, measured as the delay of a timer: every ${lagSampleMs} ms, or once per second while the master is idle.`,
     },
     shortBounds,
   );
-  readonly #lagTimer: NodeJS.Timeout;
+  readonly #stopSampling: () => void;
   readonly slowAppends = new LatencyWatch(pastLimits.journalSlowMs);
   readonly slowLoop = new LatencyWatch(pastLimits.eventLoopLagMs);
   #appendAt = 0;
@@ -120,18 +120,15 @@ export class Metrics {
   snapshotSeenAt = performance.now();
 
   constructor() {
-    let due = performance.now() + lagMs;
     const row = this.#lag.at();
-    this.#lagTimer = setInterval(() => {
-      const now = performance.now();
-      row.observe(Math.max(0, now - due) / 1_000);
-      this.slowLoop.waited(Math.max(0, now - due));
-      due = now + lagMs;
-    }, lagMs).unref();
+    this.#stopSampling = sampleLoopLag((lagMs) => {
+      row.observe(lagMs / 1_000);
+      this.slowLoop.waited(lagMs);
+    });
   }
 
   stop(): void {
-    clearInterval(this.#lagTimer);
+    this.#stopSampling();
   }
 
   /** Wraps the loop's `append` to measure it. */

@@ -5,6 +5,7 @@
 import { unended } from "../../../core/columns.ts";
 import type { Queue, State, Worker } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { onNextTick } from "../../../lib/deadline.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
 import type { SeriesView } from "../../../protocol/picture-views.ts";
@@ -59,7 +60,7 @@ export class Series {
       this.#points.push(sample);
       if (this.#points.length > pointsMax * 1.1) this.#points = this.#points.slice(-pointsMax);
     }
-    this.#stop = this.#ports.clock.after(1_000, () => this.#tick());
+    this.#stop = onNextTick(this.#ports.clock, 1_000, () => this.#tick());
   }
 
   /** Tasks ended per second, over the last five seconds. */

@@ -1,6 +1,7 @@
 // Measures the disk of a master's data directory, and how much of it Skein takes. Adding up Skein's files is slow,
 // so that happens only while the disk is a trouble, and at most once a minute.
 
+import { existsSync } from "node:fs";
 import { lstat, opendir, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../../../lib/clock.ts";
@@ -62,9 +63,9 @@ export class DiskSpace {
 
 async function temporaryBytesIn(dir: string): Promise<number> {
   let bytes = 0;
-  // These folders exist only while they are in use.
-  for (const name of temporaryNames)
-    bytes += (await bytesUnder(join(dir, name)).catch(() => 0)) ?? 0;
+  // These folders exist only while they are in use. Each asynchronous call would wake two threads to find that out.
+  const folders = temporaryNames.map((name) => join(dir, name)).filter((one) => existsSync(one));
+  for (const folder of folders) bytes += (await bytesUnder(folder).catch(() => 0)) ?? 0;
   return bytes;
 }
 

@@ -8,6 +8,7 @@
 import type { State } from "../../../core/state.ts";
 import { troubleKey } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { onEveryTick } from "../../../lib/deadline.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { lasting } from "../../../protocol/text.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
@@ -51,13 +52,13 @@ export class Stalls {
   #ranAt: number;
   #ranWall: number;
   #continuedAt = -Infinity;
-  #cancel: CancelTimer;
+  readonly #cancel: CancelTimer;
 
   constructor(ports: StallPorts) {
     this.#ports = ports;
     this.#ranAt = ports.clock.now();
     this.#ranWall = ports.clock.wall();
-    this.#cancel = ports.clock.after(tickMs, () => this.#tick());
+    this.#cancel = onEveryTick(ports.clock, tickMs, () => this.#now());
   }
 
   stop(): void {
@@ -119,11 +120,6 @@ export class Stalls {
     if (hasSlept || isOpen) return [];
     stall.isTold = true;
     return [sighting];
-  }
-
-  #tick(): void {
-    this.#cancel = this.#ports.clock.after(tickMs, () => this.#tick());
-    this.#now();
   }
 
   /** Reads the clock, and notices if this process has not run for a while. */

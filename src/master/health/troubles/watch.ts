@@ -13,6 +13,7 @@ import { pastLevel } from "../../../core/masters/feature-level.ts";
 import type { State } from "../../../core/state.ts";
 import { troubleKey, type Trouble } from "../../../core/troubles/trouble.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -67,12 +68,12 @@ export class TroubleWatch {
   /** When this master was elected, or woke up. */
   #wokeAt = -Infinity;
   #isFailing = false;
-  #cancel: CancelTimer;
+  readonly #cancel: CancelTimer;
 
   constructor(ports: WatchPorts) {
     this.#ports = ports;
     this.#looked = { at: ports.clock.now(), wall: ports.clock.wall() };
-    this.#cancel = ports.clock.after(lookMs, () => this.#tick());
+    this.#cancel = onEveryTick(ports.clock, lookMs, () => this.#tick());
   }
 
   stop(): void {
@@ -106,7 +107,6 @@ export class TroubleWatch {
 
   #tick(): void {
     const { clock, loop, log } = this.#ports;
-    this.#cancel = clock.after(lookMs, () => this.#tick());
     const [now, wall] = [clock.now(), Math.floor(clock.wall())];
     // Some systems stop the monotonic clock while they sleep, so both clocks are read.
     const passed = [now - this.#looked.at, wall - this.#looked.wall];

@@ -7,6 +7,7 @@
 import type { State } from "../../../core/state.ts";
 import { idsWithToken } from "../../../core/tokens/token-table.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { onNextTick, restTickMs } from "../../../lib/deadline.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import type { Standby } from "../peers/peers.ts";
@@ -30,23 +31,28 @@ export class AbsentMasters {
   readonly #options: AbsencesOptions;
   /** When the leader first found each master absent. */
   readonly #since = new Map<string, number>();
-  readonly #lookMs: number;
   #workersSeenAt = -Infinity;
   #cancel: CancelTimer;
 
   constructor(options: AbsencesOptions) {
     this.#options = options;
-    this.#lookMs = options.excuseOf ? quickLookMs : lookMs;
-    this.#cancel = options.clock.after(this.#lookMs, () => this.#look());
+    this.#cancel = this.#lookLater();
   }
 
   stop(): void {
     this.#cancel();
   }
 
+  #lookLater(): CancelTimer {
+    const { clock, loop, excuseOf } = this.#options;
+    const hasOthers = loop.leads && loop.peek(({ masters }) => masters.size > 1);
+    const periodMs = !excuseOf ? lookMs : hasOthers ? quickLookMs : restTickMs;
+    return onNextTick(clock, periodMs, () => this.#look());
+  }
+
   #look(): void {
     const { clock, loop, own, live, excuseOf } = this.#options;
-    this.#cancel = clock.after(this.#lookMs, () => this.#look());
+    this.#cancel = this.#lookLater();
     if (!loop.leads) return this.#since.clear();
     const here = new Set(live().map(({ id }) => id));
     const known = loop.peek((state) => [...state.masters.keys()]);

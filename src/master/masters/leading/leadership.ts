@@ -26,6 +26,7 @@ import type { Effect } from "../../../core/effect.ts";
 import { refuse, type Refusal } from "../../../core/refusal.ts";
 import type { Leader, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { Deadline } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { awaitsRepair, type ArchiveGaps } from "../../../protocol/masters/archive-gaps.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -60,12 +61,18 @@ export interface LeadershipPorts {
 /** The reason for a candidacy. One caused by silence is withdrawn as soon as there is news. */
 type Cause = "silence" | "gone" | "resigned" | "own" | "nobody";
 
+/**
+ * A follower sleeps until the leader's next renewal is overdue, and from then on wakes every `tickMs`. A deadline
+ * notices only the part of a stall that makes it late, so one sleep until the election could hide a whole stall.
+ */
+const overdueMs = limits.renewMs + 100;
 const tickMs = 50;
 
 export class Leadership {
   readonly #ports: LeadershipPorts;
+  /** It is not set while this master leads. */
+  readonly #deadline: Deadline;
   #newsAt: number;
-  #tickAt: number;
   #cause: Cause | null = null;
   /** The term whose leader was found gone, and how many of its batches have arrived since. */
   #goneIn = 0;
@@ -89,7 +96,7 @@ export class Leadership {
   constructor(ports: LeadershipPorts) {
     this.#ports = ports;
     this.#newsAt = ports.clock.now();
-    this.#tickAt = ports.clock.now();
+    this.#deadline = new Deadline(ports.clock, (lateMs) => this.#wake(lateMs));
     this.#termAt = ports.clock.now();
   }
 
@@ -101,11 +108,12 @@ export class Leadership {
       if (state.leader?.id === identity.id) this.#electedAsThis(state.leader);
       else this.rebuilt(state);
     });
-    this.#tick();
+    this.#watch();
   }
 
   stop(): void {
     this.#stopped = true;
+    this.#deadline.stop();
   }
 
   // ── events ─────────────────────────────────────────────────────────────────────────────
@@ -119,6 +127,7 @@ export class Leadership {
       if (effect.kind === "elected") this.#elected(state);
       else if (effect.kind === "resigned") this.#hasResigned(state, effect);
     }
+    this.#watch();
   }
 
   /** Called with a state that was loaded up to the journal's head. */
@@ -131,6 +140,7 @@ export class Leadership {
     else if (state.leader === null && this.#ledBeforeRestart(state)) this.#campaign("own");
     else if (state.leader === null) this.#wait(state, "");
     else if (state.leader.id === identity.id) this.#electedAsThis(state.leader);
+    this.#watch();
   }
 
   /** Whether the last leader was an earlier process of this master. */
@@ -248,19 +258,23 @@ export class Leadership {
 
   // ── time ───────────────────────────────────────────────────────────────────────────────
 
-  #tick(): void {
-    if (this.#stopped) return;
+  /** A leader becomes a follower only through a batch or a rebuild, and both call this. */
+  #watch(): void {
+    if (!this.#started || this.#ports.loop.leads) return;
+    const sleepMs = this.#resigned ? 0 : overdueMs - this.silentMs();
+    this.#deadline.within(Math.max(tickMs, sleepMs));
+  }
+
+  #wake(lateMs: number): void {
     const { clock, loop } = this.#ports;
-    const now = clock.now();
-    const stall = now - this.#tickAt - tickMs;
-    this.#tickAt = now;
-    if (stall > tickMs) this.#stalled(stall);
-    if (!loop.leads && !loop.rebuilding && this.#cause === null) this.#look(now);
-    clock.after(tickMs, () => this.#tick());
+    if (lateMs > tickMs) this.#stalled(lateMs);
+    if (!loop.leads && !loop.rebuilding && this.#cause === null) this.#look(clock.now());
+    this.#watch();
   }
 
   #stalled(stall: number): void {
-    this.#newsAt += stall;
+    // A batch may have been applied between the stall and this call.
+    this.#newsAt = Math.min(this.#newsAt + stall, this.#ports.clock.now());
     if (this.#resigned) this.#resigned = { ...this.#resigned, at: this.#resigned.at + stall };
   }
 

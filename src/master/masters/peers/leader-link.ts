@@ -59,6 +59,10 @@ export class LeaderLink {
     this.#ports = ports;
   }
 
+  get hasLeader(): boolean {
+    return this.#leader !== null;
+  }
+
   followed(leader: Leader | null): void {
     const before = this.#leader;
     this.#leader = leader?.id === this.#ports.identity.id ? null : leader;

@@ -11,7 +11,7 @@
 // - A stall of this process extends its timeouts (L7).
 
 import type { Leader } from "../../../core/state.ts";
-import type { CancelTimer } from "../../../lib/clock.ts";
+import { Deadline } from "../../../lib/deadline.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { FromStandby, ToStandby } from "../../../protocol/peer-messages.ts";
 import { LeaderLink } from "./leader-link.ts";
@@ -21,24 +21,22 @@ import { Standbys } from "./standbys.ts";
 export type { Standby, StandbyProgress } from "./peer-ports.ts";
 
 export class Peers {
-  readonly #ports: PeersPorts;
   readonly #link: LeaderLink;
   readonly #standbys: Standbys;
-  #cancelTick: CancelTimer;
-  #lastTick: number;
+  /** It is not set while this master is alone. */
+  readonly #ticks: Deadline;
 
   constructor(ports: PeersPorts) {
-    this.#ports = ports;
     this.#link = new LeaderLink(ports);
     this.#standbys = new Standbys(ports);
-    this.#lastTick = ports.clock.now();
-    this.#cancelTick = ports.clock.after(peerTickMs, () => this.#tick());
+    this.#ticks = new Deadline(ports.clock, (lateMs) => this.#tick(lateMs));
   }
 
   /** Points the link at the state's current leader, which may be this master or null. */
   followed(leader: Leader | null): void {
     this.#link.followed(leader);
     this.#standbys.leadsAgain();
+    this.#keepTicking();
   }
 
   /** Notifies the standbys that the journal has grown to this index. */
@@ -78,6 +76,7 @@ export class Peers {
 
   opened(connection: PeerConnection<ToStandby>): void {
     this.#standbys.opened(connection);
+    this.#keepTicking();
   }
 
   /** Called once per frame. A ping has no messages. */
@@ -91,17 +90,18 @@ export class Peers {
 
   /** Sends goodbye on every connection and closes it. */
   stop(reason: string): void {
-    this.#cancelTick();
+    this.#ticks.stop();
     this.#link.stop(reason);
     this.#standbys.stop(reason);
   }
 
-  #tick(): void {
-    const now = this.#ports.clock.now();
-    const late = now - this.#lastTick - peerTickMs;
-    this.#lastTick = now;
-    const stall = late > peerTickMs ? late : 0;
-    this.#cancelTick = this.#ports.clock.after(peerTickMs, () => this.#tick());
+  #keepTicking(): void {
+    if (this.#link.hasLeader || this.#standbys.hasSessions) this.#ticks.within(peerTickMs);
+  }
+
+  #tick(lateMs: number): void {
+    const stall = lateMs > peerTickMs ? lateMs : 0;
+    this.#keepTicking();
     this.#link.tick(stall);
     this.#standbys.tick(stall);
   }

@@ -56,6 +56,10 @@ export class Standbys {
     this.#ports = ports;
   }
 
+  get hasSessions(): boolean {
+    return this.#sessions.size > 0;
+  }
+
   live(): readonly Standby[] {
     if (this.#byId.size === 0 || this.#ports.leads() === 0) return [];
     const oldest = this.#ports.clock.now() - limits.suspectAfterMs;

@@ -143,7 +143,7 @@ test("the last size holds while the database is away, and slow measurements beco
   expect(room.share).toBe(0.85);
   Object.assign(now, { isAway: false, values: 10, measureMs: 400 });
   seen.measures = 0;
-  await pass(60, undefined, 1_000);
+  await pass(60, () => (now.logs += 0.001), 1_000);
   expect([room.share, seen.measures]).toEqual([0.1, 6]);
 });
 

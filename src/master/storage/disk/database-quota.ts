@@ -4,6 +4,7 @@
 
 import type { TableBytes, TableUsage } from "../../../journal/postgres/usage.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { IdleBackoff } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
@@ -52,6 +53,8 @@ interface Measurement {
 }
 
 const lookMs = { leader: 1_000, standby: 5_000, most: 10_000 };
+/** The longest pause between measurements while neither the tables nor the content change. */
+const idleLookMs = 60_000;
 /** The pause after a measurement is this many times as long as it took, so that many objects cost little. */
 const pauseFactor = 50;
 /** For this long after a checkpoint was due, there is no such pause, because the tables may be filling quickly. */
@@ -75,12 +78,16 @@ export class DatabaseQuota {
   #since = { contentBytes: Infinity, journalBytes: 0 };
   #triedHistoryBytes = 0;
   #checkpointAt = -Infinity;
+  readonly #measurements: IdleBackoff;
+  /** The sizes at the last look. They leave out the journal, which renewals grow even at rest. */
+  #sizes = "";
   #cancel: CancelTimer | undefined;
   #hasFailed = false;
   #isStopped = false;
 
   constructor(ports: DatabaseRoomPorts) {
     this.#ports = ports;
+    this.#measurements = new IdleBackoff(ports.clock, idleLookMs);
   }
 
   /** Undefined before the first measurement. Work that has arrived since then counts too, because it may be a burst. */
@@ -110,8 +117,12 @@ export class DatabaseQuota {
     const { clock, log, leads, measure } = this.#ports;
     const began = clock.now();
     try {
-      const tables = await measure();
-      if (!this.#isStopped) this.#judge(tables);
+      if (!this.#isIdle()) this.#measurements.reset();
+      if (this.#measurements.isDue) {
+        const tables = await measure();
+        if (!this.#isStopped) this.#judge(tables);
+        this.#measurements.polled();
+      }
       this.#hasFailed = false;
     } catch (error) {
       if (!this.#hasFailed && !this.#isStopped)
@@ -128,6 +139,17 @@ export class DatabaseQuota {
   stop(): void {
     this.#isStopped = true;
     this.#cancel?.();
+  }
+
+  #isIdle(): boolean {
+    const { clock, content, leads } = this.#ports;
+    const { valueBytes, checkpointBytes, stateBytes, archive } = content();
+    const { objectBytes, logBytes } = this.#last?.facts ?? {};
+    const before = this.#sizes;
+    const own = [valueBytes, checkpointBytes, stateBytes, archive.bytes];
+    this.#sizes = [...own, objectBytes, logBytes, leads()].join();
+    const isBusy = clock.now() - this.#checkpointAt < busyMs;
+    return this.#sizes === before && !isBusy && this.share < limits.refuseSubmitsAt;
   }
 
   #judge({ freshBytes, trimmableBytes, ...tables }: MeasuredTables): void {

@@ -8,6 +8,8 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { systemClock, type CancelTimer } from "../../../lib/clock.ts";
+import { onEveryTick } from "../../../lib/deadline.ts";
 import { takeFileLock, type FileLock } from "../../../lib/files/file-lock.ts";
 import { renameDurably } from "../../../lib/files/whole-file.ts";
 import { makeDir } from "../../../lib/files/make-dir.ts";
@@ -30,7 +32,7 @@ const lookMs = 1_000;
 
 export class OwnFolder {
   readonly #options: OwnFolderOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #cancel: CancelTimer;
   #lock: FileLock | undefined;
   #repairing: Promise<void> | undefined;
   /** A description of the problem, or undefined if there is none. */
@@ -38,7 +40,7 @@ export class OwnFolder {
 
   constructor(options: OwnFolderOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => this.look(), lookMs).unref();
+    this.#cancel = onEveryTick(systemClock, lookMs, () => this.look());
   }
 
   look(): void {
@@ -85,7 +87,7 @@ export class OwnFolder {
 
   /** Must be called before the archive is closed. */
   async stop(): Promise<void> {
-    clearInterval(this.#timer);
+    this.#cancel();
     await this.#repairing;
     if (this.trouble !== undefined) await this.#saveArchive();
     this.#lock?.release();

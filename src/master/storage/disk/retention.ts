@@ -3,6 +3,7 @@
 
 import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { onNextTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { PayloadStore } from "../../../payloads/payload-store.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -74,7 +75,7 @@ export class MasterRetention {
   }
 
   #jobsLater(): void {
-    this.#options.clock.after(jobsEveryMs, () => {
+    onNextTick(this.#options.clock, jobsEveryMs, () => {
       if (this.#stopped) return;
       // An idle leader makes no turn, and only a turn retires the finished jobs that crowd the archive.
       if (this.#options.isArchiveCrowded()) this.#options.loop.poke();

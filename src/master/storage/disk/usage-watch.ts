@@ -3,6 +3,8 @@
 
 import type { Journal, JournalUsage } from "../../../journal/journal.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
+import { systemClock, type CancelTimer } from "../../../lib/clock.ts";
+import { onEveryTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../archive/archive.ts";
@@ -61,7 +63,7 @@ export class UsageWatch {
   #usage: Usage = { journalBytes: 0, share: 0 };
   readonly #journal: Journal;
   readonly #archive: Archive;
-  readonly #timer: NodeJS.Timeout;
+  readonly #cancel: CancelTimer;
   readonly #onLook: () => void;
   /** The lowest dispatch limit handed out since the last poll. */
   #given = dispatchPerTurn;
@@ -73,7 +75,7 @@ export class UsageWatch {
     this.#archive = archive;
     this.#onLook = onLook;
     const look = () => void this.look().catch(onError);
-    this.#timer = setInterval(look, 1_000).unref();
+    this.#cancel = onEveryTick(systemClock, 1_000, look);
     look();
   }
 
@@ -130,7 +132,7 @@ export class UsageWatch {
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    this.#cancel();
   }
 }
 

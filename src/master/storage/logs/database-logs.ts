@@ -13,6 +13,7 @@ import { promisify } from "node:util";
 import { crc32, gunzip, gzip } from "node:zlib";
 import type { LogRow, LogTable } from "../../../journal/postgres/logs.ts";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { IdleBackoff, onNextTick } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { decodePieces, encodePieces, pieceFlags } from "../../../protocol/log-push.ts";
@@ -49,6 +50,8 @@ const rowBytes = 1024 * 1024;
 const gapBytes = 8;
 const pruneMs = 10 * 60_000;
 const stopMs = 3_000;
+/** The longest pause between replays while no task prints anything. */
+const idleReplayMs = 20_000;
 /** These are the pushes of 20 seconds at the highest rate. */
 const seenMax = 10_000;
 
@@ -63,10 +66,12 @@ export class DatabaseLogs {
   #cursor: number | undefined;
   #isBehind = true;
   #hasDamage = false;
+  #wasLeader = false;
   /** When a buffer last overflowed: this master's, that as far as a row says it, and another master's. */
   readonly #gapWall = { own: 0, written: 0, read: 0 };
   #pruned = { at: -Infinity, bytesMax: Infinity };
   #writing = Promise.resolve();
+  readonly #replays: IdleBackoff;
   #replaying: Promise<void> | undefined;
   readonly #warned = new Set<string>();
   #cancel: CancelTimer | undefined;
@@ -74,6 +79,7 @@ export class DatabaseLogs {
 
   constructor(ports: DatabaseLogsPorts) {
     this.#ports = ports;
+    this.#replays = new IdleBackoff(ports.clock, idleReplayMs);
   }
 
   /** Whether the database has rows that the segments still lack. */
@@ -93,15 +99,19 @@ export class DatabaseLogs {
 
   start(): void {
     if (this.#isStopped) return;
-    void this.replay();
+    // After a failover, the rows of the old leader may be the only copy.
+    if (this.#isBehind || this.#ports.leads() !== this.#wasLeader) this.#replays.reset();
+    this.#wasLeader = this.#ports.leads();
+    if (this.#replays.isDue) void this.replay();
     void this.flush().then(() => {
-      this.#cancel = this.#ports.clock.after(limits.logFlushMs, () => this.start());
+      this.#cancel = onNextTick(this.#ports.clock, limits.logFlushMs, () => this.start());
     });
   }
 
   /** Takes a push that is in the segments. */
   add(body: Uint8Array): void {
     this.#see(hashOf(body));
+    this.#replays.reset();
     this.#pushes.add({ body, at: this.#ports.clock.now(), isOwed: !this.#ports.isCovered() });
     this.#bytes += body.length;
     for (const oldest of this.#pushes) {
@@ -174,6 +184,8 @@ export class DatabaseLogs {
     }
     while (!this.#isStopped) {
       const { rows, hasMore } = await table.after(this.#cursor);
+      if (rows.length > 0) this.#replays.reset();
+      else this.#replays.polled();
       this.#isBehind ||= hasMore;
       for (const row of rows) {
         for (const [hash, body] of await this.#newPushes(row)) {

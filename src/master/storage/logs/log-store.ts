@@ -1,10 +1,10 @@
 // Stores the output of attempts on this master's disk (docs/internals/logs.md). A worker thread does the I/O.
+// It starts with the first segment or read, because it takes about 10 MiB and many apps print nothing.
 
-import { statfs } from "node:fs/promises";
-import type { Worker } from "node:worker_threads";
+import { mkdir, readdir, statfs } from "node:fs/promises";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
-import { ThreadCaller } from "../../../lib/thread-calls.ts";
+import { ThreadCaller, type ArgsOf, type ResultOf } from "../../../lib/thread-calls.ts";
 import { startThread } from "../../../lib/thread.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -50,13 +50,28 @@ export interface LogStoreOptions {
 }
 
 export async function openLogStore(options: LogStoreOptions): Promise<LogStore> {
-  const thread = startThread(new URL("./log-thread.ts", import.meta.url), { name: "logs" });
-  const store = new ThreadLogStore(thread, options);
+  await mkdir(options.dir, { recursive: true, mode: 0o700 });
+  const store = new ThreadLogStore(options);
+  // Existing segments must be checked now, and expire later.
+  if ((await readdir(options.dir)).some((name) => name.endsWith(".db"))) await store.started();
+  return store;
+}
+
+type LogThread = ThreadCaller<LogCalls, LogFailure>;
+
+async function openThread(options: LogStoreOptions): Promise<LogThread> {
+  const { dir, log, segmentBytes = limits.logSegmentBytes } = options;
+  const worker = startThread(new URL("./log-thread.ts", import.meta.url), { name: "logs" });
+  const thread: LogThread = new ThreadCaller(worker, {
+    decodeError,
+    onDeath: (cause) => new Error(`the log thread has stopped: ${cause.message}`, { cause }),
+  });
   try {
-    await store.open();
-    return store;
+    const damaged = await thread.call("open", dir, segmentBytes);
+    for (const why of damaged) log.error("log segment is corrupt", { why });
+    return thread;
   } catch (error) {
-    await store[Symbol.asyncDispose]();
+    await thread[Symbol.asyncDispose]();
     throw error;
   }
 }
@@ -65,34 +80,42 @@ export async function openLogStore(options: LogStoreOptions): Promise<LogStore> 
 const diskReserve = 256 * 1024 * 1024;
 const lookMs = 2_000;
 const comeBackSeconds = 10;
+const noUsage: LogUsage = { segments: 0, bytes: 0 };
 
 class ThreadLogStore implements LogStore {
-  readonly #thread: ThreadCaller<LogCalls, LogFailure>;
   readonly #o: LogStoreOptions;
+  #thread: Promise<LogThread> | undefined;
+  #isClosed = false;
   #lookedAt = Number.NEGATIVE_INFINITY;
   #hasRoom = true;
   #sinceLook = 0;
   waitingBytes = 0;
 
-  constructor(thread: Worker, options: LogStoreOptions) {
-    this.#thread = new ThreadCaller(thread, {
-      decodeError,
-      onDeath: (cause) => new Error(`the log thread has stopped: ${cause.message}`, { cause }),
-    });
+  constructor(options: LogStoreOptions) {
     this.#o = options;
   }
 
-  async open(): Promise<void> {
-    const { dir, segmentBytes = limits.logSegmentBytes } = this.#o;
-    const damaged = await this.#thread.call("open", dir, segmentBytes);
-    for (const why of damaged) this.#o.log.error("log segment is corrupt", { why });
+  /** If the thread fails to open the segments, the next call tries again. */
+  started(): Promise<LogThread> {
+    if (this.#isClosed) return Promise.reject(new Error("this master's logs are closed"));
+    return (this.#thread ??= openThread(this.#o).catch((error: unknown) => {
+      this.#thread = undefined;
+      throw error;
+    }));
+  }
+
+  async #call<K extends keyof LogCalls>(
+    method: K,
+    ...args: ArgsOf<LogCalls[K]>
+  ): Promise<ResultOf<LogCalls[K]>> {
+    return (await this.started()).call(method, ...args);
   }
 
   async add(body: Uint8Array): Promise<{ readonly pieces: number }> {
     if (!(await this.#room())) throw noRoom();
     this.waitingBytes += body.length;
     try {
-      const added = await this.#thread.call("add", body, this.#wall());
+      const added = await this.#call("add", body, this.#wall());
       // A small push still writes a whole page, and a segment's size includes its write-ahead log.
       this.#sinceLook += Math.max(body.length, pageBytes);
       if (this.#sinceLook > (this.#o.segmentBytes ?? limits.logSegmentBytes)) await this.prune();
@@ -103,37 +126,40 @@ class ThreadLogStore implements LogStore {
   }
 
   read(ask: LogRead): Promise<LogBytes | null> {
-    return this.#thread.call("read", ask);
+    return this.#call("read", ask);
   }
 
   extent(address: LogAddress): Promise<LogExtent> {
-    return this.#thread.call("extent", address);
+    return this.#call("extent", address);
   }
 
   lines(query: LinesQuery): Promise<LinesPage> {
-    return this.#thread.call("lines", query);
+    return this.#call("lines", query);
   }
 
   given(query: GivenQuery): Promise<readonly string[]> {
-    return this.#thread.call("given", query);
+    return this.#call("given", query);
   }
 
   async prune(): Promise<LogUsage> {
+    if (!this.#thread) return noUsage;
     this.#sinceLook = 0;
     const { ms, bytes } = this.#o.retain ?? { ms: limits.logsMs, bytes: limits.logsBytesMax };
     const before = (this.#o.retentionClock?.wall() ?? this.#wall()) - ms;
-    const pruned = await this.#thread.call("prune", { before, bytesMax: bytes });
+    const pruned = await this.#call("prune", { before, bytesMax: bytes });
     if (pruned.segments > 0) this.#o.log.info("removed old logs", { ...pruned });
     return pruned;
   }
 
-  usage(): Promise<LogUsage> {
-    return this.#thread.call("usage");
+  async usage(): Promise<LogUsage> {
+    return this.#thread ? await this.#call("usage") : noUsage;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#thread.call("close").catch(() => {});
-    await this.#thread[Symbol.asyncDispose]();
+    this.#isClosed = true;
+    const thread = await this.#thread?.catch(() => undefined);
+    await thread?.call("close").catch(() => {});
+    await thread?.[Symbol.asyncDispose]();
   }
 
   #wall(): number {
