@@ -3,6 +3,9 @@
 import type { CancelTimer, Clock } from "./clock.ts";
 
 export class HandClock implements Clock {
+  /** The number of distinct times at which timers have fired. */
+  wakeUps = 0;
+  #wokeAt = -1;
   #now = 0;
   #timers: { readonly at: number; readonly fire: () => void }[] = [];
   readonly #wallStart: number;
@@ -35,6 +38,8 @@ export class HandClock implements Clock {
       if (!due) break;
       this.#timers = this.#timers.filter((each) => each !== due);
       this.#now = Math.max(this.#now, due.at);
+      if (this.#now > this.#wokeAt) this.wakeUps++;
+      this.#wokeAt = this.#now;
       due.fire();
     }
     this.#now = until;

@@ -48,6 +48,8 @@ type Done<T> = (answer: T | Error) => void;
 
 /** The connection of one master incarnation. */
 export class SimJournal {
+  /** The highest head that a read of the tail has found. */
+  highestHead = 0;
   readonly journalId: string;
   readonly #world: World;
   readonly #link: EngineLink;
@@ -166,6 +168,7 @@ export class SimJournal {
     const { view, lagMs } = this.#link;
     const ahead = view === store && view.head.index < index;
     this.#world.check(!ahead, `P1: a master reads behind ${index} of ${view.head.index}`);
+    this.highestHead = Math.max(this.highestHead, view.head.index);
     const last = calm || lagMs === 0 ? view.head.index : Math.max(index, store.indexBefore(lagMs));
     const most = random.journal.chance(0.3) ? random.journal.between(1, 5) : knobs.readBatches;
     const end = Math.min(view.head.index, last, index + most);

@@ -126,6 +126,8 @@ function createTail(life: MasterLife, loop: Loop, log: Log): JournalTail {
     log,
     loop,
     readAfter: (index, done) => journal.readAfter(index, done, true),
+    // Only some engines tell it.
+    highestHead: () => (master.boots % 2 === 0 ? undefined : journal.highestHead),
     head: (done) => journal.head((head) => done(head instanceof Error ? head : head.index)),
     overtaken: (why) => loop.overtaken(why),
     halt: (why) => master.halt(why),

@@ -45,9 +45,13 @@ export async function lockLauncher(dataDir: string): Promise<Disposable> {
   throw new SkeinError("unreachable", message, { hint: "Try again, or stop that process." });
 }
 
+export function recordFile(dataDir: string): string {
+  return join(launcherDir(dataDir), "master");
+}
+
 export function recordLaunched(dataDir: string, pid: number): void {
   const record: Launched = { pid, birth: birthOf(pid), dir: realpathSync.native(dataDir), version };
-  writeWholeSync(join(launcherDir(dataDir), "master"), `${JSON.stringify(record)}\n`);
+  writeWholeSync(recordFile(dataDir), `${JSON.stringify(record)}\n`);
 }
 
 /** The process may have exited since. A record that was copied or moved here does not count. */

@@ -1,11 +1,12 @@
 // Decides when a master that a launcher has started exits, since no terminal or service manager owns it (M8).
 
-import { copyFileSync, fstatSync, ftruncateSync } from "node:fs";
-import { delay } from "../../lib/abort.ts";
+import { copyFileSync, fstatSync, ftruncateSync, watch, type FSWatcher } from "node:fs";
+import { systemClock } from "../../lib/clock.ts";
+import { Deadline, restTickMs } from "../../lib/deadline.ts";
 import type { Log } from "../../lib/log.ts";
 import type { RunningMaster } from "../../master/master.ts";
 import { limits } from "../../protocol/limits.ts";
-import { isRunning, logFile, readLaunched } from "./launched.ts";
+import { isRunning, logFile, readLaunched, recordFile } from "./launched.ts";
 
 export interface Situation {
   /** How long no connection has been open. */
@@ -25,6 +26,7 @@ export interface LifetimeOptions {
   readonly onInterrupt: (listener: () => void) => () => void;
 }
 
+/** The period of the checks while a test owns the master, and after SIGTERM. */
 const lookMs = 200;
 const stderr = 2;
 
@@ -40,22 +42,32 @@ export function reasonToExit({ unusedMs, owner, terminated }: Situation): string
 
 export class Lifetime implements Disposable {
   readonly #options: LifetimeOptions;
-  readonly #timer: NodeJS.Timeout;
+  readonly #checks = new Deadline(systemClock, () => this.#check());
+  readonly #record: FSWatcher | undefined;
   readonly #stopListening: () => void;
   #isOver = false;
   #askedAt: number | undefined;
+  #onCheck = () => {};
 
   constructor(options: LifetimeOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => this.#tendFolder(), lookMs);
-    this.#stopListening = options.onInterrupt(() => (this.#isOver = true));
-    void options.asked.then(() => (this.#askedAt = performance.now()));
+    const checkSoon = () => this.#checks.within(0);
+    this.#record = watchRecord(options.dataDir, checkSoon);
+    this.#stopListening = options.onInterrupt(() => {
+      this.#isOver = true;
+      checkSoon();
+    });
+    void options.asked.then(() => {
+      this.#askedAt = performance.now();
+      this.#checks.within(lookMs);
+    });
+    this.#checks.within(lookMs);
   }
 
   /** Resolves when the master should stop. */
   async over(master: Pick<RunningMaster, "unusedMs" | "hasHostedWorkers">): Promise<void> {
     const { owner, log } = this.#options;
-    for (; !this.#isOver; await delay(lookMs)) {
+    for (; !this.#isOver; await new Promise<void>((resolve) => (this.#onCheck = resolve))) {
       const askedAt = this.#askedAt;
       const reason = reasonToExit({
         unusedMs: master.unusedMs(),
@@ -82,6 +94,13 @@ export class Lifetime implements Disposable {
     process.exit(0);
   }
 
+  #check(): void {
+    const isUrgent = this.#options.owner !== undefined || this.#askedAt !== undefined;
+    this.#checks.byTick(isUrgent ? lookMs : restTickMs);
+    this.#tendFolder();
+    this.#onCheck();
+  }
+
   #tendFolder(): void {
     const { dataDir } = this.#options;
     try {
@@ -94,8 +113,18 @@ export class Lifetime implements Disposable {
 
   [Symbol.dispose](): void {
     this.#isOver = true;
-    clearInterval(this.#timer);
+    this.#checks.stop();
+    this.#record?.close();
     this.#stopListening();
+  }
+}
+
+/** Notices a deleted folder before the next check does, so that this master does not write into a successor's. */
+function watchRecord(dataDir: string, onEvent: () => void): FSWatcher | undefined {
+  try {
+    return watch(recordFile(dataDir), onEvent).on("error", onEvent);
+  } catch {
+    return undefined; // The record is gone, or the system has no watches left. The checks continue.
   }
 }
 

@@ -1,8 +1,8 @@
-import { rmSync } from "node:fs";
+import { renameSync, rmSync } from "node:fs";
 import { expect, test } from "vitest";
 import { readProc, treeOf } from "../slots/common/process-tree.ts";
 import { placeOf } from "./app-options.ts";
-import { listOwnFiles } from "./own-files.ts";
+import { listOwnFiles, OwnFiles } from "./own-files.ts";
 import { Project } from "./project.fixture.ts";
 
 function shop(): Project {
@@ -101,3 +101,12 @@ test.skipIf(process.platform !== "linux")(
     }
   },
 );
+
+test("an event tells of a file that an editor has replaced", async () => {
+  const project = new Project({ "jobs.js": "1", "draft": "2" });
+  const files = new OwnFiles(project.path("jobs.js"));
+  let events = 0;
+  using _watch = files.watch(() => events++);
+  renameSync(project.path("draft"), project.path("jobs.js"));
+  await expect.poll(() => events).toBeGreaterThan(0);
+});

@@ -416,3 +416,16 @@ function answerUnauthorized({ server }: FakeMaster, problem: () => object): void
     socket.end(`${head}Content-Length: ${body.length}\r\n\r\n${body}`);
   });
 }
+
+test("an idle session wakes the worker once per second, and still notices silence in time", async () => {
+  await using master = await FakeMaster.start();
+  master.greet = () => [master.welcome(), { kind: "lead", term: 7 }];
+  const clock = new HandClock();
+  using side = new Side([master.url], null, clock);
+  await master.until(() => side.messages.length > 0);
+  clock.pass(2_000);
+  expect(clock.wakeUps).toBeLessThanOrEqual(3);
+  expect(side.closed).toEqual([]);
+  clock.pass(1_250);
+  expect(side.closed).toHaveLength(1);
+});

@@ -7,9 +7,11 @@ import { inspect } from "node:util";
 import { Client } from "pg";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { fill, nextBatch, patiently } from "../../../src/journal/batches.fixture.ts";
+import { JournalHalt } from "../../../src/journal/halt.ts";
 import { emptyHead, EngineUnavailable, openJournal } from "../../../src/journal/index.ts";
 import { withPostgres } from "../../../src/journal/postgres.ts";
 import { databaseOf } from "../../../src/journal/postgres/database.ts";
+import { OutboxTable } from "../../../src/journal/postgres/outbox.ts";
 import { partsStore } from "../../../src/journal/postgres/parts.ts";
 import { sql } from "../../../src/journal/postgres/sql.ts";
 import { HandClock } from "../../../src/lib/hand-clock.fixture.ts";
@@ -158,6 +160,46 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())("needs PostgreSQL and PgBounc
     const before = await pagesAfter(10);
     expect(await pagesAfter(400)).toBeLessThan(before + 15);
     expect(await postgres.query(`select ctid from ${schema}.cluster`)).toEqual(["(0,1)"]);
+  });
+
+  test("a second at rest takes five calls and under 520 bytes from the server, also through PgBouncer", async () => {
+    using relay = await appendRelay(pooler.port);
+    const { journal: leader, database, schema } = await opened({ port: relay.port });
+    const { journal: standby } = await opened({ port: relay.port, schema });
+    const outbox = new OutboxTable(database);
+    let head = emptyHead;
+    const second = async () => {
+      for (let renewals = 0; renewals < 2; renewals++) {
+        const batch = nextBatch(leader, head, 5);
+        await leader.append(head.index, batch);
+        expect(await standby.readAfter(head.index)).toMatchObject([{ hash: batch.hash }]);
+        expect(standby.highestHead).toBe(batch.index);
+        head = batch;
+      }
+      expect(await outbox.hasRows()).toBe(false);
+    };
+    await second();
+    Object.assign(relay.traffic, { calls: 0, bytes: 0 });
+    await second();
+    expect(relay.traffic.calls).toBe(5);
+    expect(relay.traffic.bytes).toBeLessThan(520);
+  });
+
+  test("a reader that expects a renewal still finds more batches, a trim and a lost batch", async () => {
+    const { journal, schema } = await opened();
+    const { journal: reader } = await opened({ schema });
+    const indexesAfter = async (index: number) =>
+      (await reader.readAfter(index)).map((batch) => batch.index);
+    await fill(journal, { count: 1, size: 5 });
+    expect([await indexesAfter(0), await indexesAfter(1)]).toEqual([[1], []]);
+    await fill(journal, { count: 2, size: 5 });
+    expect([await indexesAfter(1), await indexesAfter(2)]).toEqual([[2, 3], [3]]);
+    await fill(journal, { count: 3, size: 5 });
+    await journal.trim(6);
+    await expect(reader.readAfter(3)).rejects.toMatchObject({ kind: "trimmed" });
+    expect(await indexesAfter(5)).toEqual([6]);
+    await postgres.query(`delete from ${schema}.batches where index = 6`);
+    await expect(reader.readAfter(6)).rejects.toThrow(JournalHalt);
   });
 
   test("a trim goes in slices, and stops at its bound", async () => {

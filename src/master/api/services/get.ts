@@ -7,11 +7,20 @@ import type { ServiceDetailView } from "../../../protocol/services/service-views
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { serviceDetail, serviceView } from "./view.ts";
+import { waitUntilDone } from "./waiting.ts";
 
-export function handleServices({ master }: ApiContext): Promise<RouteResponse<"services">> {
-  return readState(master, (state) => ({
-    items: servicesByName(state).map((one) => serviceView(master, state, one)),
-  }));
+export async function handleServices(
+  context: ApiContext,
+  { query, reply }: Call<"services">,
+): Promise<RouteResponse<"services">> {
+  const { master } = context;
+  const { items } = await waitUntilDone(context, { ms: query.wait ?? 0, response: reply.raw }, () =>
+    readState(master, (state) => ({
+      items: servicesByName(state).map((one) => serviceView(master, state, one)),
+      done: state.services.size > 0,
+    })),
+  );
+  return { items };
 }
 
 export function servicesByName(state: State): Service[] {

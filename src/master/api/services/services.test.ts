@@ -26,6 +26,15 @@ async function running(change: object = {}): Promise<ApiWorld> {
   return world;
 }
 
+test("a list with ?wait is held until there is a service", async () => {
+  await using world = await ApiWorld.open();
+  const watch = vi.spyOn(world.master.services, "watch");
+  const listed = world.get("/v1/services?wait=60000");
+  await vi.waitFor(() => expect(watch).toHaveBeenCalled());
+  await patch(world, "web", server);
+  expect((await listed).json).toMatchObject({ items: [{ name: "web" }] });
+});
+
 describe("a deploy", () => {
   test("answers at once without ?wait, and shows the service as it is", async () => {
     await using world = await ApiWorld.open();

@@ -1,7 +1,9 @@
+import { setImmediate as settled } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { Cluster } from "../../../core/cluster.fixture.ts";
 import { receiptFor, receivedRows } from "../../../core/ids/outbox.ts";
 import { outboxLimits } from "../../../journal/postgres/outbox.ts";
+import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
@@ -40,11 +42,45 @@ test("reads that stay slow get a tenth of the time, and one that fails is a trou
   };
   const nothing = async () => undefined;
   const drain: OutboxDrain = new OutboxDrain({
-    table: { schema: "skein", read, remove: nothing, refuse: nothing, refused: nothing },
+    table: { schema: "skein", hasRows: async () => true, read, remove: nothing, refuse: nothing, refused: nothing },
     clock: { now: () => now, wall: () => now, after },
     loop: world.master.loop,
     log: silentLog,
     enqueue: () => Promise.reject(new Error("There are no rows.")),
   });
   await expect.poll(() => seen.join(" ")).toBe("100,0 100,0 450,0 1000,1 100,0");
+});
+
+test("an outbox is polled ten times per second while it is in use, and once per second otherwise", async () => {
+  await using world = await ApiWorld.open();
+  const clock = new HandClock();
+  const row = { row: "1", task: "t", id: "1", input: "1", options: "{}", ageMs: 0 };
+  const rows: (typeof row)[] = [];
+  const calls = { hasRows: 0, read: 0 };
+  const nothing = async () => undefined;
+  const hasRows = async () => ++calls.hasRows > 0 && rows.length > 0;
+  const read = async () => {
+    calls.read++;
+    return { rows: rows.splice(0), isFull: false };
+  };
+  void new OutboxDrain({
+    table: { schema: "skein", hasRows, read, remove: nothing, refuse: nothing, refused: nothing },
+    clock,
+    loop: world.master.loop,
+    log: silentLog,
+    enqueue: async () => ({ done: [row.row], refused: new Map(), failure: undefined }),
+  });
+  const callsIn = async (seconds: number) => {
+    Object.assign(calls, { hasRows: 0, read: 0 });
+    for (let step = 0; step < seconds * 10; step++) await settled(clock.pass(100));
+    return { ...calls };
+  };
+  await callsIn(2);
+  expect(await callsIn(10)).toEqual({ hasRows: 10, read: 0 });
+  rows.push(row);
+  await callsIn(1);
+  expect(rows).toEqual([]);
+  expect(await callsIn(290)).toEqual({ hasRows: 0, read: 2_900 });
+  await callsIn(20);
+  expect(await callsIn(10)).toEqual({ hasRows: 10, read: 0 });
 });

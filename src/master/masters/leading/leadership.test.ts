@@ -148,6 +148,35 @@ describe("a follower stands", () => {
     expect(isCandidate).toBe(false);
   });
 
+  test("not when a pause of both masters has ended just before its time (L7)", () => {
+    led();
+    clock.stall(limits.standAfterMs - 10);
+    clock.pass(limits.renewMs);
+    expect(isCandidate).toBe(false);
+  });
+
+  test("as promptly after a long sleep, in which it has woken only once per renewal", () => {
+    led();
+    for (let renewals = 0; renewals < 100; renewals++) {
+      clock.pass(limits.renewMs);
+      follow();
+    }
+    expect(clock.wakeUps).toBeLessThanOrEqual(100);
+    clock.pass(limits.standAfterMs);
+    expect(isCandidate).toBe(true);
+  });
+
+  test("after silence if it has led before, although a leader has no timer", () => {
+    leads = true;
+    led();
+    clock.pass(60_000);
+    expect(clock.wakeUps).toBe(0);
+    leads = false;
+    leadership.rebuilt(state);
+    clock.pass(limits.standAfterMs);
+    expect(isCandidate).toBe(true);
+  });
+
   test("at once when the leader's process is gone, once a term (L4)", () => {
     led();
     clock.pass(limits.termMinMs);

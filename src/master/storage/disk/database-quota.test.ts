@@ -223,3 +223,14 @@ test("slow measurements stay frequent while the journal grows quickly", async ()
   await pass(20, undefined, 1_000);
   expect(seen.measures).toBe(20);
 });
+
+test("idle tables are measured once a minute, and again as soon as the content changes", async () => {
+  const { room, now, pass, seen } = await roomWith({ values: 10 });
+  await pass(200, undefined, 1_000);
+  seen.measures = 0;
+  await pass(300, undefined, 1_000);
+  expect(seen.measures).toBe(5);
+  now.values = 85;
+  await pass(2, undefined, 1_000);
+  expect(room.share).toBe(0.85);
+});

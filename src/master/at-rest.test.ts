@@ -1,0 +1,41 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { silentLog } from "../lib/log.ts";
+import { startMaster } from "./master.ts";
+
+async function idleMaster() {
+  const dataDir = mkdtempSync(join(tmpdir(), "skein-rest-"));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const master = await startMaster({ dataDir, port: 0, log: silentLog });
+  const get = (path: string) =>
+    fetch(`${master.url}${path}`, { headers: { authorization: `Bearer ${master.token}` } });
+  await expect.poll(async () => (await get("/v1/status?strong=true")).ok).toBe(true);
+  return master;
+}
+
+test("the timers of an idle leader wake it about once per second", async () => {
+  vi.useFakeTimers({
+    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance", "Date"],
+    shouldAdvanceTime: true,
+  });
+  onTestFinished(() => void vi.useRealTimers());
+  await using _master = await idleMaster();
+  await vi.advanceTimersByTimeAsync(10_000);
+  const [end, times] = [performance.now() + 20_000, new Set<number>()];
+  while (performance.now() < end) {
+    await vi.advanceTimersToNextTimerAsync();
+    times.add(Math.round(performance.now() / 50));
+  }
+  expect(times.size).toBeLessThanOrEqual(35);
+});
+
+test("a master without logs has no thread for them", async () => {
+  const started = vi.fn();
+  process.on("worker", started);
+  onTestFinished(() => void process.off("worker", started));
+  await using _master = await idleMaster();
+  // The journal's writer and reader, and the archive.
+  expect(started).toHaveBeenCalledTimes(3);
+});
