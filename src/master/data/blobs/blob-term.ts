@@ -90,7 +90,8 @@ export class BlobTerm {
 
   get #isAtRest(): boolean {
     const { scan, orders, replication, locations } = this;
-    return scan.isIdle && orders.isIdle && replication.isIdle && locations.membership.isReady;
+    const isSteady = locations.membership.isSteady;
+    return isSteady && scan.isIdleFor(restTickMs) && orders.isIdle && replication.isIdle;
   }
 
   /** A standby is a place for copies, as a worker is. */

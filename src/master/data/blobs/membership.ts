@@ -41,6 +41,12 @@ export class Membership {
     return this.#awaited.size === 0;
   }
 
+  /** No worker is awaited, away or draining, so no deadline of theirs is running. */
+  get isSteady(): boolean {
+    const isInTransit = ({ standing }: Holder) => standing === "away" || standing === "draining";
+    return this.knowsAll && ![...this.#all].some(isInTransit);
+  }
+
   get all(): ReadonlySet<Holder> {
     return this.#all;
   }

@@ -95,8 +95,15 @@ export class Scan {
     return this.#isCurrent;
   }
 
-  get isIdle(): boolean {
-    return this.#news === "none" && !this.#walk;
+  /** Whether no walk that could find anything is under way, or due within `ms`. */
+  isIdleFor(ms: number): boolean {
+    if (this.#news !== "none" || this.#walk) return false;
+    return this.#last.steps === 0 || this.#parts.locations.ports.clock.now() + ms < this.#dueAt;
+  }
+
+  get #dueAt(): number {
+    const { endedAt, steps } = this.#last;
+    return endedAt + steps * restMsPerHash[this.#news] + (this.#news === "none" ? idleRestMs : 0);
   }
 
   blobsChanged(): void {
@@ -122,9 +129,7 @@ export class Scan {
 
   beginIfDue(): void {
     const { locations, repair } = this.#parts;
-    const { endedAt, steps } = this.#last;
-    const restMs = steps * restMsPerHash[this.#news] + (this.#news === "none" ? idleRestMs : 0);
-    if (this.#walk || locations.ports.clock.now() < endedAt + restMs) return;
+    if (this.#walk || locations.ports.clock.now() < this.#dueAt) return;
     this.#news = "none";
     const holders = [...locations.membership.all];
     const places = holders.filter(({ counts, standing }) => counts || standing === "away");
