@@ -103,7 +103,7 @@ test.skipIf(process.platform !== "linux")(
 );
 
 test("an event tells of a file that an editor has replaced", async () => {
-  const project = new Project({ "jobs.js": "1", "draft": "2" });
+  const project = new Project({ "jobs.js": "1", draft: "2" });
   const files = new OwnFiles(project.path("jobs.js"));
   let events = 0;
   using _watch = files.watch(() => events++);

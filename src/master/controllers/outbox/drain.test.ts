@@ -42,7 +42,14 @@ test("reads that stay slow get a tenth of the time, and one that fails is a trou
   };
   const nothing = async () => undefined;
   const drain: OutboxDrain = new OutboxDrain({
-    table: { schema: "skein", hasRows: async () => true, read, remove: nothing, refuse: nothing, refused: nothing },
+    table: {
+      schema: "skein",
+      hasRows: async () => true,
+      read,
+      remove: nothing,
+      refuse: nothing,
+      refused: nothing,
+    },
     clock: { now: () => now, wall: () => now, after },
     loop: world.master.loop,
     log: silentLog,
