@@ -61,6 +61,8 @@ export interface ScanParts {
   readonly freeing: BlobCollector;
   readonly lastCopies: LastCopies;
   readonly storing: BlobUploader;
+  /** Called when a walk becomes due sooner than at rest. */
+  readonly onNews: () => void;
 }
 
 /** A slice takes a few milliseconds. */
@@ -93,8 +95,21 @@ export class Scan {
     return this.#isCurrent;
   }
 
+  /** Whether no walk that could find anything is under way, or due within `ms`. */
+  isIdleFor(ms: number): boolean {
+    if (this.#news !== "none" || this.#walk) return false;
+    return this.#last.steps === 0 || this.#parts.locations.ports.clock.now() + ms < this.#dueAt;
+  }
+
+  get #dueAt(): number {
+    const { endedAt, steps } = this.#last;
+    return endedAt + steps * restMsPerHash[this.#news] + (this.#news === "none" ? idleRestMs : 0);
+  }
+
   blobsChanged(): void {
-    if (this.#news === "none") this.#news = "blobs";
+    if (this.#news !== "none") return;
+    this.#news = "blobs";
+    this.#parts.onNews();
   }
 
   /** The next walk begins after a much shorter rest. */
@@ -102,6 +117,7 @@ export class Scan {
     this.#news = "workers";
     this.#isCurrent = false;
     this.#parts.lastCopies.workersChanged();
+    this.#parts.onNews();
   }
 
   /** The blob has lost a copy, or needs more than before. The walk may have passed it. */
@@ -113,9 +129,7 @@ export class Scan {
 
   beginIfDue(): void {
     const { locations, repair } = this.#parts;
-    const { endedAt, steps } = this.#last;
-    const restMs = steps * restMsPerHash[this.#news] + (this.#news === "none" ? idleRestMs : 0);
-    if (this.#walk || locations.ports.clock.now() < endedAt + restMs) return;
+    if (this.#walk || locations.ports.clock.now() < this.#dueAt) return;
     this.#news = "none";
     const holders = [...locations.membership.all];
     const places = holders.filter(({ counts, standing }) => counts || standing === "away");

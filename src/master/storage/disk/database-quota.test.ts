@@ -143,7 +143,7 @@ test("the last size holds while the database is away, and slow measurements beco
   expect(room.share).toBe(0.85);
   Object.assign(now, { isAway: false, values: 10, measureMs: 400 });
   seen.measures = 0;
-  await pass(60, undefined, 1_000);
+  await pass(60, () => (now.logs += 0.001), 1_000);
   expect([room.share, seen.measures]).toEqual([0.1, 6]);
 });
 
@@ -222,4 +222,15 @@ test("slow measurements stay frequent while the journal grows quickly", async ()
   seen.measures = 0;
   await pass(20, undefined, 1_000);
   expect(seen.measures).toBe(20);
+});
+
+test("idle tables are measured once a minute, and again as soon as the content changes", async () => {
+  const { room, now, pass, seen } = await roomWith({ values: 10 });
+  await pass(200, undefined, 1_000);
+  seen.measures = 0;
+  await pass(300, undefined, 1_000);
+  expect(seen.measures).toBe(5);
+  now.values = 85;
+  await pass(2, undefined, 1_000);
+  expect(room.share).toBe(0.85);
 });
