@@ -546,6 +546,8 @@ export interface Worker {
   hosted: HostedUse | null;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
+  /** Another such hint: how many tasks of its latest order's job were on other workers at that time. */
+  assignedElsewhere: number;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];
   ranged: number;
@@ -578,6 +580,7 @@ export function idleWorker() {
     sharing: new Map<string, never>(),
     hosted: null,
     ends: { period: 0, count: 0, before: 0, stalled: false },
+    assignedElsewhere: 0,
     ranges: [],
     ranged: 0,
   };

@@ -92,7 +92,7 @@ function recallSmall(state: State, worker: Worker, recalls: Recall[]): void {
 
 /**
  * The time until which a worker keeps its backlog although others are idle, or 0. A short backlog of tiny tasks
- * or small jobs is kept for `aheadMs` after its assignment. If it is still there then, a task has turned out long.
+ * or small jobs is kept until its outcomes are overdue. If it is still there then, a task has turned out long.
  */
 function keepsUntil(state: State, worker: Worker, smallSince: number): number {
   const range = worker.ranges.at(-1);
@@ -106,7 +106,24 @@ function keepsUntil(state: State, worker: Worker, smallSince: number): number {
   const last = range.first + range.count - 1;
   const isThere =
     stateOf(job.tasks, last) === taskState.assigned && workerOf(job.tasks, last) === worker.number;
-  return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + limits.aheadMs : 0;
+  return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + overdueMs(worker) : 0;
+}
+
+/** A busy leader records at least this many outcomes per millisecond. */
+const outcomesPerMs = 100;
+
+/**
+ * The outcomes of an order queue up behind those of earlier orders. With many workers that can be seconds of work for
+ * the leader, and recalling the backlogs that only seem stuck would add to it.
+ */
+function overdueMs({ assignedElsewhere }: Worker): number {
+  return Math.max(limits.aheadMs, Math.floor(assignedElsewhere / outcomesPerMs));
+}
+
+/** Call this before tasks of the job are assigned to the worker. */
+export function noteOrder(worker: Worker, { tasks }: Job): void {
+  const assigned = tasks.counts[taskState.assigned] ?? 0;
+  worker.assignedElsewhere = Math.max(0, assigned - worker.activeCount - worker.aheadCount);
 }
 
 /** Recalls attempts that are in the way of higher-priority tasks in the same queue. Long ones yield to more. */
