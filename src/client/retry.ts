@@ -39,10 +39,17 @@ export function backoffMs(
 ): number {
   if (failsOver(code) && (tries + 1) % masters !== 0) return 0;
   // A standby cannot know when there will be a leader, so its Retry-After is ignored.
-  if (retryAfter === undefined || code === "not_leading")
-    return retryDelayMs(Math.floor(tries / masters), backoffMsMax);
-  return Math.max(retryAfter * 1_000, retryDelayMs(tries, backoffMsMax));
+  if (retryAfter !== undefined && code !== "not_leading")
+    return Math.max(retryAfter * 1_000, retryDelayMs(tries, backoffMsMax));
+  const rounds = Math.floor(tries / masters);
+  return retryDelayMs(failsOver(code) ? rounds - quickRounds : rounds, backoffMsMax);
 }
+
+/**
+ * A failover starts this many doublings below the usual backoff, at about 6 ms. An election takes only tens of
+ * milliseconds, and a call may fail several times during it, because standbys still name the dead leader.
+ */
+const quickRounds = 3;
 
 /** Exponential with full jitter, starting at 50 ms. */
 export function retryDelayMs(tries: number, msMax = clientRetries.backoffMsMax): number {
