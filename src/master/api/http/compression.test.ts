@@ -1,5 +1,6 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 import { takesGzip } from "./compression.ts";
 
@@ -34,6 +35,18 @@ test("nobody gets gzip who refuses it, nor for an answer that fits into a packet
     undefined,
     "accept-encoding",
   ]);
+});
+
+test("the response to an enqueue is compressed only if it needs several round trips", async () => {
+  await using own = await ApiWorld.open();
+  await own.register("w1", { cpu: 1_000 }, manifestOf(["order"]));
+  const codingOf = async (length: number) => {
+    const jobs = Array.from({ length }, () => ({ task: "order", delay: "1h" }));
+    const { headers, json } = await own.post("/v1/enqueue", { jobs }, { headers: asBrowser });
+    expect(json["items"]).toHaveLength(length);
+    return headers["content-encoding"];
+  };
+  expect([await codingOf(64), await codingOf(500)]).toEqual([undefined, "gzip"]);
 });
 
 test("an ETag is of one coding, and spares the body in that one", async () => {

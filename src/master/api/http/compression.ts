@@ -9,6 +9,11 @@ import { gzip } from "node:zlib";
 
 /** A smaller response fits into one packet anyway. */
 const compressedBytesMin = 1_024;
+/**
+ * A producer waits for each acknowledgment, so the time of compressing and decompressing lowers its rate. This size
+ * fits into TCP's initial window, and so takes one round trip either way.
+ */
+const acknowledgmentBytesMin = 14_000;
 /** Level 6 takes twice as long and saves only about 3% more. */
 const level = 1;
 /** Each output chunk wakes the event loop, so chunks are large. */
@@ -31,6 +36,7 @@ export function addCompression(app: FastifyInstance): void {
     // Append, because the auth check may have set Vary too. A 304 also needs it (RFC 9110, 15.4.5).
     reply.raw.appendHeader("vary", "accept-encoding");
     if (!isCompressed(request.headers, text)) return done();
+    if (request.method === "POST" && text.length < acknowledgmentBytesMin) return done();
     gzip(text, { level, chunkSize }, (error, packed) => {
       if (error) return done(error);
       reply.header("content-encoding", "gzip").removeHeader("content-length");
