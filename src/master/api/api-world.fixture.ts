@@ -60,6 +60,7 @@ export interface Others {
   /** The other masters' addresses. */
   addresses?: string[];
   newsAgeMs: number;
+  isLeaderGone?: boolean;
   /** The target of each step-down. */
   readonly stepsDown: (string | null)[];
 }
@@ -408,7 +409,8 @@ function withOthers(master: Master, others: Others): Master {
       done({ ok: true });
     },
     newsAgeMs: () => (loop.leads ? 0 : others.newsAgeMs),
-    leaderElsewhere: () => (others.newsAgeMs <= limits.leaseMs ? "http://127.0.0.1:2" : undefined),
+    leaderElsewhere: () => 
+      others.newsAgeMs <= limits.leaseMs && !others.isLeaderGone ? "http://127.0.0.1:2" : undefined,
   };
   return {
     ...master,

@@ -10,7 +10,6 @@
 // `ReadGate` decides when a read may proceed. This file maps that to HTTP.
 
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { IncomingHttpHeaders } from "node:http";
 import { containsPosition, positionOf } from "../../../core/masters/elections.ts";
 import { present } from "../../../core/invariants.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -28,6 +27,7 @@ import type { MomentRoute, When } from "../../../protocol/past/as-of.ts";
 import { momentQuery } from "../../../protocol/past/when-field.ts";
 import type { ReadQuery, RouteName } from "../../../protocol/routes.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { requireLead } from "./final-answers.ts";
 import { preferredWaitMs } from "./get-response.ts";
 import { notLeading } from "./not-leading.ts";
 import { schemaError } from "./validation.ts";
@@ -86,12 +86,20 @@ export class Reads {
    *
    * @throws SkeinError `older_copy`, `stalled`, `not_leading`
    */
-  checkSeen({ headers }: { readonly headers: IncomingHttpHeaders }): Promise<void> | undefined {
+  checkSeen({ method, headers }: Pick<FastifyRequest, "method" | "headers">) {
     const seen = parsePositionText(headers[seenHeader]);
     if (!seen) return undefined;
-    const { loop } = this.#master;
+    const { loop, leadership } = this.#master;
     const isHere = () => loop.peek((state) => containsPosition(state, seen));
-    return isHere() ? undefined : this.#check(seen.index, isHere);
+    if (isHere()) return undefined;
+    const check = () => this.#check(seen.index, isHere);
+    const isElecting =
+      leadership.leaderElsewhere() === undefined && leadership.newsAgeMs() <= limits.leaseMs;
+    if (method === "GET" || method === "HEAD" || !isElecting) return check();
+    // A standby may lack the last batch of a leader that has just died. A change still waits for the election (L9),
+    // unless this master is cut off from the journal, and so would only keep the client from trying the others.
+    const bytes = Number(headers["content-length"]) || 0;
+    return requireLead({ master: this.#master }, bytes).then(check);
   }
 
   /** Refuses to resume a stream after a nonexistent batch, where it would hang. Throws like `checkSeen`. */
