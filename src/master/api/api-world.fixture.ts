@@ -409,7 +409,7 @@ function withOthers(master: Master, others: Others): Master {
       done({ ok: true });
     },
     newsAgeMs: () => (loop.leads ? 0 : others.newsAgeMs),
-    leaderElsewhere: () => 
+    leaderElsewhere: () =>
       others.newsAgeMs <= limits.leaseMs && !others.isLeaderGone ? "http://127.0.0.1:2" : undefined,
   };
   return {

@@ -38,5 +38,8 @@ test("a submit waits for the election at a standby that lacks a batch which its 
   const held = standby.post("/v1/jobs", body, { headers });
   await expect.poll(() => loop.inboxBytes).toBeGreaterThan(0);
   for (const batch of await standby.journal.readAfter(loop.appliedIndex, 1e6)) loop.follow(batch);
-  expect((await held).json).toMatchObject({ ...refusal, leader: `http://127.0.0.1:${leader.port}` });
+  expect((await held).json).toMatchObject({
+    ...refusal,
+    leader: `http://127.0.0.1:${leader.port}`,
+  });
 });
