@@ -8,9 +8,9 @@ import { makeTemporaryDirectory } from "./peers/cleanup.ts";
 const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** `source` exports the list `tasks`. Each call makes a new project, and returns the path of its module. */
-export function builtApp(source: URL): string {
+export function builtApp(source: URL, skein = root): string {
   // A worker also looks for tasks among the members of the default export.
-  return built(`export { tasks as default } from ${JSON.stringify(fileURLToPath(source))};`);
+  return built(`export { tasks as default } from ${JSON.stringify(fileURLToPath(source))};`, skein);
 }
 
 /** The same for a program that hosts its own worker. */
@@ -18,9 +18,9 @@ export function builtProgram(source: URL): string {
   return built(`import ${JSON.stringify(fileURLToPath(source))};`);
 }
 
-function built(contents: string): string {
+function built(contents: string, skein = root): string {
   const project = makeTemporaryDirectory("app");
-  makeProject(project);
+  makeProject(project, skein);
   const outfile = join(project, "jobs.js");
   buildSync({
     stdin: { contents, resolveDir: root },
@@ -33,10 +33,10 @@ function built(contents: string): string {
   return outfile;
 }
 
-/** Makes a folder into a project that has installed this checkout and tsx. */
-export function makeProject(folder: string): void {
+/** Makes a folder into a project that has installed tsx, and the package in the folder `skein`. */
+export function makeProject(folder: string, skein = root): void {
   writeFileSync(join(folder, "package.json"), '{"name": "bench", "type": "module"}');
   mkdirSync(join(folder, "node_modules"));
-  symlinkSync(root, join(folder, "node_modules/skein"));
+  symlinkSync(skein, join(folder, "node_modules/skein"));
   symlinkSync(join(root, "node_modules/tsx"), join(folder, "node_modules/tsx"));
 }

@@ -11,10 +11,11 @@ import { Closer } from "../src/lib/closer.ts";
 import { setWhims, whimsEnv, whimsLibrary } from "../test/chaos/whims.ts";
 import { at, Said } from "../test/faults/tools.ts";
 import { cli, ProcessCluster } from "../test/processes/process-cluster.ts";
-import { installRelease } from "../test/released/releases.ts";
+import { installRelease, type Release } from "../test/released/releases.ts";
 import { tsx } from "../test/tools/machine.ts";
 import type { Step } from "./desk-program.ts";
 import { deskOf, deskProgram, type Desk } from "./desk.ts";
+import { lastRelease } from "./machine.ts";
 import { ratioOfRates } from "./pairs.ts";
 import { figure, type Row } from "./rows.ts";
 import { runSuite } from "./suite.ts";
@@ -23,7 +24,7 @@ import { quiet } from "./usage.ts";
 interface Setup {
   readonly rounds: number;
   /** The default is 0.1.0. */
-  readonly release?: "0.6.0";
+  readonly release?: Release;
   readonly masters?: number;
   /** The delay added to each fsync of the master. */
   readonly syncMs?: number;
@@ -58,9 +59,9 @@ export function runFirstVersion(args: readonly string[]): Promise<void> {
         return compare({ rounds: 1 }, [[`one job of ${millions} million`, "map", millions * 1e6]]);
       },
       last: () =>
-        compare({ rounds: 3 * rounds, release: "0.6.0" }, [
-          ["÷ 0.6.0: one task at a time", "oneByOne", 200],
-          ["÷ 0.6.0: one job of 200,000 tasks", "map", 200_000],
+        compare({ rounds: quick ? 1 : 3 * rounds, release: lastRelease }, [
+          [`÷ ${lastRelease}: one task at a time`, "oneByOne", 200],
+          [`÷ ${lastRelease}: one job of 200,000 tasks`, "map", 200_000],
         ]),
       "last-failover": () => compareFailover(rounds),
     };
@@ -83,7 +84,7 @@ async function compare(setup: Setup, loads: readonly Load[]): Promise<Row[]> {
 /** Compares the time from the leader's death to the next result. A larger ratio is better, as for rates. */
 async function compareFailover(rounds: number): Promise<Row> {
   await using open = new Closer();
-  const { today, before } = await startBothVersions(open, { release: "0.6.0", masters: 2 });
+  const { today, before } = await startBothVersions(open, { release: lastRelease, masters: 2 });
   const recoveries = (desk: Side) => async () => {
     await desk("oneByOne", 20);
     const leader = await desk.cluster.leader();
@@ -96,9 +97,10 @@ async function compareFailover(rounds: number): Promise<Row> {
     return 1_000 / ms;
   };
   const ratio = await ratioOfRates(rounds, recoveries(today), recoveries(before));
-  const ms = ratio.sides?.map((rate) => figure(1_000 / rate)).join(" and ");
-  const what = "÷ 0.6.0: the next result after the leader is killed";
-  return { what, goal: { atLeast: 0.97 }, ...ratio, note: `after ${ms} ms; ${rounds} pairs` };
+  const [own = "", old = ""] = ratio.sides?.map((rate) => `${figure(1_000 / rate)} ms`) ?? [];
+  const cells = { Skein: own, [lastRelease]: old };
+  const what = `÷ ${lastRelease}: the next result after the leader is killed`;
+  return { what, goal: { atLeast: 0.97 }, ...ratio, cells, note: `after ${own} and ${old}; ${rounds} pairs` };
 }
 
 export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {

@@ -1,6 +1,10 @@
 /** Names the machine and the version that a benchmark ran on. */
 import { readFileSync } from "node:fs";
 import { arch, cpus, release } from "node:os";
+import type { Release } from "../test/released/releases.ts";
+
+/** The release that this version is compared with. */
+export const lastRelease: Release = "0.7.0";
 
 export function describeMachine(): string {
   const [cpu] = cpus();

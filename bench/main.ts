@@ -1,9 +1,11 @@
 /**
  * `npm run bench`: Skein's goals, beside its peers (goals.ts).
+ * `npm run bench -- day …`: single jobs at low rates, beside the peers and the last release (day/main.ts).
+ * `npm run bench -- waiting …`: a million delayed or suspended jobs, beside the last release (waiting/main.ts).
  * `npm run bench -- jobs …`: many small jobs and flows, beside BullMQ and graphile-worker (jobs/main.ts).
  * `npm run bench -- apps …`: reloads, steps, suspended flows, tenants and hooks (apps/main.ts).
  * `npm run bench -- hosted …`: a worker in the application's process, beside BullMQ (jobs/hosted.ts).
- * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker and pg-boss (cloud/main.ts).
+ * `npm run bench -- cloud …`: PostgreSQL and a bucket, beside graphile-worker, pg-boss and DBOS (cloud/main.ts).
  * `npm run bench -- compute …`: files, environments and the cache, beside GNU parallel (compute/main.ts).
  * `npm run bench -- first-version …`: this version and 0.1.0 in pairs (first-version.ts).
  * `npm run bench -- fleet …`: joining, TLS and silent hosts, on several hosts (fleet/main.ts).
@@ -23,6 +25,7 @@ import { runCommands } from "./commands/main.ts";
 import { runCompute } from "./compute/main.ts";
 import { runDashboard } from "./dashboard/main.ts";
 import { runData } from "./data/main.ts";
+import { runDay } from "./day/main.ts";
 import { runFailover } from "./failover/main.ts";
 import { runFirstVersion } from "./first-version.ts";
 import { runFleet } from "./fleet/main.ts";
@@ -31,9 +34,12 @@ import { runHosted } from "./jobs/hosted.ts";
 import { runJobs } from "./jobs/main.ts";
 import { runReplay } from "./replay/main.ts";
 import { runPast } from "./past/main.ts";
+import { runWaiting } from "./waiting/main.ts";
 import { runWork } from "./work/main.ts";
 
 const suite = new Map([
+  ["day", runDay],
+  ["waiting", runWaiting],
   ["jobs", runJobs],
   ["apps", runApps],
   ["hosted", runHosted],

@@ -5,16 +5,16 @@ export interface Row {
   readonly what: string;
   readonly value: number;
   readonly unit: string;
-  /** With a `target`, `atLeast` is the floor that is owed. */
+  /** With a `target`, the bound is what is required. */
   readonly goal?:
-    | { readonly atMost: number; readonly from?: number }
+    | { readonly atMost: number; readonly from?: number; readonly target?: number }
     | { readonly atLeast: number; readonly target?: number };
   /** What a reader needs besides the figure, such as both sides of a ratio. */
   readonly note?: string;
   /** Skein's figure and that of what it is compared with, if the note has both. */
   readonly sides?: readonly [number, number];
-  /** What Skein, BullMQ and graphile-worker each reached, as the manual shows it. */
-  readonly cells?: readonly string[];
+  /** What each system reached, by its name, as the manual shows it. */
+  readonly cells?: Readonly<Record<string, string>>;
   /** How long the shortest round lasted. */
   readonly seconds?: number;
   /** Beside a median, if no other row has it. */
@@ -57,11 +57,11 @@ function verdictOf({ value, goal }: Row): string {
     const { from, atMost } = goal;
     return `${figure(from)} to ${figure(atMost)}, ${wordOf(from <= value && value <= atMost)}`;
   }
-  const isMet = "atMost" in goal ? value <= goal.atMost : value >= goal.atLeast;
+  const meets = (bound: number) => ("atMost" in goal ? value <= bound : value >= bound);
   const wanted = "atMost" in goal ? `≤ ${figure(goal.atMost)}` : `≥ ${figure(goal.atLeast)}`;
-  const verdict = `${wanted}, ${wordOf(isMet)}`;
-  if ("atMost" in goal || goal.target === undefined) return verdict;
-  return `${verdict}; target ${figure(goal.target)}, ${wordOf(value >= goal.target)}`;
+  const verdict = `${wanted}, ${wordOf(meets("atMost" in goal ? goal.atMost : goal.atLeast))}`;
+  if (goal.target === undefined) return verdict;
+  return `${verdict}; target ${figure(goal.target)}, ${wordOf(meets(goal.target))}`;
 }
 
 const wordOf = (isMet: boolean): string => (isMet ? "met" : "missed");

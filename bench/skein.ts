@@ -10,6 +10,7 @@ import { noopRate } from "./noop-rate.ts";
 import { ratioOfRates } from "./pairs.ts";
 import { percentile } from "./statistics.ts";
 import { noop } from "./tasks.ts";
+import { restMs } from "./usage.ts";
 
 /** No-op tasks a second in each round, from the first submit to the last result at the client. */
 export async function throughput(tasks: number, rounds: number): Promise<number[]> {
@@ -81,8 +82,6 @@ export interface Queued {
   readonly stallMaxMs: number;
   readonly coldStartMs: number;
 }
-
-const restMs = 11_000;
 
 /**
  * Queues many tasks. Measures the memory overhead, the stalls during submits, snapshots and trims, and the

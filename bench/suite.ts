@@ -41,14 +41,23 @@ export async function runMeasures(
   for (const [name, measure] of Object.entries(all)) {
     if (!wanted.includes(name)) continue;
     console.error(`${suite}: ${name} …`);
+    const began = performance.now();
     const measured = [await measure()].flat();
-    console.error(formatRows(measured));
+    const seconds = Math.round((performance.now() - began) / 1_000);
+    console.error(`${formatRows(measured)}\n${suite}: ${name} took ${seconds} s`);
     rows.push(...measured);
     if (isSaved && measured.length > 0) save(suite, Object.keys(all), name, measured);
   }
   console.log(
     `\n${formatRows(rows)}\n\nMachine: ${describeMachine()}. Compare timings only within one run.`,
   );
+}
+
+/** Parses the value of a numeric option. */
+export function positive(option: string, given: string | number): number {
+  const value = Number(given);
+  if (value > 0 && Number.isFinite(value)) return value;
+  throw new Error(`--${option} expects a number above 0, not "${given}".`);
 }
 
 export function checkOnly(wanted: readonly string[], names: readonly string[]): void {

@@ -1,14 +1,27 @@
 /** Reads what processes use from /proc. */
+import { readdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { statFields } from "../src/lib/proc.ts";
 import { readProc } from "../src/worker/slots/common/process-tree.ts";
 import { descendantsOf } from "../test/processes/tools.ts";
 import { total } from "./application.ts";
 
+/** A master collects its garbage only once it is idle. */
+export const restMs = 11_000;
+
 /** `Pss` divides a shared page among its users, so it can be added up. `Rss` suits a single process. */
 export function mibOf(pid: number, measure: "Pss" | "Rss"): number {
   const found = new RegExp(`^${measure}:\\s+(\\d+)`, "m").exec(readProc(`${pid}/smaps_rollup`));
   return Number(found?.[1] ?? 0) / 1_024;
+}
+
+/** The highest resident memory of a process since its start, or since `forgetPeak`. */
+export function peakMibOf(pid: number): number {
+  return Number(/^VmHWM:\s+(\d+)/m.exec(readProc(`${pid}/status`))?.[1]) / 1_024;
+}
+
+export function forgetPeak(pid: number): void {
+  writeFileSync(`/proc/${pid}/clear_refs`, "5");
 }
 
 /** These processes with all their descendants. */
@@ -24,6 +37,40 @@ export function ticksOf(path: number | string): number {
 
 export function ticksOfEndedChildren(pid: number): number {
   return total((statFields(pid) ?? []).slice(13, 15).map(Number));
+}
+
+/** The CPU time and the bytes written to disk by these processes and their descendants, including ended ones. */
+export function spentBy(pids: readonly number[]): { cpuMs: number; bytes: number } {
+  const all = pids.flatMap(descendantsOf);
+  const bytesOf = (pid: number) => /^write_bytes: (\d+)/m.exec(readProc(`${pid}/io`))?.[1] ?? 0;
+  return {
+    cpuMs: 10 * total(all.map((pid) => ticksOf(pid) + ticksOfEndedChildren(pid))),
+    bytes: total(all.map(bytesOf).map(Number)),
+  };
+}
+
+/**
+ * The share of one core that idle processes and their descendants use. Ticks are too coarse for that, so this
+ * reads each thread's nanoseconds. It misses a thread that ends meanwhile.
+ */
+export async function idleShareOf(pids: readonly number[], ms: number): Promise<number> {
+  const nanosOf = (thread: string) => Number(readProc(`${thread}/schedstat`).split(" ")[0]);
+  const look = () => {
+    const threads = pids.flatMap(descendantsOf).flatMap(threadsOf);
+    return new Map(threads.map((thread) => [thread, nanosOf(thread)]));
+  };
+  const [before, began] = [look(), performance.now()];
+  await sleep(ms);
+  const spent = [...look()].map(([thread, nanos]) => Math.max(0, nanos - (before.get(thread) ?? 0)));
+  return total(spent) / 1e6 / (performance.now() - began);
+}
+
+function threadsOf(pid: number): string[] {
+  try {
+    return readdirSync(`/proc/${pid}/task`).map((id) => `${pid}/task/${id}`);
+  } catch {
+    return []; // The process has just ended.
+  }
 }
 
 /** Waits until these processes use a tenth of a core at most, so that a snapshot does not slow the next side. */

@@ -3,17 +3,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Closer } from "../../src/lib/closer.ts";
 import type { MasterProcess } from "../../test/processes/master-process.ts";
 import { descendantsOf, describeProcess, until } from "../../test/processes/tools.ts";
+import { stepsEach } from "../application.ts";
 import { monotonicMs } from "../clock.ts";
 import { LogLines } from "../failover/log-lines.ts";
-import { restMs } from "../jobs/sizes.ts";
 import { figure, worstOf, type Row } from "../rows.ts";
 import { median, percentile } from "../statistics.ts";
-import { mibOf, quiet } from "../usage.ts";
-import { stepsEach } from "./tasks.ts";
+import { mibOf, quiet, restMs } from "../usage.ts";
 import { enqueueRange, startWorld, type World } from "./world.ts";
 
 /** A master with a large state needs minutes for a start or a snapshot. */
-const boundMs = 900_000;
+export const boundMs = 900_000;
 
 /** One at a time on an idle cluster, after a fifth as many to warm up. */
 export async function stepTimes(samples: number): Promise<Row[]> {
@@ -110,7 +109,7 @@ async function suspendAll(world: World, flows: number): Promise<void> {
   }
 }
 
-async function suspendedOf({ cluster }: World): Promise<number> {
+export async function suspendedOf({ cluster }: Pick<World, "cluster">): Promise<number> {
   const headers = { authorization: `Bearer ${cluster.token}` };
   const metrics = await fetch(`${(await cluster.leader()).url}/metrics`, { headers });
   return Number(/^skein_tasks_suspended\S* (\S+)/m.exec(await metrics.text())?.[1]);

@@ -1,10 +1,9 @@
 /** The app that the measurements of steps, tenants, hooks and deploys run. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask, type JobHookEvent } from "skein";
+import { stepsEach } from "../application.ts";
 import { monotonicMs } from "../clock.ts";
 import { note } from "../task-notes.ts";
-
-export const stepsEach = 5;
 
 /** Returns how long each of its steps took. */
 const stepper = defineTask({

@@ -1,8 +1,8 @@
 /**
- * `npm run bench -- cloud [--only jobs,programs,tasks,outbox,failover,idle,blobs,checkpoints,start] [--quick]`
+ * `npm run bench -- cloud [--only jobs,programs,flows,tasks,outbox,failover,idle,blobs,checkpoints,start] [--quick]`
  *
- * Measures Skein on PostgreSQL against its targets, and beside graphile-worker and pg-boss. Each part has a
- * server of its own, and replaces its rows in the results. `--quick` only shows that it all runs, and saves nothing.
+ * Measures Skein on PostgreSQL against its targets, and beside graphile-worker, pg-boss and DBOS. Each part has
+ * a server of its own, and replaces its rows in the results. `--quick` only shows that it all runs, and saves nothing.
  */
 import { parseArgs } from "node:util";
 import { hasPostgres } from "../../test/tools/postgres.ts";
@@ -12,10 +12,10 @@ import { blobsToBucket } from "./blobs.ts";
 import { checkpointBytes, emptyStarts } from "./checkpoints.ts";
 import { failovers, idleLoad } from "./masters.ts";
 import { outboxTimes } from "./outbox.ts";
-import { besidePeers, besideSqlite } from "./rates.ts";
+import { besideDbos, besidePeers, besideSqlite } from "./rates.ts";
 
 const sizes = {
-  whole: { rounds: 3, seconds: 4, scale: 1 },
+  whole: { rounds: 5, seconds: 4, scale: 1 },
   quick: { rounds: 1, seconds: 1.5, scale: 0.02 },
 };
 
@@ -28,7 +28,7 @@ export async function runCloud(args: readonly string[]): Promise<void> {
   const plan = {
     rounds,
     seconds,
-    warmSeconds: 4,
+    warmSeconds: seconds,
     scale,
     withPeers: true,
     withGraphile: true,
@@ -36,10 +36,11 @@ export async function runCloud(args: readonly string[]): Promise<void> {
   const all = {
     jobs: () => besidePeers({ what: "64 callers in one program", callers: 64 }, plan),
     programs: () => besidePeers({ what: "4 producers", callers: 1, programs: 4 }, plan),
+    flows: async () => [...(await besideDbos(1, 1, plan)), ...(await besideDbos(64, 3, plan))],
     tasks: () => besideSqlite(rounds, 100_000 * scale),
     outbox: () => outboxTimes(500 * scale, 20_000 * scale),
     failover: () => failovers(rounds),
-    idle: () => idleLoad(3 * seconds),
+    idle: () => idleLoad(15 * scale, 60 * scale),
     blobs: () => blobsToBucket(rounds, 400 * scale),
     checkpoints: () => checkpointBytes(scale),
     start: () => emptyStarts(scale),

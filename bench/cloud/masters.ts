@@ -1,7 +1,10 @@
 /** Two masters on PostgreSQL: how long a failover takes, and what they ask of the database while idle. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Closer } from "../../src/lib/closer.ts";
+import { appendRelay } from "../../test/processes/cloud/append-relay.ts";
 import { endProcess } from "../../test/processes/tools.ts";
+import { Postgres } from "../../test/tools/postgres.ts";
+import { startWorld } from "../apps/world.ts";
 import { figure, worstOf, type Row } from "../rows.ts";
 import { once, startCloud, type Cloud } from "./world.ts";
 
@@ -39,16 +42,22 @@ async function longestJobMs({ cluster, jobs }: Cloud, signal: NodeJS.Signals): P
   return Math.max(...times);
 }
 
-export async function idleLoad(seconds: number): Promise<Row[]> {
+/** The measurement begins once the cluster has been idle for `idleSeconds`. */
+export async function idleLoad(idleSeconds: number, seconds: number): Promise<Row[]> {
   await using open = new Closer();
   const settings = { log_statement: "all", shared_preload_libraries: "pg_stat_statements" };
-  const { postgres, number } = await startCloud(open, { masters: 2, settings });
-  await sleep(settleMs);
+  const postgres = open.use(await Postgres.start({ settings }));
+  const number = async (query: string) => Number((await postgres.query(query))[0] ?? 0);
+  const relay = await appendRelay(postgres.port);
+  open.defer(() => relay[Symbol.dispose]());
+  await startWorld(open, { masters: 2, journal: postgres.tcpUrl(relay.port) });
+  await sleep(Math.max(settleMs, 1_000 * idleSeconds));
   await postgres.query("create extension pg_stat_statements; select pg_stat_statements_reset()");
-  const [from, began] = [postgres.log.length, performance.now()];
+  const [from, bytesBefore, began] = [postgres.log.length, relay.responseBytes(), performance.now()];
   await sleep(1_000 * seconds);
   const logged = postgres.log.slice(from).match(/LOG: +(statement:|execute )/g)?.length ?? 0;
   const passed = (performance.now() - began) / 1_000;
+  const bytesPerSecond = (relay.responseBytes() - bytesBefore) / passed;
   const parts = await number("select sum(calls) from pg_stat_statements");
   // Only the masters connect by TCP.
   const connections = await number("select count(client_addr) from pg_stat_activity");
@@ -59,6 +68,13 @@ export async function idleLoad(seconds: number): Promise<Row[]> {
       unit: "/s",
       goal: { atMost: 25 },
       note: `pg_stat_statements counts each part of a message, and so ${figure(parts / passed)} per second`,
+    },
+    {
+      what: "data that two idle masters read from the database",
+      ...once((bytesPerSecond * 30 * 86_400) / 1e9),
+      unit: "GB/month",
+      goal: { atMost: 2 },
+      note: `${figure(bytesPerSecond)} bytes per second over ${figure(passed)} s, without TLS and TCP headers`,
     },
     {
       what: "connections from two idle masters",

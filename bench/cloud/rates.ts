@@ -1,7 +1,8 @@
-/** The rates of small jobs beside the peers on one database, and of short tasks beside SQLite. */
+/** The rates of small jobs and flows beside the peers on one database, and of short tasks beside SQLite. */
 import { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { Postgres } from "../../test/tools/postgres.ts";
+import { stepsEach } from "../application.ts";
 import { durationOf, entrantOf, inTurns, ratesOf, ratioOf, type Plan } from "../jobs/compare.ts";
 import type { Shape } from "../jobs/shapes.ts";
 import { noopRate } from "../noop-rate.ts";
@@ -13,8 +14,9 @@ import { median } from "../statistics.ts";
 const ways = ["Skein", "Skein in SQL"] as const;
 const peers = ["graphile-worker", "pg-boss"] as const;
 
+const settings = { fsync: "on", synchronous_commit: "on", max_connections: "200" };
+
 export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promise<Row[]> {
-  const settings = { fsync: "on", synchronous_commit: "on", max_connections: "200" };
   await using postgres = await Postgres.start({ settings });
   const database = { url: postgres.tcpUrl(), pid: postgres.pid ?? 0 };
   const shape: Shape = { ...load, work: "plain", named: "plain", database };
@@ -37,6 +39,29 @@ export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promis
       return { what, ...ratioOf(own, other), goal: { atLeast: 1 }, sides, seconds, note };
     }),
   );
+}
+
+/** Each caller waits for the result of its flow before it starts the next. */
+export async function besideDbos(callers: number, atLeast: number, plan: Plan): Promise<Row[]> {
+  await using postgres = await Postgres.start({ settings });
+  const database = { url: postgres.tcpUrl(), pid: postgres.pid ?? 0 };
+  const what = `flows of ${stepsEach} steps, ${callers} at a time`;
+  const shape: Shape = { what, work: "steps", callers, named: "plain", database };
+  const entrants = [
+    entrantOf("DBOS", shape),
+    entrantOf("Skein", shape),
+    entrantOf("Skein", { ...shape, isHosted: true }),
+  ];
+  const results = await inTurns(entrants, shape, plan);
+  const [other = [], ...rates] = results.map(ratesOf);
+  const { seconds, words } = durationOf(results);
+  return ["--app", "hosted"].map((worker, at) => {
+    const own = rates[at] ?? [];
+    const sides = [median(own), median(other)] as const;
+    const note = `${sides.map(figure).join(" and ")} flows per second; ${words}`;
+    const title = `${what}: ${worker} ÷ DBOS ${peerVersion("@dbos-inc/dbos-sdk")}`;
+    return { what: title, ...ratioOf(own, other), goal: { atLeast }, sides, seconds, note };
+  });
 }
 
 export async function besideSqlite(rounds: number, tasks: number): Promise<Row> {

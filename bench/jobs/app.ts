@@ -1,7 +1,7 @@
-/** The app whose jobs are enqueued by name. It has the tasks of tasks.ts, and two sorts that only named jobs need. */
+/** The app whose jobs are enqueued by name. It has the tasks of tasks.ts, and those that only named jobs need. */
 import { defineTask } from "skein";
 import { total, type Input } from "../application.ts";
-import { crowd, mapping, plain, printing, running, waiting } from "./tasks.ts";
+import { crowd, mapping, ordinary, plain, printing, running, steps, waiting } from "./tasks.ts";
 
 export const variety = { names: 200, tenants: 1_000 } as const;
 
@@ -19,4 +19,15 @@ export const gather = defineTask({
   },
 });
 
-export const tasks = [plain, printing, waiting, crowd, mapping, running, varied, gather].flat();
+/** Runs a step, and is then suspended until an event that never comes. */
+export const parked = defineTask({
+  name: "parked",
+  perSlot: 200,
+  run: async ({ n }: Input, ctx) => {
+    await ctx.step("reserve", () => n);
+    await ctx.waitFor("paid", { timeout: "7d" });
+  },
+});
+
+const shared = [plain, printing, waiting, crowd, ordinary, steps, mapping, running];
+export const tasks = [...shared, varied, gather, parked].flat();

@@ -1,42 +1,57 @@
-/** BullMQ's side: a Redis that syncs before every answer, and one worker. It keeps finished jobs, as Skein does. */
+/** BullMQ's side: a Redis or PostgreSQL that syncs every commit, and one worker. It keeps finished jobs, as Skein does. */
 import type { Closer } from "../../src/lib/closer.ts";
 import * as app from "../application.ts";
-import { connectionTo, loadBullmq, type BullmqConnection } from "../peers/bullmq-api.ts";
+import { backendOf, connectionTo, loadBullmq, type BullmqStore } from "../peers/bullmq-api.ts";
 import { startRedis } from "../peers/servers.ts";
 import { costOf } from "./host-cost.ts";
 import { startWorkerProgram } from "./peer-worker.ts";
-import type { Absent, Caller, Servers, Setup } from "./system.ts";
+import { newSchema, type Absent, type Caller, type Servers, type Setup } from "./system.ts";
 
 const queueName = "jobs";
 
 export async function startBullmq(open: Closer, setup: Setup): Promise<Servers | Absent> {
-  const { work, atOnce: concurrency = 200, env } = setup;
-  const started = await startRedis("always", env);
-  if (started.kind === "missing") return { absent: started.reason };
-  const connection = connectionTo(open.use(started.server));
+  const { work, atOnce: concurrency = 200 } = setup;
+  const store = await storeOf(open, setup);
+  if ("absent" in store) return store;
+  const { connection } = store;
   const worker = startWorkerProgram(open, setup);
-  const settings = { kind: "bullmq", connection, queue: queueName, concurrency } as const;
+  const settings = { connection, queue: queueName, concurrency };
   const host = await costOf(worker, () => worker.call("bullmq", settings, work));
-  const queue = new (await loadBullmq()).Queue(queueName, { connection });
+  const { Queue } = await loadBullmq();
+  const queue = new Queue(queueName, { connection }, await backendOf(connection));
   open.defer(() => queue.close());
   const state = work === "delayed" ? "delayed" : "completed";
   const jobsEach = app.isFlow(work) ? 1 + app.childrenEach : 1;
   return {
     address: connection,
     host,
-    pids: () => [started.server.pid, worker.pid],
+    pids: () => [store.pid, worker.pid],
     setPaused: (paused) => (paused ? queue.pause() : queue.resume()),
     missing: async (sent) => sent - ((await queue.getJobCounts(state))[state] ?? 0) / jobsEach,
   };
 }
 
+async function storeOf(
+  open: Closer,
+  { database, env }: Setup,
+): Promise<{ connection: BullmqStore; pid: number } | Absent> {
+  if (database) {
+    const connection = { connectionString: database.url, schema: newSchema(), migrate: true };
+    return { connection, pid: database.pid };
+  }
+  const started = await startRedis("always", env);
+  if (started.kind === "missing") return { absent: started.reason };
+  return { connection: connectionTo(open.use(started.server)), pid: started.server.pid };
+}
+
 export async function openBullmqCaller(
-  connection: BullmqConnection,
+  connection: BullmqStore,
   setup: Setup,
 ): Promise<Caller> {
   const { work } = setup;
   const { FlowProducer, Queue, QueueEvents } = await loadBullmq();
-  const queue = new Queue<app.Input>(queueName, { connection }).setMaxListeners(0);
+  const backend = await backendOf(connection);
+  const queue = new Queue<app.Input>(queueName, { connection }, backend).setMaxListeners(0);
   await queue.waitUntilReady();
   // Listening costs time, so only the callers that need it pay for it.
   const events = work === "answer" && new QueueEvents(queueName, { connection }).setMaxListeners(0);

@@ -1,5 +1,7 @@
 /** A program with callers. Each side has its own, so that no side pays for the garbage of another. */
+import { isAwaited } from "../application.ts";
 import { serveParent } from "../program.ts";
+import { startArrivals, type Arrived } from "./arrivals.ts";
 import type { Caller, Setup, SystemName } from "./system.ts";
 
 /** How many jobs of each batch are read back afterwards. */
@@ -7,6 +9,7 @@ const samplesEach = 20;
 
 let caller: Caller;
 let isSampled = false;
+let stopArrivals: () => Promise<Arrived>;
 const samples: [n: number, id: string][] = [];
 
 /** A program loads only the library that it calls. */
@@ -15,6 +18,7 @@ const openers = {
   BullMQ: async () => (await import("./bullmq.ts")).openBullmqCaller,
   "graphile-worker": async () => (await import("./graphile.ts")).openGraphileCaller,
   "pg-boss": async () => (await import("./pg-boss.ts")).openBossCaller,
+  DBOS: async () => (await import("./dbos.ts")).openDbosCaller,
   "Skein in SQL": async () => (await import("./in-sql.ts")).openSqlCaller,
 };
 
@@ -22,7 +26,7 @@ const methods = {
   async open(system: SystemName, address: unknown, setup: Setup): Promise<void> {
     // The address is the one that this system's servers gave.
     caller = await (await openers[system]())(address as never, setup);
-    isSampled = setup.work !== "answer" && setup.work !== "delayed";
+    isSampled = !isAwaited(setup.work) && setup.work !== "delayed";
   },
 
   /** Each caller sends its next job when the last one is acknowledged. */
@@ -37,6 +41,12 @@ const methods = {
     };
     await Promise.all(Array.from({ length: callers }, one));
   },
+
+  startArrivals(from: number, perSecond: number): void {
+    stopArrivals = startArrivals(caller, from, perSecond);
+  },
+
+  stopArrivals: () => stopArrivals(),
 
   async check(): Promise<void> {
     await Promise.all(samples.splice(0).map(async ([n, id]) => caller.check?.(n, id)));

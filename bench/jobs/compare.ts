@@ -4,6 +4,7 @@ import { plural } from "../../src/protocol/text.ts";
 import { figure, medianOf, type Row } from "../rows.ts";
 import { median } from "../statistics.ts";
 import { startBullmq } from "./bullmq.ts";
+import { startDbos } from "./dbos.ts";
 import { startGraphile } from "./graphile.ts";
 import { startBoss } from "./pg-boss.ts";
 import type { Shape } from "./shapes.ts";
@@ -36,6 +37,7 @@ const starters = {
   BullMQ: startBullmq,
   "graphile-worker": startGraphile,
   "pg-boss": startBoss,
+  DBOS: startDbos,
   "Skein in SQL": startSkein,
 };
 
@@ -94,13 +96,12 @@ async function turnOf(side: Side, jobs: number | undefined, seconds: number): Pr
 
 /** Without BullMQ, the row has Skein's rate. */
 function rowOf(shape: Shape, results: readonly (Turn[] | Absent)[]): Row {
-  const { what, goal, work } = shape;
+  const { what, goal } = shape;
   const [own = [], peer = []] = results.map(ratesOf);
-  const cellsOf = (withMemory: boolean) => results.map((one) => cellOf(one, withMemory));
-  const named = cellsOf(true).map((cell, at) => `${systemNames[at]} ${cell}`);
+  const named = results.map((one, at) => `${systemNames[at]} ${summaryOf(one)}`);
   const { seconds, words } = durationOf(results);
   const note = [...named, words].join("; ");
-  const facts = { note, seconds, cells: cellsOf(work === "waiting" || work === "delayed") };
+  const facts = { note, seconds };
   if (peer.length === 0) return { what, unit: "/s", ...medianOf(own), ...facts };
   const sides = [median(own), median(peer)] as const;
   return {
@@ -129,10 +130,10 @@ export function durationOf(results: readonly (Turn[] | Absent)[]) {
   return { seconds, words };
 }
 
-function cellOf(result: Turn[] | Absent, withMemory: boolean): string {
+function summaryOf(result: Turn[] | Absent): string {
   if ("absent" in result) return result.absent;
   const rate = `${figure(median(ratesOf(result)))} /s`;
   const middle = (field: keyof Turn) =>
     figure(Math.round(median(result.map((turn) => turn[field]))));
-  return withMemory ? `${rate}, ${middle("processes")} processes, ${middle("mib")} MiB` : rate;
+  return `${rate}, ${middle("processes")} processes, ${middle("mib")} MiB`;
 }

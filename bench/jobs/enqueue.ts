@@ -1,12 +1,16 @@
 /** Skein's callers for named jobs. They use `skein/producer`, and give each job an id in place of a key. */
-import { createProducer, type EnqueueOptions, type ProducerOptions } from "skein/producer";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import * as today from "skein/producer";
+import type { EnqueueOptions, ProducerOptions } from "skein/producer";
 import * as app from "../application.ts";
 import { gather, varied, variety } from "./app.ts";
 import type { Caller, Setup } from "./system.ts";
 import * as tasks from "./tasks.ts";
 
-export function enqueuerOf(address: ProducerOptions, setup: Setup): Caller["send"] {
+export async function enqueuerOf(address: ProducerOptions, setup: Setup): Promise<Caller["send"]> {
   const { work, atOnce, withoutKeys, named } = setup;
+  const { createProducer } = await producerOf(setup);
   // The other sides have no timeout either, so a stall costs time and does not end the run.
   const jobs = createProducer({ ...address, callTimeout: "1m" });
   const enqueue = async (task: string, n: number, input: unknown, more?: EnqueueOptions) => {
@@ -19,8 +23,9 @@ export function enqueuerOf(address: ProducerOptions, setup: Setup): Caller["send
   };
   switch (work) {
     case "answer":
+    case "steps":
       return async (n) => {
-        const { name } = app.pick(tasks.plain, n);
+        const { name } = app.pick(work === "steps" ? tasks.steps : tasks.plain, n);
         const { id } = await enqueue(name, n, app.inputOf(n));
         app.checkResult(work, n, await jobs.job(name, id).result());
         return "";
@@ -48,6 +53,8 @@ export function enqueuerOf(address: ProducerOptions, setup: Setup): Caller["send
       }));
     case "printing":
       return enqueues(tasks.printing);
+    case "ordinary":
+      return enqueues(tasks.ordinary);
     case "crowd":
       return enqueues(tasks.crowd);
     case "mapping":
@@ -55,4 +62,10 @@ export function enqueuerOf(address: ProducerOptions, setup: Setup): Caller["send
     case "running":
       return enqueues(tasks.running);
   }
+}
+
+async function producerOf({ release }: Setup): Promise<typeof today> {
+  if (!release) return today;
+  const file = pathToFileURL(join(release.folder, "dist/producer/index.js"));
+  return (await import(file.href)) as typeof today; // The benchmark calls only what the release has.
 }

@@ -46,7 +46,7 @@ export async function startGraphile(open: Closer, setup: Setup): Promise<Servers
   };
 }
 
-async function ownDatabase(
+export async function ownDatabase(
   open: Closer,
   env: Setup["env"],
 ): Promise<NonNullable<Setup["database"]> | Absent> {

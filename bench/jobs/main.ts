@@ -16,11 +16,11 @@
  */
 import { parseArgs } from "node:util";
 import { describeStorage } from "../peers/servers.ts";
-import { checkOnly, runMeasures, suiteOptions } from "../suite.ts";
+import { checkOnly, positive, runMeasures, suiteOptions } from "../suite.ts";
 import { compare, type Plan } from "./compare.ts";
 import { measureCpu } from "./cpu.ts";
 import { mainShapes, shapes } from "./shapes.ts";
-import { crowd, fullArchive, manyDelayed } from "./sizes.ts";
+import { crowd, fullArchive } from "./sizes.ts";
 
 const [flag, text] = [{ type: "boolean" }, { type: "string" }] as const;
 const options = {
@@ -45,11 +45,8 @@ export async function runJobs(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options });
   const { quick, cpu, profile } = values;
   if (profile !== undefined && !cpu) throw new Error("--profile requires --cpu.");
-  const numberOf = (name: keyof typeof defaults.whole) => {
-    const value = Number(values[name] ?? defaults[quick ? "quick" : cpu ? "cpu" : "whole"][name]);
-    if (value > 0 && Number.isFinite(value)) return value;
-    throw new Error(`--${name} expects a number above 0, not "${values[name]}".`);
-  };
+  const numberOf = (name: keyof typeof defaults.whole) =>
+    positive(name, values[name] ?? defaults[quick ? "quick" : cpu ? "cpu" : "whole"][name]);
   const plan: Plan = {
     rounds: numberOf("rounds"),
     seconds: numberOf("seconds"),
@@ -67,7 +64,6 @@ export async function runJobs(args: readonly string[]): Promise<void> {
       Object.entries(shapes).map(([name, shape]) => [name, () => compare(shape, plan)]),
     ),
     crowd: () => crowd(plan),
-    million: () => manyDelayed(plan),
     archive: () => fullArchive(plan),
   };
   const wanted = chosen ?? Object.keys(all).filter((name) => quick || name !== "archive");

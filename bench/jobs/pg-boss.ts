@@ -8,10 +8,11 @@ import { newSchema, type Absent, type Caller, type Servers, type Setup } from ".
 
 export async function startBoss(open: Closer, setup: Setup): Promise<Servers | Absent> {
   const { database, work } = setup;
-  if (!database || work !== "plain") return { absent: "runs only plain jobs on a shared database" };
+  if (!database) return { absent: "needs a database" };
+  if (work !== "plain" && work !== "ordinary") return { absent: "runs only simple jobs" };
   const settings: BossSettings = { connectionString: database.url, schema: newSchema() };
   const worker = startWorkerProgram(open, setup);
-  await worker.call("boss", settings);
+  await worker.call("boss", settings, work);
   const sql = await openSql(database.url);
   open.defer(() => sql.end());
   return {

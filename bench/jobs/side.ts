@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { Closer } from "../../src/lib/closer.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { startProgram, type Program } from "../program.ts";
+import type { Arrived } from "./arrivals.ts";
 import type { CallerProgram } from "./caller-program.ts";
 import type { Servers, Setup, SystemName } from "./system.ts";
 
@@ -89,10 +90,21 @@ export class Side {
       await this.#setPaused(false);
     }
     this.sent += jobs;
-    await this.#drained(jobs, began);
+    await this.drained(jobs, began);
     const seconds = (performance.now() - began) / 1_000;
     this.rate = jobs / seconds;
     return { jobs, seconds };
+  }
+
+  /** Sends single jobs at random times until `during` resolves. Call `drained` to wait for their outcomes. */
+  async arrive(perSecond: number, during: () => Promise<unknown>): Promise<Arrived> {
+    const [program] = this.programs;
+    if (!program) throw new Error("this side has no callers");
+    await program.call("startArrivals", this.sent, perSecond);
+    await during();
+    const arrived = await program.call("stopArrivals");
+    this.sent += arrived.sentAt.length;
+    return arrived;
   }
 
   #setPaused(paused: boolean): Promise<unknown> {
@@ -107,7 +119,7 @@ export class Side {
   }
 
   /** Asks only after the last submit, and more often as the end comes near, so that asking costs next to nothing. */
-  async #drained(jobs: number, began: number): Promise<void> {
+  async drained(jobs: number, began: number): Promise<void> {
     for (let [least, movedAt] = [Infinity, began]; ;) {
       const missing = await this.servers.missing(this.sent);
       const now = performance.now();

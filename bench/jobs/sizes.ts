@@ -1,7 +1,6 @@
-/** What large numbers cost: 10,000 jobs at once in one slot, a million delayed jobs, and a full archive. */
+/** What large numbers cost: 10,000 jobs at once in one slot, and a full archive. */
 import { cpSync, existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { Closer } from "../../src/lib/closer.ts";
 import { endProcess, until } from "../../test/processes/tools.ts";
@@ -29,10 +28,9 @@ export async function crowd({ rounds, withPeers, named }: Plan): Promise<Row> {
   const what = `process memory with ${figure(crowdSize)} concurrently waiting jobs`;
   if (peer.length === 0) return { what, unit: "MiB", ...medianOf(own) };
   const sides = [median(own), median(peer)] as const;
-  const cells = sides.map((mib) => `${figure(mib)} MiB`);
-  const note = `Skein's slot ${cells[0]}; BullMQ's worker ${cells[1]}`;
+  const note = `Skein's slot ${figure(sides[0])} MiB; BullMQ's worker ${figure(sides[1])} MiB`;
   const goal = { atMost: 1 };
-  return { what: `${what} ÷ BullMQ`, ...ratioOf(own, peer), goal, sides, cells, note };
+  return { what: `${what} ÷ BullMQ`, ...ratioOf(own, peer), goal, sides, note };
 }
 
 /** Returns nothing if the system is not installed. */
@@ -52,55 +50,6 @@ async function crowdedMib(system: SystemName, named?: Plan["named"]): Promise<nu
   const [mib] = await Promise.all([measure(), side.run(crowdSize)]);
   await side.check();
   return [mib];
-}
-
-/** A master collects its garbage only once it is idle. */
-export const restMs = 11_000;
-
-export async function manyDelayed({ rounds, scale, withPeers, named }: Plan): Promise<Row[]> {
-  const jobs = 1_000_000 * scale;
-  const load = { ...shapes.delayed, callers: 1_024, named };
-  const mibAtRest = async (side: Side) => {
-    await side.run(jobs);
-    await quiet(side.servers.pids(), 60_000);
-    await sleep(restMs * scale);
-    return mibOf(side.servers.pids()[0] ?? 0, "Rss");
-  };
-  const sizes: number[] = [];
-  const starts: number[] = [];
-  {
-    await using open = new Closer();
-    const servers = await startSkein(open, load);
-    sizes.push(await mibAtRest(await Side.open(open, { system: "Skein", servers, load })));
-    while (starts.length < rounds) {
-      await servers.cluster.killMaster();
-      starts.push((await servers.cluster.startMaster()) / 1_000);
-      const missing = await servers.missing(jobs);
-      if (missing !== 0) throw new Error(`${missing} delayed jobs are missing after a restart`);
-    }
-  }
-  await using open = new Closer();
-  const peer = withPeers && (await entrantOf("BullMQ", load)(open));
-  if (peer instanceof Side) sizes.push(await mibAtRest(peer));
-  const [value = Number.NaN, ofRedis] = sizes;
-  const delayed = `${figure(jobs)} delayed jobs`;
-  return [
-    {
-      what: `idle memory of the master or Redis with ${delayed}`,
-      value,
-      unit: "MiB",
-      goal: { atMost: 1_280 },
-      ...(ofRedis && { note: `Redis ${figure(ofRedis)} MiB` }),
-      cells: sizes.map((mib) => `${figure(mib)} MiB`),
-      samples: [value],
-    },
-    {
-      what: `master startup with ${delayed}`,
-      unit: "s",
-      goal: { atMost: 15 },
-      ...medianOf(starts),
-    },
-  ];
 }
 
 export async function fullArchive(plan: Plan): Promise<Row> {

@@ -4,6 +4,7 @@ import type { Closer } from "../../src/lib/closer.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import * as app from "../application.ts";
 import { builtApp, builtProgram } from "../built-app.ts";
+import { LogLines } from "../failover/log-lines.ts";
 import { startProgram } from "../program.ts";
 import { enqueuerOf } from "./enqueue.ts";
 import { costOf } from "./host-cost.ts";
@@ -18,7 +19,10 @@ export interface Address {
   readonly token: string;
 }
 
-export type SkeinServers = Servers<Address> & { readonly cluster: ProcessCluster };
+export type SkeinServers = Servers<Address> & {
+  readonly cluster: ProcessCluster;
+  lastSnapshot(): number;
+};
 
 /** Skein's jobs in one flow. */
 const jobsEach: Partial<Record<app.Work, number>> = {
@@ -29,11 +33,13 @@ const jobsEach: Partial<Record<app.Work, number>> = {
 
 /** `dir` is an existing data directory to resume from. It is deleted with the cluster. */
 export async function startSkein(open: Closer, setup: Setup, dir?: string): Promise<SkeinServers> {
-  const { work, atOnce, named, isHosted, database, env = {} } = setup;
+  const { work, atOnce, named, isHosted, release, database, env = {} } = setup;
   const schema = newSchema();
   // With one cpu there is one shared slot, so that as many concurrently waiting jobs as in a peer's worker.
   const cpus = atOnce === undefined ? 2 : 1;
-  const workerArgs = named ? ["--app", builtApp(new URL("./app.ts", import.meta.url))] : [];
+  const source = new URL("./app.ts", import.meta.url);
+  const workerArgs = named ? ["--app", builtApp(source, release?.folder)] : [];
+  const logs = new LogLines();
   // An enqueue makes one job of each child.
   const each = jobsEach[named && work === "after" ? "running" : work] ?? 1;
   const cluster = open.use(
@@ -42,6 +48,8 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
       cpus,
       workerArgs,
       env: () => env,
+      spawned: (name, child) => name === "m1" && logs.listen(name, child),
+      ...(release && { cli: () => release.cli }),
       ...(database && { journal: `${database.url}?skein_schema=${schema}` }),
       ...(dir && { dir }),
     }),
@@ -56,7 +64,12 @@ export async function startSkein(open: Closer, setup: Setup, dir?: string): Prom
     cluster,
     address: { url: cluster.url, token: cluster.token, schema },
     host: hosted?.cost,
-    pids: () => [cluster.master.pid ?? 0, (hosted ?? cluster.worker("w1")).pid ?? 0],
+    pids: () =>
+      [cluster.master, hosted ?? cluster.worker("w1"), database].flatMap((one) => one?.pid ?? []),
+    lastSnapshot() {
+      const taken = logs.since(0).findLast(({ msg }) => msg === "snapshot taken");
+      return Number(taken?.fields["index"] ?? 0);
+    },
     setPaused: (paused) => client.setQueue("default", { paused }),
     missing: async (sent) => sent - ((await count()) - before) / each,
   };
@@ -66,7 +79,7 @@ async function startHost(open: Closer, cluster: ProcessCluster, setup: Setup) {
   const access = { url: cluster.url, token: await cluster.appToken("bench") };
   const file = builtProgram(new URL("./host-program.ts", import.meta.url));
   const host = open.use(startProgram<HostProgram>(file, setup.env));
-  const cost = await costOf(host, () => host.call("start", access, setup.atOnce ?? 200));
+  const cost = await costOf(host, () => host.call("start", access, setup.work, setup.atOnce ?? 200));
   return { pid: host.pid, cost };
 }
 
@@ -74,7 +87,7 @@ export async function openSkeinCaller(address: Address, setup: Setup): Promise<C
   const skein = await connect({ url: address.url, token: address.token });
   const { work } = setup;
   return {
-    send: setup.named ? enqueuerOf(address, setup) : senderOf(skein, setup),
+    send: setup.named ? await enqueuerOf(address, setup) : senderOf(skein, setup),
     async check(n, id) {
       const job = skein.job(id);
       app.checkResult(work, n, (await job.results())[0]);
@@ -98,8 +111,10 @@ function senderOf(skein: Skein, { work, atOnce, withoutKeys }: Setup): Caller["s
   };
   switch (work) {
     case "answer":
+    case "steps":
       return async (n) => {
-        app.checkResult(work, n, await skein.run(app.pick(tasks.plain, n), app.inputOf(n), own(n)));
+        const task = app.pick(work === "steps" ? tasks.steps : tasks.plain, n);
+        app.checkResult(work, n, await skein.run(task, app.inputOf(n), own(n)));
         return "";
       };
     case "after":
@@ -118,6 +133,8 @@ function senderOf(skein: Skein, { work, atOnce, withoutKeys }: Setup): Caller["s
       return submits(tasks.plain);
     case "printing":
       return submits(tasks.printing);
+    case "ordinary":
+      return submits(tasks.ordinary);
     case "crowd":
       return submits(tasks.crowd);
     case "mapping":

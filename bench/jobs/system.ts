@@ -1,9 +1,10 @@
 /** What the benchmark needs of Skein and of each peer: servers, and a caller that another process can open. */
+import type { Installed } from "../../test/released/releases.ts";
 import type { Work } from "../application.ts";
 import type { HostCost } from "./host-cost.ts";
 
 export const systemNames = ["Skein", "BullMQ", "graphile-worker"] as const;
-export type SystemName = (typeof systemNames)[number] | "pg-boss" | "Skein in SQL";
+export type SystemName = (typeof systemNames)[number] | "pg-boss" | "DBOS" | "Skein in SQL";
 
 export interface Setup {
   readonly work: Work;
@@ -13,9 +14,11 @@ export interface Setup {
   readonly named?: "plain" | "varied" | undefined;
   /** Skein's worker runs inside an application's process, with `atOnce` as its concurrency. */
   readonly isHosted?: boolean;
+  /** Skein's servers, app and producer are of this release, instead of this checkout. */
+  readonly release?: Pick<Installed, "folder" | "cli">;
   /** Leaves out the keys, of which a cluster of Skein remembers only so many. Named jobs get random ids. */
   readonly withoutKeys?: boolean;
-  /** A PostgreSQL that all sides share. Skein has its journal there. */
+  /** A PostgreSQL, which sides may share. Skein has its journal there, and BullMQ uses it instead of Redis. */
   readonly database?: { readonly url: string; readonly pid: number };
   /** Added to the environment of all servers. */
   readonly env?: Readonly<Record<string, string>>;
@@ -33,6 +36,8 @@ export interface Servers<Address = unknown> {
    * all others. It is negative if there are too many. One call is one cheap request.
    */
   missing(sent: number): Promise<number>;
+  /** The journal index of the newest snapshot that this master has taken, or 0. Only Skein has it. */
+  lastSnapshot?(): number;
   setPaused?(paused: boolean): Promise<unknown>;
   /** Throws if the work was not done, where `missing` and the callers cannot tell. */
   check?(sent: number): Promise<void>;
@@ -44,7 +49,7 @@ export interface Absent {
 }
 
 export interface Caller {
-  /** Submits job or flow `n`, and returns its id. If the work is `answer`, it waits for the result and checks it. */
+  /** Submits job or flow `n`, and returns its id. If the work is awaited, it also checks the result. */
   send(n: number): Promise<string>;
   /** Throws unless the job has the right result, and the right log. It is absent if the system keeps neither. */
   check?(n: number, id: string): Promise<void>;

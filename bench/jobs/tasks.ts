@@ -22,6 +22,10 @@ export const crowd = twenty("crowd-", ({ n }) => app.joinCrowd().then(() => n), 
   perSlot: app.crowdSize,
 });
 
+export const ordinary = twenty("ordinary-", app.runOrdinary, { perSlot: 200 });
+
+export const steps = twenty("steps-", ({ n }, ctx) => app.runSteps(n, (name, run) => ctx.step(name, run)), { perSlot: 200 });
+
 export const sum = defineTask({ name: "sum", run: (results: number[]) => app.total(results) });
 
 export const mapping = twenty(

@@ -5,27 +5,32 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import * as app from "../application.ts";
 import { serveParent } from "../program.ts";
-import { loadBullmq, type BullmqJob, type BullmqWorkerSettings } from "./bullmq-api.ts";
+import { backendOf, loadBullmq, type BullmqJob, type BullmqStore } from "./bullmq-api.ts";
+import { launchDbos, type DbosSettings } from "./dbos-api.ts";
 import { startGraphileWorker, type GraphileWorkerSettings } from "./graphile-api.ts";
 import { openBoss, queue, type BossSettings } from "./pg-boss-api.ts";
 
 /** graphile-worker keeps nothing of a finished job, so its worker counts. */
 const tally = { runs: 0, sum: 0 };
 
+/** pg-boss and DBOS poll for jobs. Their defaults of 2 s and 1 s would delay each start far longer. */
+const pollMs = 100;
+
 const methods = {
   ready: () => {},
 
-  async bullmq(settings: BullmqWorkerSettings, work: app.Work): Promise<void> {
+  async bullmq(settings: { connection: BullmqStore; queue: string; concurrency: number }, work: app.Work): Promise<void> {
     const { Worker } = await loadBullmq();
     const run = async (job: BullmqJob<app.Input>) => {
       if (job.name === "sum") return app.total(Object.values(await job.getChildrenValues()));
       if (work === "printing") await job.log(app.lineOf(job.data));
       if (work === "waiting") await sleep(app.waitMs);
+      if (work === "ordinary") await app.runOrdinary(job.data);
       if (work === "crowd") await app.joinCrowd();
       return job.data.n;
     };
     const { queue, connection, concurrency } = settings;
-    const worker = new Worker(queue, run, { connection, concurrency });
+    const worker = new Worker(queue, run, { connection, concurrency }, await backendOf(connection));
     worker.on("error", (error) => console.error("bullmq:", error));
     await worker.waitUntilReady();
   },
@@ -41,22 +46,28 @@ const methods = {
   },
 
   /** `work` rests for half a second after each batch. This loop is faster, and rests only when it has caught up. */
-  async boss(settings: BossSettings): Promise<void> {
+  async boss(settings: BossSettings, work: app.Work): Promise<void> {
     const boss = await openBoss(settings);
     await boss.createQueue(queue);
     const batchSize = 500;
-    const work = async () => {
+    const poll = async () => {
       for (;;) {
         const jobs = await boss.fetch(queue, { batchSize, priority: false });
         const ids = jobs.map(({ id }) => id);
+        if (work === "ordinary") await Promise.all(jobs.map(({ data }) => app.runOrdinary(data)));
         if (ids.length > 0) await boss.complete(queue, ids);
         tally.runs += jobs.length;
         tally.sum += app.total(jobs.map(({ data }) => data.n));
-        if (jobs.length < batchSize) await sleep(100);
+        if (jobs.length < batchSize) await sleep(pollMs);
       }
     };
     // An error ends the process, and so the run.
-    void work();
+    void poll();
+  },
+
+  async dbos(settings: DbosSettings, workerConcurrency: number): Promise<void> {
+    const { dbos } = await launchDbos(settings, () => app.runOrdinary);
+    await dbos.registerQueue(settings.queue, { workerConcurrency, minPollingIntervalMs: pollMs });
   },
 
   tally: () => tally,

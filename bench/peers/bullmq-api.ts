@@ -13,6 +13,11 @@ export interface BullmqConnection {
   readonly maxRetriesPerRequest: null;
 }
 
+/** Redis, or a schema in PostgreSQL. */
+export type BullmqStore =
+  | BullmqConnection
+  | { readonly connectionString: string; readonly schema: string; readonly migrate: boolean };
+
 interface Indexed {
   readonly index: number;
 }
@@ -69,17 +74,19 @@ interface BullmqFlowProducer {
   add(flow: BullmqFlow): Promise<unknown>;
 }
 
-type WithConnection = { readonly connection: BullmqConnection };
+type WithConnection = { readonly connection: BullmqStore };
 
 interface Bullmq {
   readonly FlowProducer: new (options: WithConnection) => BullmqFlowProducer;
-  readonly Queue: new <Data = Indexed>(name: string, options: WithConnection) => BullmqQueue<Data>;
+  readonly Queue: new <Data = Indexed>(name: string, options: WithConnection, backend?: unknown) => BullmqQueue<Data>;
   readonly QueueEvents: new (name: string, options: WithConnection) => BullmqEvents;
   readonly Worker: new <Data>(
     name: string,
     run: (job: BullmqJob<Data>) => Promise<number>,
     options: WithConnection & { readonly concurrency: number },
+    backend?: unknown,
   ) => BullmqWorker;
+  readonly createPostgresBackend: unknown;
 }
 
 interface Ioredis {
@@ -98,6 +105,12 @@ export interface BullmqWorkerSettings {
 
 export function loadBullmq(): Promise<Bullmq> {
   return loadPeer<Bullmq>("bullmq", ["FlowProducer", "Queue", "QueueEvents", "Worker"]);
+}
+
+/** The last argument of BullMQ's constructors. Without one, they use Redis. */
+export async function backendOf(store: BullmqStore): Promise<unknown> {
+  if (!("connectionString" in store)) return undefined;
+  return (await loadPeer<Bullmq>("bullmq", ["createPostgresBackend"])).createPostgresBackend;
 }
 
 export function connectionTo(server: PrivateServer): BullmqConnection {

@@ -12,11 +12,12 @@ export interface HeldAppend {
 
 export async function appendRelay(port: number) {
   const sockets: Socket[] = [];
+  let responseBytes = 0;
   let hold: ((held: HeldAppend) => void) | undefined;
   const relay = createServer((client) => {
     const server = connect(port, "127.0.0.1");
     for (const socket of [client, server]) sockets.push(socket.on("error", () => {}));
-    server.pipe(client);
+    server.on("data", ({ length }: Buffer) => (responseBytes += length)).pipe(client);
     client.on("data", (request: Buffer) => {
       if (!hold || !request.includes(".append(")) return void server.write(request);
       server.unpipe(client).resume();
@@ -32,6 +33,7 @@ export async function appendRelay(port: number) {
   await once(relay.listen(0, "127.0.0.1"), "listening");
   return {
     port: (relay.address() as AddressInfo).port, // It listens on TCP.
+    responseBytes: () => responseBytes,
     holdNext: () => new Promise<HeldAppend>((resolve) => (hold = resolve)),
     [Symbol.dispose]() {
       relay.close();

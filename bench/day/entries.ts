@@ -1,0 +1,67 @@
+/** Starts the systems of an ordinary day. Each has its own database server, whose costs count as its own. */
+import { join } from "node:path";
+import type { Closer } from "../../src/lib/closer.ts";
+import { installRelease } from "../../test/released/releases.ts";
+import { entrantOf } from "../jobs/compare.ts";
+import { ownDatabase } from "../jobs/graphile.ts";
+import type { Shape } from "../jobs/shapes.ts";
+import type { Side } from "../jobs/side.ts";
+import { withDisk } from "../jobs/slow-disk.ts";
+import type { Absent, SystemName } from "../jobs/system.ts";
+import { lastRelease } from "../machine.ts";
+import { makeTemporaryDirectory } from "../peers/cleanup.ts";
+
+export const engines = ["sqlite", "postgres"] as const;
+export type Engine = (typeof engines)[number];
+
+export interface Entry {
+  readonly name: string;
+  readonly side: Side;
+  /** The file in which its jobs note their starts. */
+  readonly starts: string;
+}
+
+export interface Field {
+  readonly engine: Engine;
+  readonly withPeers: boolean;
+  /** Skein's snapshot period, if it is not the default. */
+  readonly batches?: number | undefined;
+  readonly syncMs?: number;
+}
+
+const peers = { sqlite: ["BullMQ"], postgres: ["BullMQ", "pg-boss", "DBOS"] } as const;
+
+/** A system that cannot run here is left out, with a message. */
+export async function openEntries(open: Closer, field: Field): Promise<Entry[]> {
+  const wanted: [name: string, system: SystemName, own?: Partial<Shape>][] = [
+    ["--app", "Skein"],
+    ["hosted", "Skein", { isHosted: true }],
+  ];
+  if (field.withPeers) {
+    const installed = installRelease(lastRelease);
+    open.defer(() => installed[Symbol.dispose]());
+    wanted.push([lastRelease, "Skein", { release: installed }]);
+    for (const peer of peers[field.engine]) wanted.push([peer, peer]);
+  }
+  const entries: Entry[] = [];
+  for (const [name, system, own] of wanted) {
+    const starts = join(makeTemporaryDirectory("starts"), "starts");
+    const shape = await shapeOf(open, field, starts);
+    const side = "absent" in shape ? shape : await entrantOf(system, { ...shape, ...own })(open);
+    if ("absent" in side) console.error(`${name} is skipped: ${side.absent}`);
+    else entries.push({ name, side, starts });
+  }
+  return entries;
+}
+
+async function shapeOf(open: Closer, field: Field, starts: string): Promise<Shape | Absent> {
+  const { engine, batches, syncMs } = field;
+  const load = { work: "ordinary", named: "plain", callers: 1, atOnce: 200 } as const;
+  const shape = withDisk({ what: "an ordinary day", ...load, ...(syncMs && { syncMs }) });
+  if ("absent" in shape) return shape;
+  const period = batches && { SKEIN_SNAPSHOT_BATCHES: String(batches) };
+  const env = { ...shape.env, ...period, BENCH_STARTS: starts };
+  if (engine === "sqlite") return { ...shape, env };
+  const database = await ownDatabase(open, env);
+  return "absent" in database ? database : { ...shape, env, database };
+}

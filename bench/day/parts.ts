@@ -1,0 +1,120 @@
+/**
+ * The measurements of an ordinary day. Systems are loaded at the same time as far as two cores allow, so that
+ * they share the machine's noise. Beyond that they take turns within each round.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { Closer } from "../../src/lib/closer.ts";
+import { plural } from "../../src/protocol/text.ts";
+import { until } from "../../test/processes/tools.ts";
+import { figure, type Row } from "../rows.ts";
+import { idleShareOf, quiet, restMs } from "../usage.ts";
+import { openEntries, type Engine, type Entry, type Field } from "./entries.ts";
+import { loadMetrics, rowsOf } from "./metrics.ts";
+import { runRound, type Round } from "./round.ts";
+
+export interface Plan {
+  readonly rounds: number;
+  /** Multiplies all durations. */
+  readonly scale: number;
+  readonly withPeers: boolean;
+}
+
+interface Load extends Omit<Field, "withPeers"> {
+  /** Jobs per second. */
+  readonly rate: number;
+}
+
+/** The first thousands of jobs cost more, because V8 is still compiling. */
+const warmSeconds = 15;
+/** The jobs per second, summed over all systems, that leave two cores a good part of their time. */
+const togetherMax = { sqlite: 400, postgres: 300 };
+/** A round that is not a snapshot period lasts for this many jobs, but no longer than `roundSecondsMax`. */
+const roundJobs = 1_000;
+const roundSecondsMax = 15;
+/** A median alone needs fewer jobs. */
+const slowShare = 0.3;
+const restSeconds = 6;
+
+export async function atRate(load: Load, plan: Plan): Promise<Row[]> {
+  const rounds = await runRounds(load, plan, 1);
+  return loadMetrics.flatMap((metric) => {
+    const samples = rounds.map(([name, all]) => [name, all.map((one) => one[metric])] as const);
+    return rowsOf(metric, load, samples, methodOf(load, plan));
+  });
+}
+
+export async function onSlowDisk(load: Load, plan: Plan): Promise<Row[]> {
+  const rounds = await runRounds({ ...load, syncMs: 1 }, plan, slowShare);
+  const samples = rounds.map(([name, all]) => [name, all.map(({ start }) => start)] as const);
+  return rowsOf("slowStart", load, samples, methodOf(load, plan));
+}
+
+/** The systems have worked before, as they have on any night. */
+export async function atRest(engine: Engine, plan: Plan): Promise<Row[]> {
+  await using open = new Closer();
+  const entries = await openEntries(open, { engine, withPeers: plan.withPeers });
+  await warmUp(entries, (warmSeconds * plan.scale) / 3);
+  await sleep(2 * restMs * plan.scale);
+  const samples = await Promise.all(
+    entries.map(async ({ name, side }) => {
+      const percents: number[] = [];
+      while (percents.length < plan.rounds) {
+        const share = await idleShareOf(side.servers.pids(), 1_000 * restSeconds * plan.scale);
+        percents.push(100 * share);
+      }
+      return [name, percents] as const;
+    }),
+  );
+  return rowsOf("rest", { engine, rate: 0 }, samples, plural(plan.rounds, "round"));
+}
+
+/** `share` shortens the rounds. Returns the rounds of each system, with its name. */
+async function runRounds(load: Load, plan: Plan, share: number) {
+  await using open = new Closer();
+  const entries = await openEntries(open, { ...load, withPeers: plan.withPeers });
+  await warmUp(entries, warmSeconds * plan.scale);
+  if (load.batches) await Promise.all(entries.map(reachSnapshot));
+  const seconds = Math.min(roundJobs / load.rate, roundSecondsMax) * share * plan.scale;
+  const waveSize = Math.max(1, Math.floor(togetherMax[load.engine] / load.rate));
+  const results = entries.map((entry) => ({ entry, rounds: new Array<Round>() }));
+  for (let round = 0; round < plan.rounds; round++) {
+    for (let at = 0; at < results.length; at += waveSize) {
+      const wave = results.slice(at, at + waveSize);
+      const periods = wave.map(({ entry }) => (load.batches ? nextSnapshot(entry) : undefined));
+      // A peer keeps working for as long as any Skein beside it.
+      const longest = Promise.all([...periods.filter((one) => !!one), sleep(1_000 * seconds)]);
+      await Promise.all(
+        wave.map(async ({ entry, rounds }, i) => {
+          rounds.push(await runRound(entry, load.rate, () => periods[i] ?? longest));
+        }),
+      );
+    }
+  }
+  return results.map(({ entry, rounds }) => [entry.name, rounds] as const);
+}
+
+/** One caller sends jobs back to back, which runs the code of a single job as often as possible. */
+async function warmUp(entries: readonly Entry[], seconds: number): Promise<void> {
+  await Promise.all(entries.map(({ side }) => side.runFor(seconds).then(() => side.check())));
+  await quiet(entries.flatMap(({ side }) => side.servers.pids()), 3_000);
+}
+
+/** Brings Skein to the beginning of a snapshot period. */
+async function reachSnapshot({ side }: Entry): Promise<void> {
+  const last = side.servers.lastSnapshot?.();
+  if (last === undefined) return;
+  while (side.servers.lastSnapshot?.() === last) await side.run(50);
+  await side.check();
+}
+
+/** Returns nothing for a peer. The default period takes over half an hour at 10 jobs per second. */
+function nextSnapshot({ side: { servers } }: Entry): Promise<void> | undefined {
+  const last = servers.lastSnapshot?.();
+  if (last === undefined) return undefined;
+  return until(() => servers.lastSnapshot?.() !== last, 3_600_000);
+}
+
+function methodOf({ batches }: Load, { rounds }: Plan): string {
+  const period = batches ? `, each a snapshot period of ${figure(batches)} batches` : "";
+  return `${plural(rounds, "round")}${period}`;
+}

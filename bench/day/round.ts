@@ -1,0 +1,55 @@
+/** One round of one system: jobs arrive, and the round notes what each of them cost. */
+import { rmSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { until } from "../../test/processes/tools.ts";
+import { startsFlushMs } from "../application.ts";
+import { median, percentile } from "../statistics.ts";
+import { readNotes } from "../task-notes.ts";
+import { spentBy, usageOf } from "../usage.ts";
+import type { Entry } from "./entries.ts";
+
+export type Round = Awaited<ReturnType<typeof runRound>>;
+
+/** Reading a process's memory briefly blocks its page faults, so it must be rare. */
+const memoryEveryMs = 5_000;
+
+/** Jobs arrive until `during` resolves. Throws unless each of them started once and succeeded. */
+export async function runRound(entry: Entry, rate: number, during: () => Promise<unknown>) {
+  const { side } = entry;
+  const pids = side.servers.pids();
+  const [from, before, began] = [side.sent, spentBy(pids), performance.now()];
+  const mibs = [usageOf(pids).mib];
+  const looking = setInterval(() => mibs.push(usageOf(pids).mib), memoryEveryMs);
+  const arrived = await side.arrive(rate, during).finally(() => clearInterval(looking));
+  const { sentAt, enqueueMs } = arrived;
+  const jobs = sentAt.length;
+  const startedAt = await startsOf(entry, from);
+  // The queries that check the outcomes are not a cost of the jobs.
+  const after = spentBy(pids);
+  await side.drained(jobs, began);
+  await side.check();
+  return {
+    serverCpu: (after.cpuMs - before.cpuMs) / jobs,
+    callerCpu: arrived.cpuMs / jobs,
+    enqueueP50: median(enqueueMs),
+    enqueueP99: percentile(enqueueMs, 0.99),
+    start: median(sentAt.map((at, i) => (startedAt.get(from + i) ?? Number.NaN) - at)),
+    written: (after.bytes - before.bytes) / 1_000 / jobs,
+    memory: median(mibs),
+  };
+}
+
+/** Waits until the jobs from the number `from` on have started, and returns their start times by number. */
+async function startsOf({ name, side, starts }: Entry, from: number): Promise<Map<number, number>> {
+  const jobs = side.sent - from;
+  let notes: string[][] = [];
+  await until(async () => {
+    await sleep(startsFlushMs);
+    notes = readNotes(starts).filter(([n]) => Number(n) >= from);
+    return notes.length >= jobs;
+  });
+  rmSync(starts);
+  const times = new Map(notes.map(([n, at]) => [Number(n), Number(at)]));
+  if (times.size === jobs && notes.length === jobs) return times;
+  throw new Error(`${name} started ${times.size} of ${jobs} jobs, in ${notes.length} attempts`);
+}

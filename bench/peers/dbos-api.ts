@@ -1,0 +1,61 @@
+/** Local types for the parts of DBOS that the benchmark uses, and the ways to start it. */
+import type { Input } from "../application.ts";
+import { TUNED } from "./graphile-variants.ts";
+import { loadPeer } from "./install.ts";
+
+export interface DbosSettings {
+  readonly url: string;
+  readonly schema: string;
+  readonly queue: string;
+}
+
+type Workflow = (input: Input) => Promise<number>;
+
+interface Handle {
+  getResult(): Promise<unknown>;
+}
+
+interface Dbos {
+  setConfig(config: object): void;
+  launch(): Promise<void>;
+  registerWorkflow(run: Workflow, options: { name: string }): Workflow;
+  registerQueue(name: string, options: object): Promise<unknown>;
+  startWorkflow(run: Workflow, options: { workflowID: string }): (input: Input) => Promise<Handle>;
+  runStep(run: () => Promise<number>, options: { name: string }): Promise<number>;
+}
+
+interface DbosClient {
+  enqueue(options: object, input: Input): Promise<Handle>;
+  retrieveWorkflow(id: string): Handle;
+}
+
+interface Sdk {
+  readonly DBOS: Dbos;
+  readonly DBOSClient: { create(options: object): Promise<DbosClient> };
+}
+
+export const workflowName = "job";
+const applicationName = "bench";
+
+const loadSdk = () => loadPeer<Sdk>("@dbos-inc/dbos-sdk", ["DBOS", "DBOSClient"]);
+
+/** Starts DBOS in this process, with one workflow. */
+export async function launchDbos(settings: DbosSettings, runOf: (dbos: Dbos) => Workflow) {
+  const { DBOS: dbos } = await loadSdk();
+  const workflow = dbos.registerWorkflow(runOf(dbos), { name: workflowName });
+  dbos.setConfig({ ...databaseOf(settings), name: applicationName, logLevel: "error" });
+  await dbos.launch();
+  return { dbos, workflow };
+}
+
+export async function openDbosClient(settings: DbosSettings): Promise<DbosClient> {
+  return (await loadSdk()).DBOSClient.create({ ...databaseOf(settings), applicationName });
+}
+
+function databaseOf({ url, schema }: DbosSettings) {
+  return {
+    systemDatabaseUrl: url,
+    systemDatabaseSchemaName: schema,
+    systemDatabasePoolSize: TUNED.maxPoolSize,
+  };
+}

@@ -1,0 +1,136 @@
+/**
+ * `npm run bench -- waiting [--only delayed-100k,suspended-100k,delayed-1m,suspended-1m] [--quick] [--no-peers] [--save]`
+ *
+ * What very many waiting jobs cost a master. They are real jobs with their rows in the archive, so filling a
+ * cluster takes most of the time. The last release gets a cluster of its own with the same jobs, unless
+ * `--no-peers` is given. `--quick` only shows that it all runs.
+ */
+import { Closer } from "../../src/lib/closer.ts";
+import { installRelease } from "../../test/released/releases.ts";
+import { entrantOf, ratioOf } from "../jobs/compare.ts";
+import { Side } from "../jobs/side.ts";
+import { lastRelease } from "../machine.ts";
+import { ratioOfRates } from "../pairs.ts";
+import { figure, medianOf, type Row } from "../rows.ts";
+import { median } from "../statistics.ts";
+import { runSuite } from "../suite.ts";
+import { quiet, restMs } from "../usage.ts";
+import { flows, Pile, type Contents } from "./pile.ts";
+
+interface Plan {
+  readonly rounds: number;
+  /** The length of a round of new flows. */
+  readonly seconds: number;
+  readonly restMs: number;
+  /** The snapshot period under new flows, if it is not the default. */
+  readonly batches?: number;
+}
+
+const plans: Readonly<Record<"whole" | "quick", Plan>> = {
+  whole: { rounds: 5, seconds: 2, restMs },
+  quick: { rounds: 1, seconds: 0.2, restMs: 0, batches: 100 },
+};
+
+export function runWaiting(args: readonly string[]): Promise<void> {
+  return runSuite("waiting", args, (quick, withPeers) => {
+    const plan = plans[quick ? "quick" : "whole"];
+    const part = (kind: Contents["kind"], size: number) => () => {
+      const contents = { kind, jobs: quick ? size / 1_000 : size };
+      return measure(contents, plan, { withPeers, isMillion: size === 1e6 });
+    };
+    return {
+      "delayed-100k": part("delayed", 1e5),
+      "suspended-100k": part("suspended", 1e5),
+      "delayed-1m": part("delayed", 1e6),
+      "suspended-1m": part("suspended", 1e6),
+    };
+  });
+}
+
+/** The goals of memory and startup are for a million jobs. With fewer, the fixed costs of a process dominate. */
+async function measure(
+  contents: Contents,
+  plan: Plan,
+  { withPeers, isMillion }: { withPeers: boolean; isMillion: boolean },
+): Promise<Row[]> {
+  const own = await measureToday(contents, plan, isMillion);
+  const old = withPeers ? await measureRelease(contents, plan) : undefined;
+  const atMost = (bound: number) => isMillion && { goal: { atMost: bound } };
+  const cellsOf = (unit: string, value: number, before: number | undefined) => {
+    const cells = { Skein: `${figure(value)} ${unit}` };
+    if (before === undefined) return { cells };
+    const text = `${figure(before)} ${unit}`;
+    return { cells: { ...cells, [lastRelease]: text }, note: `${lastRelease}: ${text}` };
+  };
+  const mibRow = (what: string, mibs: number[], before: number | undefined): Row => ({
+    what,
+    unit: "MiB",
+    ...medianOf(mibs),
+    ...cellsOf("MiB", median(mibs), before),
+  });
+  const starts = { ...medianOf(own.starts), ...cellsOf("s", median(own.starts), old && median(old.starts)) };
+  const growth = medianOf(own.peaks.map((peak) => peak / own.restMib));
+  const rows: Row[] = [
+    { ...mibRow("master memory at rest", [own.restMib], old?.restMib), ...atMost(700) },
+    mibRow("peak memory while they were enqueued", [own.fillMib], old?.fillMib),
+    { ...mibRow("peak memory during a snapshot", own.peaks, old?.peakMib), ...atMost(1.5 * 700) },
+    { what: "peak memory during a snapshot ÷ at rest", unit: "×", ...growth, ...atMost(1.5) },
+    { what: "master startup", unit: "s", ...starts },
+    ...(old ? [{ what: `master startup ÷ ${lastRelease}`, ...ratioOf(own.starts, old.starts), ...atMost(0.25) }] : []),
+    ...own.rates,
+  ];
+  const title = `${figure(contents.jobs)} ${contents.kind} jobs`;
+  return rows.map((row) => ({ ...row, what: `${title}: ${row.what}` }));
+}
+
+async function measureToday(contents: Contents, plan: Plan, spansSnapshot: boolean) {
+  await using open = new Closer();
+  const pile = await Pile.fill(open, contents);
+  const memory = await pile.memory(plan.restMs);
+  await pile.shortenJournal();
+  const [starts, peaks]: [number[], number[]] = [[], []];
+  while (starts.length < plan.rounds) {
+    starts.push(await pile.restart());
+    peaks.push(await pile.snapshotMib());
+  }
+  await pile.restartWith(plan.batches);
+  return { ...memory, starts, peaks, rates: await flowRates(open, pile, plan, spansSnapshot) };
+}
+
+async function measureRelease(contents: Contents, plan: Plan) {
+  using release = installRelease(lastRelease);
+  await using open = new Closer();
+  const pile = await Pile.fill(open, contents, release);
+  const memory = await pile.memory(plan.restMs);
+  const peakMib = await pile.shortenJournal();
+  const starts: number[] = [];
+  while (starts.length < plan.rounds) starts.push(await pile.restart());
+  return { ...memory, starts, peakMib };
+}
+
+async function flowRates(open: Closer, pile: Pile, plan: Plan, spansSnapshot: boolean): Promise<Row[]> {
+  const { servers } = pile;
+  const full = await Side.open(open, { system: "Skein", servers, load: flows });
+  const empty = await entrantOf("Skein", flows)(open);
+  if ("absent" in empty) throw new Error(empty.absent);
+  const rateOf = (side: Side) => async () => {
+    const { jobs, seconds } = await side.runFor(plan.seconds);
+    await quiet(side.servers.pids());
+    return jobs / seconds;
+  };
+  for (const side of [full, empty]) await side.runFor(2 * plan.seconds);
+  const what = "rate of new flows ÷ in an empty cluster";
+  const goal = { atLeast: 0.8 };
+  const pairs = await ratioOfRates(plan.rounds, rateOf(full), rateOf(empty));
+  if (!spansSnapshot) return [{ what, goal, ...pairs }];
+  // Rounds of a few seconds leave out the snapshots, whose cost grows with the waiting jobs.
+  const [last, before, began] = [servers.lastSnapshot(), full.sent, performance.now()];
+  while (servers.lastSnapshot() === last) await full.runFor(plan.seconds);
+  const seconds = (performance.now() - began) / 1_000;
+  const value = (full.sent - before) / seconds / (pairs.sides?.[1] ?? Number.NaN);
+  const note = `${figure(full.sent - before)} flows in ${figure(seconds)} s`;
+  return [
+    { what, goal, ...pairs },
+    { what: `${what}, up to the next snapshot`, value, unit: "×", goal, note, samples: [value] },
+  ];
+}
