@@ -72,6 +72,7 @@ export async function atRest(engine: Engine, plan: Plan): Promise<Row[]> {
 async function runRounds(load: Load, plan: Plan, share: number) {
   await using open = new Closer();
   const entries = await openEntries(open, { ...load, withPeers: plan.withPeers });
+  console.error("warming up …");
   await warmUp(entries, warmSeconds * plan.scale);
   if (load.batches) await Promise.all(entries.map(reachSnapshot));
   const seconds = Math.min(roundJobs / load.rate, roundSecondsMax) * share * plan.scale;
@@ -80,6 +81,7 @@ async function runRounds(load: Load, plan: Plan, share: number) {
   for (let round = 0; round < plan.rounds; round++) {
     for (let at = 0; at < results.length; at += waveSize) {
       const wave = results.slice(at, at + waveSize);
+      console.error(`round ${round + 1}: ${wave.map(({ entry }) => entry.name).join(", ")} …`);
       const periods = wave.map(({ entry }) => (load.batches ? nextSnapshot(entry) : undefined));
       // A peer keeps working for as long as any Skein beside it.
       const longest = Promise.all([...periods.filter((one) => !!one), sleep(1_000 * seconds)]);
