@@ -53,11 +53,11 @@ export async function idleLoad(idleSeconds: number, seconds: number): Promise<Ro
   await startWorld(open, { masters: 2, journal: postgres.tcpUrl(relay.port) });
   await sleep(Math.max(settleMs, 1_000 * idleSeconds));
   await postgres.query("create extension pg_stat_statements; select pg_stat_statements_reset()");
-  const [from, bytesBefore, began] = [postgres.log.length, relay.responseBytes(), performance.now()];
+  const [from, bytesBefore, began] = [postgres.log.length, relay.traffic.bytes, performance.now()];
   await sleep(1_000 * seconds);
   const logged = postgres.log.slice(from).match(/LOG: +(statement:|execute )/g)?.length ?? 0;
   const passed = (performance.now() - began) / 1_000;
-  const bytesPerSecond = (relay.responseBytes() - bytesBefore) / passed;
+  const bytesPerSecond = (relay.traffic.bytes - bytesBefore) / passed;
   const parts = await number("select sum(calls) from pg_stat_statements");
   // Only the masters connect by TCP.
   const connections = await number("select count(client_addr) from pg_stat_activity");

@@ -12,13 +12,14 @@ export interface HeldAppend {
 
 export async function appendRelay(port: number) {
   const sockets: Socket[] = [];
-  let responseBytes = 0;
+  const traffic = { calls: 0, bytes: 0 };
   let hold: ((held: HeldAppend) => void) | undefined;
   const relay = createServer((client) => {
     const server = connect(port, "127.0.0.1");
     for (const socket of [client, server]) sockets.push(socket.on("error", () => {}));
-    server.on("data", ({ length }: Buffer) => (responseBytes += length)).pipe(client);
+    server.on("data", (response: Buffer) => (traffic.bytes += response.length)).pipe(client);
     client.on("data", (request: Buffer) => {
+      traffic.calls++;
       if (!hold || !request.includes(".append(")) return void server.write(request);
       server.unpipe(client).resume();
       const deliver = () =>
@@ -33,7 +34,8 @@ export async function appendRelay(port: number) {
   await once(relay.listen(0, "127.0.0.1"), "listening");
   return {
     port: (relay.address() as AddressInfo).port, // It listens on TCP.
-    responseBytes: () => responseBytes,
+    /** The requests to the server, and the bytes of its responses. */
+    traffic,
     holdNext: () => new Promise<HeldAppend>((resolve) => (hold = resolve)),
     [Symbol.dispose]() {
       relay.close();
