@@ -100,7 +100,13 @@ async function compareFailover(rounds: number): Promise<Row> {
   const [own = "", old = ""] = ratio.sides?.map((rate) => `${figure(1_000 / rate)} ms`) ?? [];
   const cells = { Skein: own, [lastRelease]: old };
   const what = `÷ ${lastRelease}: the next result after the leader is killed`;
-  return { what, goal: { atLeast: 0.97 }, ...ratio, cells, note: `after ${own} and ${old}; ${rounds} pairs` };
+  return {
+    what,
+    goal: { atLeast: 0.97 },
+    ...ratio,
+    cells,
+    note: `after ${own} and ${old}; ${rounds} pairs`,
+  };
 }
 
 export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {

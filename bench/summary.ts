@@ -75,7 +75,10 @@ function dayTable({ matching }: Results, engine: string, systems: readonly strin
   // The order of the file is that in which the parts were first measured.
   const rateOf = ([what]: Line) => Number.parseInt(what, 10) || 0;
   const heads = systems.map((name) => (name === "--app" ? "`--app`" : name));
-  return table(heads, lines.toSorted((a, b) => rateOf(a) - rateOf(b)));
+  return table(
+    heads,
+    lines.toSorted((a, b) => rateOf(a) - rateOf(b)),
+  );
 }
 
 function appLines({ rates, value }: Results): Line[] {
@@ -185,7 +188,10 @@ function resultsOf(rows: readonly Found[]) {
     value: (suite: Suite, what: RegExp) => matching(suite, what).map(textOf)[0],
     /** Skein's rate and that of what it was compared with. */
     rates: (suite: Suite, what: RegExp): (string | undefined)[] =>
-      matching(suite, what)[0]?.sides?.map((rate) => `${figure(rate)} /s`) ?? [undefined, undefined],
+      matching(suite, what)[0]?.sides?.map((rate) => `${figure(rate)} /s`) ?? [
+        undefined,
+        undefined,
+      ],
   };
 }
 

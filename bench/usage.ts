@@ -61,7 +61,9 @@ export async function idleShareOf(pids: readonly number[], ms: number): Promise<
   };
   const [before, began] = [look(), performance.now()];
   await sleep(ms);
-  const spent = [...look()].map(([thread, nanos]) => Math.max(0, nanos - (before.get(thread) ?? 0)));
+  const spent = [...look()].map(([thread, nanos]) =>
+    Math.max(0, nanos - (before.get(thread) ?? 0)),
+  );
   return total(spent) / 1e6 / (performance.now() - began);
 }
 

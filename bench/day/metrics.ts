@@ -17,7 +17,12 @@ const metrics = {
   enqueueP50: metric("enqueue, p50", "ms", 2.2, 1.2),
   enqueueP99: metric("enqueue, p99", "ms", 4, 1.5),
   start: metric("enqueue until the job starts, p50", "ms", 1.4, 0.9),
-  slowStart: metric("enqueue until the job starts, p50, with 1 ms added to each fsync", "ms", 0.95, 0.6),
+  slowStart: metric(
+    "enqueue until the job starts, p50, with 1 ms added to each fsync",
+    "ms",
+    0.95,
+    0.6,
+  ),
   written: metric("written to disk per job", "kB", 1, 0.6),
   rest: metric("CPU, as a share of one core", "%", 4, 1),
   memory: metric("memory", "MiB", 2.6, 1.5),
@@ -48,7 +53,9 @@ export function rowsOf(
 ): Row[] {
   const { what, unit, goal } = metrics[name];
   const title = `${engineNames[engine]}, ${rate ? `${rate} jobs/s` : "at rest"}, ${what}`;
-  const figures = samples.map(([system, all]) => [system, `${figure(median(all))} ${unit}`] as const);
+  const figures = samples.map(
+    ([system, all]) => [system, `${figure(median(all))} ${unit}`] as const,
+  );
   const summary = `${figures.map((pair) => pair.join(" ")).join(", ")}; ${method}`;
   const peer = samples.find(([system]) => system === "BullMQ")?.[1];
   const skeins = samples.filter(([system]) => [...workers, lastRelease].includes(system));

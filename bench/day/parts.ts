@@ -27,7 +27,7 @@ interface Load extends Omit<Field, "withPeers"> {
 /** The first thousands of jobs cost more, because V8 is still compiling. */
 const warmSeconds = 15;
 /** The jobs per second, summed over all systems, that leave two cores a good part of their time. */
-const togetherMax = { sqlite: 400, postgres: 300 };
+const togetherMax = { sqlite: 400, postgres: 100 };
 /** A round that is not a snapshot period lasts for this many jobs, but no longer than `roundSecondsMax`. */
 const roundJobs = 1_000;
 const roundSecondsMax = 15;
@@ -98,7 +98,10 @@ async function runRounds(load: Load, plan: Plan, share: number) {
 /** One caller sends jobs back to back, which runs the code of a single job as often as possible. */
 async function warmUp(entries: readonly Entry[], seconds: number): Promise<void> {
   await Promise.all(entries.map(({ side }) => side.runFor(seconds).then(() => side.check())));
-  await quiet(entries.flatMap(({ side }) => side.servers.pids()), 3_000);
+  await quiet(
+    entries.flatMap(({ side }) => side.servers.pids()),
+    3_000,
+  );
 }
 
 /** Brings Skein to the beginning of a snapshot period. */

@@ -44,10 +44,7 @@ async function storeOf(
   return { connection: connectionTo(open.use(started.server)), pid: started.server.pid };
 }
 
-export async function openBullmqCaller(
-  connection: BullmqStore,
-  setup: Setup,
-): Promise<Caller> {
+export async function openBullmqCaller(connection: BullmqStore, setup: Setup): Promise<Caller> {
   const { work } = setup;
   const { FlowProducer, Queue, QueueEvents } = await loadBullmq();
   const backend = await backendOf(connection);

@@ -15,7 +15,11 @@ const runs: Partial<Record<Work, Run>> = {
 const methods = {
   ready: () => {},
 
-  async start(cluster: { url: string; token: string }, work: Work, concurrency: number): Promise<void> {
+  async start(
+    cluster: { url: string; token: string },
+    work: Work,
+    concurrency: number,
+  ): Promise<void> {
     const [run, prefix] = [runs[work], work === "plain" ? "" : `${work}-`];
     if (!run) throw new Error(`the hosted worker has no tasks for ${work} work`);
     const { createWorker, defineTask } = await import("skein/worker");

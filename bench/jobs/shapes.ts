@@ -71,7 +71,12 @@ export const shapes = {
     work: "running",
     ...goal(1, 1.5),
   },
-  "programs-stream": { ...apart, what: "16 producers, fire-and-forget", work: "plain", goal: { atLeast: 1 } },
+  "programs-stream": {
+    ...apart,
+    what: "16 producers, fire-and-forget",
+    work: "plain",
+    goal: { atLeast: 1 },
+  },
   "programs-answer": {
     ...apart,
     what: "16 producers, awaiting each result",

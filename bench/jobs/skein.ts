@@ -79,7 +79,9 @@ async function startHost(open: Closer, cluster: ProcessCluster, setup: Setup) {
   const access = { url: cluster.url, token: await cluster.appToken("bench") };
   const file = builtProgram(new URL("./host-program.ts", import.meta.url));
   const host = open.use(startProgram<HostProgram>(file, setup.env));
-  const cost = await costOf(host, () => host.call("start", access, setup.work, setup.atOnce ?? 200));
+  const cost = await costOf(host, () =>
+    host.call("start", access, setup.work, setup.atOnce ?? 200),
+  );
   return { pid: host.pid, cost };
 }
 

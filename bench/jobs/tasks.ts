@@ -24,7 +24,11 @@ export const crowd = twenty("crowd-", ({ n }) => app.joinCrowd().then(() => n), 
 
 export const ordinary = twenty("ordinary-", app.runOrdinary, { perSlot: 200 });
 
-export const steps = twenty("steps-", ({ n }, ctx) => app.runSteps(n, (name, run) => ctx.step(name, run)), { perSlot: 200 });
+export const steps = twenty(
+  "steps-",
+  ({ n }, ctx) => app.runSteps(n, (name, run) => ctx.step(name, run)),
+  { perSlot: 200 },
+);
 
 export const sum = defineTask({ name: "sum", run: (results: number[]) => app.total(results) });
 

@@ -19,7 +19,10 @@ const pollMs = 100;
 const methods = {
   ready: () => {},
 
-  async bullmq(settings: { connection: BullmqStore; queue: string; concurrency: number }, work: app.Work): Promise<void> {
+  async bullmq(
+    settings: { connection: BullmqStore; queue: string; concurrency: number },
+    work: app.Work,
+  ): Promise<void> {
     const { Worker } = await loadBullmq();
     const run = async (job: BullmqJob<app.Input>) => {
       if (job.name === "sum") return app.total(Object.values(await job.getChildrenValues()));

@@ -78,7 +78,11 @@ type WithConnection = { readonly connection: BullmqStore };
 
 interface Bullmq {
   readonly FlowProducer: new (options: WithConnection) => BullmqFlowProducer;
-  readonly Queue: new <Data = Indexed>(name: string, options: WithConnection, backend?: unknown) => BullmqQueue<Data>;
+  readonly Queue: new <Data = Indexed>(
+    name: string,
+    options: WithConnection,
+    backend?: unknown,
+  ) => BullmqQueue<Data>;
   readonly QueueEvents: new (name: string, options: WithConnection) => BullmqEvents;
   readonly Worker: new <Data>(
     name: string,

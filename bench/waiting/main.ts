@@ -68,7 +68,10 @@ async function measure(
     ...medianOf(mibs),
     ...cellsOf("MiB", median(mibs), before),
   });
-  const starts = { ...medianOf(own.starts), ...cellsOf("s", median(own.starts), old && median(old.starts)) };
+  const starts = {
+    ...medianOf(own.starts),
+    ...cellsOf("s", median(own.starts), old && median(old.starts)),
+  };
   const growth = medianOf(own.peaks.map((peak) => peak / own.restMib));
   const rows: Row[] = [
     { ...mibRow("master memory at rest", [own.restMib], old?.restMib), ...atMost(700) },
@@ -76,7 +79,15 @@ async function measure(
     { ...mibRow("peak memory during a snapshot", own.peaks, old?.peakMib), ...atMost(1.5 * 700) },
     { what: "peak memory during a snapshot ÷ at rest", unit: "×", ...growth, ...atMost(1.5) },
     { what: "master startup", unit: "s", ...starts },
-    ...(old ? [{ what: `master startup ÷ ${lastRelease}`, ...ratioOf(own.starts, old.starts), ...atMost(0.25) }] : []),
+    ...(old
+      ? [
+          {
+            what: `master startup ÷ ${lastRelease}`,
+            ...ratioOf(own.starts, old.starts),
+            ...atMost(0.25),
+          },
+        ]
+      : []),
     ...own.rates,
   ];
   const title = `${figure(contents.jobs)} ${contents.kind} jobs`;
@@ -108,7 +119,12 @@ async function measureRelease(contents: Contents, plan: Plan) {
   return { ...memory, starts, peakMib };
 }
 
-async function flowRates(open: Closer, pile: Pile, plan: Plan, spansSnapshot: boolean): Promise<Row[]> {
+async function flowRates(
+  open: Closer,
+  pile: Pile,
+  plan: Plan,
+  spansSnapshot: boolean,
+): Promise<Row[]> {
   const { servers } = pile;
   const full = await Side.open(open, { system: "Skein", servers, load: flows });
   const empty = await entrantOf("Skein", flows)(open);

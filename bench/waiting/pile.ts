@@ -125,7 +125,7 @@ async function enqueueAll(servers: SkeinServers, { kind, jobs }: Contents): Prom
     ...(kind === "delayed" && { delay: app.delayMs }),
   });
   const began = performance.now();
-  for (let sent = 0; sent < jobs; ) {
+  for (let sent = 0; sent < jobs;) {
     const from = sent;
     sent = Math.min(jobs, sent + chunkJobs);
     await producer.enqueueMany(Array.from({ length: sent - from }, (_, i) => jobOf(from + i)));
