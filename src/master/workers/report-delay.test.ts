@@ -7,6 +7,7 @@ import { protocolVersion, type SentMessage, type WorkerMessage } from "../../pro
 import { endReasons } from "../../protocol/model.ts";
 import { encodeOutcomes } from "../../protocol/outcome-block.ts";
 import { ApiWorld, fullItem, settled, workerInfo } from "../api/api-world.fixture.ts";
+import { passOf } from "../api/tokens/holders.fixture.ts";
 import { propose, readState } from "../deciding/loop/propose.ts";
 
 let world: ApiWorld;
@@ -128,6 +129,22 @@ test("a failure, a job with a unique name and a submitted job are committed imme
   await report(3);
   expect([1, 2, 3].map(endOf)).toEqual(["failed", "succeeded", "succeeded"]);
   expect(recordedWaits).toEqual([2, 2, 2]);
+});
+
+test("an outcome is committed immediately if a job waits for its concurrency key", async () => {
+  const concurrency = { key: "account", limit: 1 };
+  const job = await enqueue({ concurrency });
+  await enqueue({ concurrency });
+  await report(job);
+  expect(endOf(job)).toBe("succeeded");
+});
+
+test("an attempt that reads its steps does not end the delay", async () => {
+  const [job, flow] = [await enqueue(), await enqueue()];
+  await report(job);
+  const pass = passOf({ job: flow, task: 0, attempt: 1 });
+  const { json } = await world.post("/v1/attempt/steps", { after: 0 }, pass);
+  expect([json["records"], endOf(job)]).toEqual([[], ""]);
 });
 
 test("a read sees the outcomes that arrived before it", async () => {

@@ -170,8 +170,9 @@ export class WorkerSessions {
   /** No entry records that an end date has passed, and a token may end between the auth check and the hello. */
   #cutIfSpent(session: WorkerSession): void {
     const isAdmitted = (state: State) => this.#isAdmitted(state, session);
-    if (this.#ports.loop.peek(isAdmitted)) return; // a read would hurry the waiting reports
-    this.#ports.loop.read(isAdmitted, (admitted) => (admitted ? undefined : this.#cut(session)));
+    this.#ports.loop.readDecided(isAdmitted, (admitted) =>
+      admitted ? undefined : this.#cut(session),
+    );
   }
 
   /** The worker cannot come back, so its tasks need not wait for its silence to run out. */

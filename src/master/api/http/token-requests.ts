@@ -57,7 +57,7 @@ export class TokenRequests {
       if (!response.req.socket?.writable) this.#open.delete(response);
     }
     if (this.#open.size === 0) this.stop();
-    else this.#master.loop.read((state) => this.#invalid(state), cut);
+    else this.#master.loop.readDecided((state) => this.#invalid(state), cut);
   }
 
   #invalid(state: State): ServerResponse[] {

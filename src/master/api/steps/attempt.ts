@@ -6,7 +6,7 @@ import { present } from "../../../core/invariants.ts";
 import { steppingJob, type StepsRecorded } from "../../../core/steps/record.ts";
 import { stepsOf } from "../../../core/steps/steps.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
-import { propose, readState, toError } from "../../deciding/loop/propose.ts";
+import { propose, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, LinkedCall, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { awaitEnd } from "../jobs/long-poll.ts";
@@ -80,12 +80,7 @@ async function countLater(
   { after, ms }: { readonly after: number; readonly ms: number },
   response: ServerResponse | undefined,
 ): Promise<number> {
-  const countNow = () =>
-    readState(context.master, (state) => {
-      const job = steppingJob(state, attempt);
-      if ("ok" in job) throw toError(job);
-      return stepsOf(job, attempt.task)?.count ?? 0;
-    });
+  const countNow = () => countRecords(context, attempt);
   // A link carries no long polls.
   if (ms === 0 || !response) return countNow();
   // Subscribe before reading, so that a record in between is not missed.
@@ -103,4 +98,17 @@ async function countLater(
   } finally {
     for (const stop of stops) stop();
   }
+}
+
+/** Every attempt asks this before its first step, which must not wait for a commit of other jobs' outcomes. */
+function countRecords({ master }: ApiContext, attempt: AttemptName): Promise<number> {
+  return new Promise((resolve, reject) => {
+    master.loop.readDecided(
+      (state) => {
+        const job = steppingJob(state, attempt);
+        return "ok" in job ? job : (stepsOf(job, attempt.task)?.count ?? 0);
+      },
+      (count) => (typeof count === "number" ? resolve(count) : reject(toError(count))),
+    );
+  });
 }

@@ -179,11 +179,16 @@ export class Loop {
    * references into the state. It is called again if a batch is lost.
    */
   read<T>(look: (state: State, time: number) => T, done: (seen: T) => void): void {
+    if (this.hurry()) this.#ports.defer(() => this.read(look, done));
+    else this.readDecided(look, done);
+  }
+
+  /** Like `read`, but leaves the delayed outcomes waiting (L12). Use it for frequent reads that they cannot affect. */
+  readDecided<T>(look: (state: State, time: number) => T, done: (seen: T) => void): void {
     if (this.#rebuilding) {
       this.#afterRebuild.push(() => this.read(look, done));
       return;
     }
-    if (this.hurry()) return this.#ports.defer(() => this.read(look, done));
     const seen = this.peek((state) => look(state, this.time()));
     const { heldReads } = this.#turns;
     if (heldReads === undefined) done(seen);
