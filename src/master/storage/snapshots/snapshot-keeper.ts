@@ -273,6 +273,8 @@ export class SnapshotKeeper implements AsyncDisposable {
       signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
       loop.read(encodeSnapshot, resolve);
     });
+    // This state is newer than the batches that the history wrote when the snapshot began.
+    await this.#options.history.write();
     thread.send("replace", [bytes], [bytes.buffer as ArrayBuffer]); // the encoder allocated it
     return thread.call("fold", []);
   }
