@@ -83,11 +83,15 @@ export class WorkerData {
   readonly reader: BlobReader;
   readonly results: ResultPlaces;
   readonly inputs: InputResolver;
-  readonly passes = new PassSigner(() => this.#thread.calls.call("tunnel"));
+  readonly passes = new PassSigner(
+    async () => (this.#tunnelUrl ??= await this.#thread.calls.call("tunnel")),
+  );
   readonly #thread: DataThread;
   readonly #services: FileServices;
   readonly #keepsBlobs: boolean;
   #hasReplicas = false;
+  /** It never changes, so a pass need not wait for the thread again. */
+  #tunnelUrl: string | undefined;
 
   constructor(options: DataOptions, around: DataSurroundings) {
     const { dataDir, dataBytesMax: bytesMax, token = "", log } = options;
