@@ -98,6 +98,30 @@ test("each caller gets its own result or error, also after the connection breaks
   expect([await results[2], await results[3], longPolls()]).toEqual([2, "task_failed", []]);
 });
 
+test("the batch that ends a job confirms the leader, and only a later wait queries the journal", async () => {
+  const jobs = createProducer(place);
+  const { jobId } = await jobs.enqueue("echo", 7, { id: "7" });
+  const queries = vi.spyOn(world.journal, "head");
+  const result = jobs.job("echo", "7").result();
+  await expect.poll(waitedFor).toBe(1);
+  await world.work(w1, jobId);
+  expect([await result, queries.mock.calls.length, longPolls()]).toEqual([7, 0, []]);
+  await jobs.job("echo", "7").result();
+  expect(queries).toHaveBeenCalledTimes(1);
+});
+
+test("an end that no batch of this leader has confirmed is not streamed", async () => {
+  const jobs = createProducer(place);
+  const { jobId } = await jobs.enqueue("echo", 7, { id: "7" });
+  const result = jobs.job("echo", "7").result();
+  await expect.poll(waitedFor).toBe(1);
+  const job = world.master.loop.peek(({ jobNumbers }) => jobNumbers.get(jobId) ?? 0);
+  world.master.hub.end(job, { index: 0, n: 0 }, "cancelled");
+  await expect.poll(() => longPolls().length).toBe(1);
+  await world.work(w1, jobId);
+  expect(await result).toBe(7);
+});
+
 test("waits that time out together need no request each, and timeout 0 gets a result", async () => {
   const jobs = createProducer(place);
   const enqueued = await enqueue(jobs, 100);

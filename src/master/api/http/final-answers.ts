@@ -25,15 +25,8 @@ export async function asLeader<T>(
   handle: () => Promise<T>,
   bytes = 0,
 ): Promise<T> {
-  const { loop } = context.master;
   const term = await requireLead(context, bytes);
-  const last = present(loop.peek(positionOf), "the leader's position");
-  const next = { ...last, index: last.index + 1 };
-  // The next batch begins after the request has arrived. If it is stored in this term, that is proof enough.
-  const isProven = () =>
-    !loop.rebuilding &&
-    loop.durableIndex >= next.index &&
-    loop.peek((state) => containsPosition(state, next));
+  const isProven = leadProof(context.master);
   let answer: T;
   try {
     answer = await handle();
@@ -43,6 +36,19 @@ export async function asLeader<T>(
   }
   if (!isProven()) await confirmLead(context, term);
   return answer;
+}
+
+/**
+ * Returns a function that says whether this leader has stored a batch that began after this call. That proves its
+ * lead without a query.
+ */
+export function leadProof({ loop }: Master): () => boolean {
+  const last = present(loop.peek(positionOf), "the leader's position");
+  const next = { ...last, index: last.index + 1 };
+  return () =>
+    !loop.rebuilding &&
+    loop.durableIndex >= next.index &&
+    loop.peek((state) => containsPosition(state, next));
 }
 
 /**

@@ -7,10 +7,12 @@ import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { NamedResult, NamedWait } from "../../../protocol/job-lines.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { isEndState, type StoredPayload } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem } from "../../../protocol/outcome-block.ts";
 import { sizeText } from "../../../protocol/text.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { leadProof } from "../http/final-answers.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import type { EndStream } from "../jobs/end-stream.ts";
@@ -60,9 +62,8 @@ export async function findNamedWaits(
   bearer: Bearer,
   waits: readonly NamedWait[],
 ): Promise<(stream: EndStream) => void> {
-  const { master, reads } = context;
-  // A standby that lags could still have the job that a retry has replaced.
-  await reads.ready({ strong: true });
+  const { master } = context;
+  const isConfirmed = await confirmForWaits(context, bearer, waits);
   const all = await findVisible(context, bearer, waits);
   return (stream) => {
     for (const [i, job] of waits.entries()) {
@@ -71,11 +72,29 @@ export async function findNamedWaits(
       stream.followResult(job.id, number, async (ended) => {
         const now = found && { ...found, state: ended ?? found.state };
         // A job that was retired or deleted since the lookup has no known end.
-        const isKnown = now && (job.waits === false || isEndState(now.state));
+        const isKnown = now && isConfirmed() && (job.waits === false || isEndState(now.state));
         return { kind: "result", job, item: isKnown ? await itemOf(master, now) : undefined };
       });
     }
   };
+}
+
+/**
+ * A master that no longer leads could still have the job that a retry has replaced, so a result needs a confirmed
+ * lead (L5). If all jobs are unfinished, the batch that ends one confirms it, which saves a query of the journal.
+ * Returns a function that says whether the lead is confirmed. Until then, the client must use the route for one job.
+ */
+async function confirmForWaits(
+  { master, reads }: ApiContext,
+  bearer: Bearer,
+  waits: readonly NamedWait[],
+): Promise<() => boolean> {
+  // A leader that has lost its journal must fail the request, so that the client tries another master.
+  const isHealthy = master.loop.leads && master.leadership.newsAgeMs() <= limits.leaseMs;
+  const mayDefer = isHealthy && waits.every((job) => job.waits !== false);
+  if (mayDefer && ifNoneHasEnded(master, bearer, waits).length > 0) return leadProof(master);
+  await reads.ready({ strong: true });
+  return () => true;
 }
 
 async function itemOf(master: Master, job: FoundJob): Promise<NamedResult | undefined> {
