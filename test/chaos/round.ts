@@ -100,7 +100,7 @@ export async function runRound(options: RoundOptions): Promise<RoundResult> {
       return world.journal.batches;
     }),
   };
-  const violations = [...troubles, ...check(history)];
+  const violations = [...troubles, ...check(history), ...(front?.complaints() ?? [])];
   const kept = violations.length > 0 ? await keep(world, history) : undefined;
   const terms = history.batches.at(-1)?.term ?? 0;
   return { violations, history, strikes, tasks: clients.asked, terms, kept };

@@ -29,10 +29,19 @@ export async function openFront({ masters, random, nginx }: FrontOptions) {
   const relay = await LinkRelay.open(() => random.pick(ports));
   relay.cutAt = (length) => (random.chance(cutChance) ? random.between(1, length - 1) : undefined);
   const dir = mkdtempSync(join(tmpdir(), "skein-front-"));
-  const child = nginx ? await startNginx(dir, nginxPort, relay.port) : undefined;
+  const close = () => {
+    relay[Symbol.dispose]();
+    rmSync(dir, { recursive: true });
+  };
+  const child = await (nginx ? startNginx(dir, nginxPort, relay.port) : undefined)?.catch(
+    (cause: unknown) => {
+      close();
+      throw new Error("nginx did not start. Is it on the PATH?", { cause });
+    },
+  );
   const url = `http://127.0.0.1:${nginx ? nginxPort : relay.port}`;
   return {
-    seen: relay.seen,
+    relay,
     /** The arguments of the master with this id, which is m1, m2 and so on. */
     masterArgs: (id: string) => ["--proxy-port", String(ports[Number(id.slice(1)) - 1])],
     /** Creates a token that the proxy ports accept, and returns the options of its producer. */
@@ -45,10 +54,11 @@ export async function openFront({ masters, random, nginx }: FrontOptions) {
       const { upgrades, chunks, cuts } = relay.seen;
       return `${upgrades} upgrades, ${chunks} chunks on links, and ${cuts} cuts within one`;
     },
+    /** A run through nginx is long enough for a cut. Without one, nginx may have passed no link at all. */
+    complaints: (): string[] => (nginx && relay.seen.cuts === 0 ? ["no link was cut"] : []),
     async [Symbol.asyncDispose]() {
       if (child) await endProcess(child, "SIGKILL");
-      relay[Symbol.dispose]();
-      rmSync(dir, { recursive: true });
+      close();
     },
   };
 }

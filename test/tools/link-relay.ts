@@ -9,6 +9,10 @@ export class LinkRelay implements Disposable {
   /** `rejects` responds as a proxy without WebSockets does. `swallows` drops all frames. */
   mode: "passes" | "rejects" | "swallows" = "passes";
   readonly seen = { upgrades: 0, chunks: 0, cuts: 0 };
+  /** The links with these tokens are never cut. */
+  readonly spared = new Set<string>();
+  /** The token of each open link that has carried a message. */
+  readonly #used = new Map<Socket, string>();
   readonly #sockets = new Set<Socket>();
   readonly #server = createServer({ noDelay: true }, (near) => this.#accept(near));
   readonly #target: () => number;
@@ -28,15 +32,24 @@ export class LinkRelay implements Disposable {
     return (this.#server.address() as AddressInfo).port;
   }
 
+  hasLink(token: string): boolean {
+    return [...this.#used.values()].includes(token);
+  }
+
   #accept(near: Socket): void {
     const far = connect({ port: this.#target(), host: "127.0.0.1", noDelay: true });
     let stage: "http" | "upgrading" | "link" | "cut" = "http";
+    let token = "";
     const carry = (from: "client" | "master", to: Socket, bytes: Buffer) => {
-      if (stage === "cut" || (stage === "link" && this.mode === "swallows")) return;
+      if (to.destroyed || stage === "cut" || (stage === "link" && this.mode === "swallows")) return;
       // Pings and pongs are shorter than any request or response.
       const isMessage = stage === "link" && bytes.length > 10;
-      const length = isMessage ? this.cutAt(bytes.length, from) : undefined;
-      if (isMessage) this.seen.chunks++;
+      const mayCut = isMessage && !this.spared.has(token);
+      const length = mayCut ? this.cutAt(bytes.length, from) : undefined;
+      if (isMessage) {
+        this.seen.chunks++;
+        this.#used.set(to, token);
+      }
       if (length === undefined) return void to.write(bytes);
       stage = "cut";
       this.seen.cuts++;
@@ -46,6 +59,7 @@ export class LinkRelay implements Disposable {
       if (stage === "http" && bytes.includes(`GET ${linkPath} `)) {
         stage = "upgrading";
         this.seen.upgrades++;
+        token = /Bearer (\S+)/.exec(bytes.toString())?.[1] ?? "";
         if (this.mode === "rejects") return void near.end("HTTP/1.1 404 Not Found\r\n\r\n");
       }
       carry("client", far, bytes);
@@ -58,6 +72,8 @@ export class LinkRelay implements Disposable {
       this.#sockets.add(socket.on("error", () => {}));
       socket.on("close", () => {
         this.#sockets.delete(socket);
+        this.#used.delete(near);
+        this.#used.delete(far);
         (socket === near ? far : near).destroySoon();
       });
     }

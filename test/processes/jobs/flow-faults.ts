@@ -4,6 +4,7 @@ import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { createProducer, SkeinError } from "skein/producer";
+import { linkIdleMs } from "../../../src/protocol/routes/link.ts";
 import { away, type Fault } from "../../tools/bucket-proxy.ts";
 import type { Front } from "../../tools/link-front.ts";
 import type { Postgres } from "../../tools/postgres.ts";
@@ -65,27 +66,32 @@ async function reloadApp({ app }: FlowTarget): Promise<string> {
   return "";
 }
 
-/** A producer repeats an id while its token is revoked. The audit would find a job that it created afterwards. */
+/** A producer repeats an id on a link while its token is revoked. The audit would find a job that it created afterwards. */
 async function revokeToken({ client, front, random, boundMs }: FlowTarget): Promise<string> {
   const name = `leaver-${random.hex(8)}`;
-  const jobs = createProducer({ ...(await front.admit(client, name)), callTimeout: boundMs });
+  const { url, token } = await front.admit(client, name);
+  const { relay } = front;
+  // Only the leader may cut this link.
+  relay.spared.add(token);
+  const jobs = createProducer({ url, token, callTimeout: boundMs });
   const refusalOf = (id: string) =>
     jobs.enqueue(taskOf(1), 1, { id }).then(
       () => undefined,
       (error: unknown) => (error instanceof SkeinError ? error.code : String(error)),
     );
-  const before = front.seen.chunks;
   const repeats = (async () => {
     for (;;) {
       const refusal = await refusalOf("1");
       if (refusal) return refusal;
     }
   })();
-  await until(() => front.seen.chunks > before + 100, boundMs);
+  await until(() => relay.hasLink(token), boundMs);
   await client.endTokens(name);
   const refusals = [await repeats, await refusalOf(name)];
   if (refusals.some((code) => code !== "unauthorized"))
     throw new Error(`a revoked token got ${refusals.join(" and ")}`);
+  // The producer itself would close an idle link only later.
+  await until(() => !relay.hasLink(token), linkIdleMs / 2);
   return name;
 }
 

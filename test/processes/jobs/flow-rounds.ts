@@ -107,6 +107,7 @@ export async function soakFlows(options: SoakOptions): Promise<string[]> {
     ...cluster.errors,
     ...auditHosts(hosts, accounts, options),
     ...missed,
+    ...front.complaints(),
   ];
 }
 

@@ -9,7 +9,7 @@ import { soakFlows } from "./flow-rounds.ts";
 test.skipIf(!hasPostgres() || !weed.path)(
   `no effect is missing or doubled after deploys, leader kills, retries and outages (needs PostgreSQL)${weed.whySkipped}`,
   async () => {
-    const faults = isRelease ? { faults: 7 } : { faults: 1, kinds: ["all at once"] };
+    const faults = isRelease ? { faults: 8 } : { faults: 1, kinds: ["all at once"] };
     const options = { ...faults, outageMs: 4_000, crashes: false, rate: 5, seed: "1" };
     expect(await soakFlows({ ...options, print: () => {} })).toEqual([]);
   },
