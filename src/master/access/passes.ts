@@ -62,6 +62,12 @@ export class Passes {
     return parts;
   }
 
+  /** Whether this master has recently verified the pass. Its attempt may have ended since. */
+  wasVerified(text: string): boolean {
+    const parts = this.#parsed.get(text);
+    return parts !== undefined && this.#signers.has(parts.secret);
+  }
+
   /** Returns the bearer if that needs no waiting. Otherwise call `find`. */
   known(secret: Uint8Array, pass: PassAttempt): Bearer | undefined {
     const found = this.#ports.loop.peek((state) => this.#check(state, secret, pass));

@@ -3,17 +3,14 @@
 // Each message is one request or one response. It consists of a head, which is one line of JSON, and the body that
 // HTTP would carry. Responses may arrive in any order.
 
-import type { routes } from "../routes.ts";
-
 export const linkPath = "/v1/link";
 /** A master sets this header on the HTTP responses of the routes that it also serves on a link. */
 export const linkHeader = "skein-link";
 
 export type LinkedRoute = "enqueue" | "attemptSteps";
-type LinkedPath = (typeof routes)[LinkedRoute]["path"];
 
 /** These are POST requests without a query, so none of them is a long poll. */
-export const linkedRoutes: ReadonlyMap<string, LinkedRoute> = new Map<LinkedPath, LinkedRoute>([
+export const linkedRoutes: ReadonlyMap<string, LinkedRoute> = new Map<string, LinkedRoute>([
   ["/v1/enqueue", "enqueue"],
   ["/v1/attempt/steps", "attemptSteps"],
 ]);

@@ -20,6 +20,7 @@ import { hashOfSecret } from "../../../lib/tls/certificate.ts";
 import { parseToken } from "../../../protocol/access/token.ts";
 import { SkeinError, toProblem, type Problem } from "../../../protocol/errors.ts";
 import { routes } from "../../../protocol/routes.ts";
+import { linkPath } from "../../../protocol/routes/link.ts";
 import {
   checkAccess,
   ownBearer,
@@ -67,7 +68,8 @@ export function createAuthCheck(options: AuthOptions): AuthCheck {
   const checkPlace = createOriginCheck(options);
   const token = Buffer.from(options.token);
   const admit = (request: IncomingMessage, found: Bearer | SkeinError, access?: Access) => {
-    if (found instanceof SkeinError) return refuse(request, found, options);
+    if (found instanceof SkeinError)
+      return isLateLink(request, options) ? toProblem(found) : refuse(request, found, options);
     setBearer(request, found);
     const misplaced = isProxied(request) ? checkForProxy(request, found) : undefined;
     const refusal = misplaced ?? (access && checkAccess(found, access));
@@ -90,6 +92,11 @@ export function createOriginCheck(options: AuthOptions): OriginCheck {
     const why = checkHost(request, hosts) ?? checkOrigin(request, others);
     return why && refuse(request, new SkeinError(why.code, why.message), options);
   };
+}
+
+/** A link opens in the background, so a short attempt may end first. That is not worth a warning. */
+function isLateLink({ url, headers }: IncomingMessage, { passes }: AuthOptions): boolean {
+  return url === linkPath && passes?.wasVerified(tokenOf(headers.authorization ?? "")) === true;
 }
 
 function refuse(
@@ -147,7 +154,7 @@ function identify(request: IncomingMessage, own: Uint8Array, options: AuthOption
     if (!session) return new SkeinError("unauthorized", "The request has no token.");
     return session.hash === undefined ? ownBearer : byHash(request, session.hash, options);
   }
-  const text = bearer.exec(authorization)?.[1] ?? "";
+  const text = tokenOf(authorization);
   // The token's length is not secret. Its characters are compared in constant time.
   const given = Buffer.from(text);
   if (given.length === own.length && timingSafeEqual(given, own)) return ownBearer;
@@ -176,7 +183,9 @@ function asRefusal(cause: unknown): SkeinError {
   return new SkeinError("internal", "The master could not verify the token.", { cause });
 }
 
-const bearer = /^Bearer +(\S+)$/i;
+function tokenOf(authorization: string): string {
+  return /^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? "";
+}
 
 /**
  * Sets the CORS headers for another master's dashboard. Returns true if it answered a preflight request. Call

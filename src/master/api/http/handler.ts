@@ -14,6 +14,7 @@ import type { IdLocks } from "./id-locks.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
+import type { BareRequest } from "./problems.ts";
 import type { AskedMoment, Reads } from "./reads.ts";
 import type { TokenRequests } from "./token-requests.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
@@ -59,12 +60,6 @@ export interface Call<Name extends RouteName> {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
 }
-
-/** The part of a request that exists on a link too. */
-export type BareRequest = Pick<
-  FastifyRequest,
-  "id" | "method" | "url" | "headers" | "query" | "raw" | "protocol"
->;
 
 /** The call of a route that is also served on links, where a handler cannot send the response itself. */
 export interface LinkedCall<Name extends LinkedRoute> extends Omit<

@@ -9,8 +9,13 @@ import { limits } from "../../../protocol/limits.ts";
 import { bearerOf } from "../../access/bearer.ts";
 import { adviceOnEngine } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
-import type { BareRequest } from "./handler.ts";
 import { isProxied } from "./proxied.ts";
+
+/** The part of a request that exists on a link too. */
+export type BareRequest = Pick<
+  FastifyRequest,
+  "id" | "method" | "url" | "headers" | "query" | "raw" | "protocol"
+>;
 
 export const problemType = "application/problem+json";
 

@@ -67,11 +67,11 @@ const refusals = () => world.logged.filter(({ message }) => message === "request
 /** Makes the lookup of one id in the archive wait. */
 function slowLookup(id: string) {
   const gate = { release() {}, fail() {} };
-  const released = new Promise<undefined[]>((resolve, reject) => {
-    gate.release = () => resolve([undefined]);
+  const released = new Promise<null[]>((resolve, reject) => {
+    gate.release = () => resolve([null]);
     gate.fail = () => reject(new Error("the disk failed"));
   });
-  vi.spyOn(world.archive, "mayHave").mockImplementation((caller) => caller.id === id);
+  vi.spyOn(world.master.archive, "mayHave").mockImplementation((caller) => caller.id === id);
   vi.spyOn(world.archive, "callerJobs").mockReturnValue(released);
   return gate;
 }
@@ -226,6 +226,19 @@ test("a link outlives the pass that opened it, but a remembered pass ends with i
   const statuses = [];
   for (const by of [first, second, forged, forged]) statuses.push(await statusOf(by));
   expect(statuses).toEqual([401, 200, 401, 401]);
+});
+
+test("a pass that has just ended opens no link, and only a forged one is logged", async () => {
+  const { json } = await world.post("/v1/enqueue", order("a"));
+  const [job = ""] = (json["items"] as { jobId: string }[]).map(({ jobId }) => jobId);
+  const pass = await running(world, job);
+  await world.call("POST", "/v1/attempt/steps", { ...pass, body: '{"after":0}' });
+  await succeed(world, job);
+  expect((await upgrade(world, linkPath, pass)).json).toMatchObject({ code: "unauthorized" });
+  expect(refusals()).toEqual([]);
+  const forged = bearing(stranger().text + /\..*/.exec(pass.headers["authorization"] ?? "")?.[0]);
+  await upgrade(world, linkPath, forged);
+  expect(refusals()).toHaveLength(1);
 });
 
 test("a web page gets no link, and neither does the client of a standby", async () => {

@@ -94,7 +94,7 @@ class ServedLink {
   readonly upgrade: IncomingMessage;
   readonly #serveRequest: ServeRequest;
   /** The open requests. Each resolves when the next may begin, and says whether it should. */
-  #open = new Map<number, Promise<boolean>>();
+  #open = new Map<number, boolean | Promise<boolean>>();
   #openBytes = 0;
   #lastId = 0;
   #lastRejectedId = 0;
@@ -167,7 +167,11 @@ class ServedLink {
     const { id } = request;
     const { status, headers, body } = served;
     if (served.isAdmitted && !this.#draining && this.#isOpen) this.#idle.refresh();
-    if (status >= 300) this.#lastRejectedId = Math.max(this.#lastRejectedId, id);
+    if (status >= 300) {
+      this.#lastRejectedId = Math.max(this.#lastRejectedId, id);
+      // It may have entered the inbox before it failed, and it stays open until its response is written.
+      this.#open.set(id, false);
+    }
     pass(status < 300);
     this.#cork();
     // The request counts until its response is written, so a client that reads nothing cannot fill the memory.

@@ -9,9 +9,9 @@ import type { LinkedRoute, RequestHead } from "../../../protocol/routes/link.ts"
 import { bearerOf } from "../../access/bearer.ts";
 import type { AuthCheck } from "../http/auth.ts";
 import { accessTo, bodyBytesMax, runHandler, withinTime } from "../http/bind.ts";
-import type { ApiContext, BareRequest, Handlers } from "../http/handler.ts";
+import type { ApiContext, Handlers } from "../http/handler.ts";
 import { bodyTooLarge, explainFailure, problemOf, problemType } from "../http/problems.ts";
-import { retryAfterOf } from "../http/problems.ts";
+import { retryAfterOf, type BareRequest } from "../http/problems.ts";
 import { isProxied, markProxied } from "../http/proxied.ts";
 import { parseBody, parseJson } from "../http/validation.ts";
 import { handleEnqueue } from "../named/enqueue.ts";
