@@ -10,8 +10,13 @@ export interface RetryLimits {
   readonly internalTriesMax: number;
 }
 
+const backoffMsMaxDefault = 2_000;
+
 /** Retrying rarely fixes an internal error, so it is reported long before `retryMs` is over. */
-export const clientRetries: RetryLimits = { backoffMsMax: 2_000, internalTriesMax: 2 };
+export const clientRetries: RetryLimits = {
+  backoffMsMax: backoffMsMaxDefault,
+  internalTriesMax: 2,
+};
 
 /**
  * A call with a `callTimeout` has only seconds, so it must not sleep through the end of an election. An internal
@@ -52,6 +57,6 @@ export function backoffMs(
 const quickRounds = 3;
 
 /** Exponential with full jitter, starting at 50 ms. */
-export function retryDelayMs(tries: number, msMax = clientRetries.backoffMsMax): number {
+export function retryDelayMs(tries: number, msMax = backoffMsMaxDefault): number {
   return Math.ceil(Math.random() * Math.min(msMax, 50 * 2 ** tries));
 }

@@ -21,9 +21,11 @@ export const hashPattern = /^[0-9a-f]{64}$/;
 /** Queues, task names, workers, labels: printable, no spaces, no slashes, at most 128. */
 export const namePattern = /^[A-Za-z0-9_][A-Za-z0-9_.:@#-]{0,127}$/;
 /** A worker's id is a name, unless a drill has started the worker. */
-export const workerIdPattern = /* @__PURE__ */ new RegExp(
-  `${namePattern.source}|^:drill-[0-9a-f]{16}-[12]$`,
-);
+export const workerIdPattern = /* @__PURE__ */ nameOr(/^:drill-[0-9a-f]{16}-[12]$/);
+
+function nameOr(other: RegExp): RegExp {
+  return new RegExp(`${namePattern.source}|${other.source}`);
+}
 
 /** Says why a value cannot be kept under this name. Most names of files are allowed, with spaces and accents. */
 export function dataNameProblem(name: string): string | undefined {

@@ -26,7 +26,7 @@ export const tokenPrefix = "skn_";
 /** A command with a pass has the address of that pass in this variable, too. */
 export const passUrlName = "SKEIN_PASS_URL";
 export const secretBytes = 16;
-const noPin = "0".repeat(32);
+const noPin = /* @__PURE__ */ "0".repeat(32);
 /** The last character carries two unused bits, which must be zero so that a token has one spelling. */
 const shape = /^skn_([\w-]{42}[AEIMQUYcgkosw048])((?:\.(?:0|[1-9]\d{0,14})){3})?$/;
 
