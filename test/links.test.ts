@@ -1,5 +1,6 @@
 // Producers and attempts use links against the real API, through a relay that damages them.
 
+import { Agent, getGlobalDispatcher, setGlobalDispatcher } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../src/client/client.ts";
 import { namedJobsOf } from "../src/client/named/over-client.ts";
@@ -8,12 +9,14 @@ import { systemClock } from "../src/lib/clock.ts";
 import { SharedPort } from "../src/lib/port/shared-port.ts";
 import { certificateFor, newKey, pinOf } from "../src/lib/tls/certificate.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
-import { Link } from "../src/link/link.ts";
+import { Link, type LinkRequest } from "../src/link/link.ts";
+import { Links } from "../src/link/links.ts";
 import { ApiWorld, token as ownToken } from "../src/master/api/api-world.fixture.ts";
 import { running } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { endName, holder, skipAhead, stall } from "../src/master/api/tokens/holders.fixture.ts";
 import { waiting } from "../src/master/api/tokens/holders.fixture.ts";
 import { createProducer } from "../src/producer/node.ts";
+import { SkeinError } from "../src/protocol/errors.ts";
 import { linkIdleMs } from "../src/protocol/routes/link.ts";
 import { openNodeTransport } from "../src/sdk/node-transport.ts";
 import { poolTransport } from "../src/worker/hosted/pool-transport.ts";
@@ -40,6 +43,7 @@ beforeEach(async () => {
 afterEach(async () => {
   vi.restoreAllMocks();
   vi.unstubAllEnvs();
+  vi.unstubAllGlobals();
   relay[Symbol.dispose]();
   await world[Symbol.asyncDispose]();
 });
@@ -52,6 +56,18 @@ const created = () =>
   world.master.loop
     .peek(({ jobs }) => [...jobs.values()].map(({ callerId }) => callerId))
     .filter((id) => id.startsWith("n"));
+
+function enqueueRequest(onSent: (id: number) => void = () => {}): LinkRequest {
+  const headers = { authorization: `Bearer ${place.token}` };
+  const body = '{"jobs":[{"task":"echo"}]}';
+  return {
+    path: "/v1/enqueue",
+    headers,
+    body,
+    signal: undefined,
+    order: { after: undefined, onSent },
+  };
+}
 
 /** Repeats a call until it has bypassed HTTP. */
 async function untilLinked(call: () => Promise<unknown>): Promise<void> {
@@ -110,7 +126,7 @@ test.for(Object.entries(senders))(
 
 test("jobs behind a rejected request keep their order", async () => {
   const jobs = await linked(createProducer(place));
-  let fail = (_: Error) => {};
+  let fail: (error: Error) => void = () => {};
   const lookup = new Promise<never>((_, reject) => (fail = reject));
   vi.spyOn(world.archive, "mayHave").mockReturnValueOnce(true);
   vi.spyOn(world.archive, "callerJobs").mockReturnValueOnce(lookup);
@@ -131,6 +147,62 @@ test("a single enqueue opens no link, and with SKEIN_LINK=0 none does", async ()
   const jobs = createProducer(place);
   for (const id of upTo(5)) await jobs.enqueue("echo", 1, { id });
   expect([overHttp, relay.seen.upgrades]).toEqual([6, 0]);
+});
+
+test("producers that are created per request share one link", async () => {
+  await untilLinked(() => createProducer(place).enqueue("echo"));
+  for (const id of upTo(5)) await createProducer(place).enqueue("echo", 1, { id });
+  expect([overHttp, relay.seen.upgrades]).toEqual([0, 1]);
+});
+
+function useDispatcher(dispatcher: Agent): void {
+  const before = getGlobalDispatcher();
+  setGlobalDispatcher(dispatcher);
+  onTestFinished(() => setGlobalDispatcher(before));
+}
+
+const customizations: Record<string, () => unknown> = {
+  "a dispatcher of its own": () => useDispatcher(new (class Proxying extends Agent {})()),
+  "TLS options": () => useDispatcher(new Agent({ connect: { minVersion: "TLSv1.3" } })),
+  "a replacement": () => vi.stubGlobal("fetch", fetch.bind(globalThis)),
+};
+
+test.for(Object.entries(customizations))(
+  "a producer does not bypass a fetch that has %s",
+  async ([, customize]) => {
+    const jobs = await linked(createProducer(place));
+    customize();
+    for (const id of upTo(3)) await jobs.enqueue("echo", 1, { id });
+    expect(overHttp).toBe(3);
+  },
+);
+
+test("a load balancer that keeps choosing standbys does not put the link off for long", async () => {
+  const [links, start] = [new Links(), performance.now()];
+  onTestFinished(() => links.close());
+  const now = vi.spyOn(performance, "now");
+  const refusal = vi.spyOn(world.api.links, "refusal");
+  refusal.mockReturnValue(new SkeinError("not_leading", "This is a standby."));
+  const closed = vi.spyOn(Link.prototype, "close");
+  for (let tries = 1; tries <= 8; tries++) {
+    now.mockReturnValue(start + 2_001 * tries);
+    links.offered(place.url);
+    void links.send(place.url, enqueueRequest());
+    await expect.poll(() => closed, { interval: 1 }).toHaveBeenCalledTimes(tries);
+    // This request finds that the link has failed.
+    void links.send(place.url, enqueueRequest());
+  }
+});
+
+test("a request does not follow one that is in flight on another link", async () => {
+  const options = { origin: place.url, authorization: `Bearer ${place.token}`, connect: undefined };
+  const [older, newer] = [new Link(options), new Link(options)];
+  onTestFinished(() => [older, newer].forEach((link) => link.close()));
+  await vi.waitUntil(() => older.takes(undefined) && newer.takes(undefined), waiting);
+  let id = 0;
+  const first = newer.send(enqueueRequest((sent) => (id = sent)));
+  expect([older.takes(id), newer.takes(id)]).toEqual([false, true]);
+  await first;
 });
 
 test.for(["rejects", "swallows"] as const)(

@@ -4,7 +4,7 @@
 export interface BatchOptions<Item> {
   /** While this many batches are in flight, the next one grows. */
   readonly inFlightMax: number;
-  /** Whether the next batch must wait although there is room. It is asked again at each `add` and `release`. */
+  /** Whether the next batch must wait although there is room. */
   readonly isHeld?: () => boolean;
   /** Bounds the sum of `sizeOf` in a batch. A larger item forms a batch of its own. */
   readonly sizeMax: number;
@@ -31,7 +31,7 @@ export class Batcher<Item> {
   /** Returns the length of the queue. */
   add(item: Item): number {
     this.#queue.add(item);
-    this.#schedule();
+    this.schedule();
     return this.#queue.size;
   }
 
@@ -62,14 +62,15 @@ export class Batcher<Item> {
     if (this.#queue.size === 0) this.#queue = new Set();
   }
 
-  #maySend(): boolean {
-    return this.#inFlight < this.#options.inFlightMax && !this.#options.isHeld?.();
-  }
-
-  #schedule(): void {
+  /** Call this when `isHeld` may have become false. */
+  schedule(): void {
     if (this.#isScheduled || this.#queue.size === 0 || !this.#maySend()) return;
     this.#isScheduled = true;
     this.#cancel = this.#options.schedule(this.#onSchedule);
+  }
+
+  #maySend(): boolean {
+    return this.#inFlight < this.#options.inFlightMax && !this.#options.isHeld?.();
   }
 
   readonly #onSchedule = (): void => {
@@ -89,7 +90,7 @@ export class Batcher<Item> {
     this.#options.send(batch, () => {
       if (!isReleased) this.#inFlight--;
       isReleased = true;
-      this.#schedule();
+      this.schedule();
     });
   }
 

@@ -25,10 +25,10 @@ export interface TransportRequest {
 
 /** Lets a sender have several requests in flight, on a transport that keeps them in order. */
 export interface RequestOrder {
-  /** The `id` of a request in flight that this one must not overtake. */
+  /** The id of a request in flight that this one must not overtake. */
   readonly after: number | undefined;
-  /** The transport sets this once it has sent the request in such a way that another can follow it. */
-  id: number | undefined;
+  /** The transport calls this once it has sent the request in such a way that another can follow it. */
+  readonly onSent: (id: number) => void;
 }
 
 export interface TransportResponse {

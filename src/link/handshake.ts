@@ -16,6 +16,15 @@ export interface Handshake {
   readonly signal: AbortSignal;
 }
 
+export class UpgradeRejected extends Error {
+  readonly status: number;
+
+  constructor(status: number) {
+    super(`the upgrade was rejected with status ${status}`);
+    this.status = status;
+  }
+}
+
 const acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
 
 /** The socket does not keep the process alive. @throws Error if the other side does not accept the upgrade */
@@ -40,8 +49,8 @@ export function handshake({ origin, authorization, connect, signal }: Handshake)
       : ofScheme.get(target, { ...options, agent: false });
     request.on("socket", (socket) => socket.unref());
     request.on("error", reject);
-    request.on("response", ({ statusCode }) => {
-      reject(new Error(`the upgrade was rejected with status ${statusCode}`));
+    request.on("response", ({ statusCode = 0 }) => {
+      reject(new UpgradeRejected(statusCode));
       request.destroy();
     });
     request.on("upgrade", (response, socket, head) => {

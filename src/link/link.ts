@@ -9,7 +9,7 @@ import type { RequestOrder } from "../client/transport.ts";
 import { abortReason, onAbort } from "../client/wait.ts";
 import { linkIdleMs, linkMessage, type ResponseHead } from "../protocol/routes/link.ts";
 import { encodeFrame, FrameReader, opcodes } from "./frames.ts";
-import { handshake, type Handshake } from "./handshake.ts";
+import { handshake, UpgradeRejected, type Handshake } from "./handshake.ts";
 
 export interface LinkRequest {
   readonly path: string;
@@ -36,6 +36,8 @@ const openMs = 3_000;
 /** A master responds within 12 s, if only to say that its journal does not. */
 const silenceMs = 15_000;
 const overdueMs = 1_000;
+/** An attempt's pass may end while the link opens, and a load balancer may choose a standby. */
+const retryableStatuses: ReadonlySet<number> = new Set([401, 503]);
 /** A longer response closes the link, and the request is then resent over HTTP. */
 const responseBytesMax = 16 * 1024 * 1024;
 
@@ -47,7 +49,8 @@ export class Link {
   state: "opening" | "open" | "retired" | "closed" = "opening";
   /** Whether a request has succeeded on it. */
   hasWorked = false;
-  readonly #firstId = lastId + 1;
+  /** Whether the upgrade was rejected for a reason that the next one may not meet. */
+  isRetryable = false;
   readonly #opening = new AbortController();
   #socket: Socket | undefined;
   #waiting = new Map<number, Waiting>();
@@ -58,7 +61,10 @@ export class Link {
   constructor(options: Omit<Handshake, "signal">) {
     handshake({ ...options, signal: this.#opening.signal }).then(
       (socket) => this.#listen(socket),
-      (error: Error) => this.close(error),
+      (error: Error) => {
+        this.isRetryable = error instanceof UpgradeRejected && retryableStatuses.has(error.status);
+        this.close(error);
+      },
     );
   }
 
@@ -69,7 +75,7 @@ export class Link {
 
   /** Whether it can send a request that must not overtake the one with this id. */
   takes(after: number | undefined): boolean {
-    return this.state === "open" && (after === undefined || after >= this.#firstId);
+    return this.state === "open" && (after === undefined || this.#waiting.has(after));
   }
 
   send({ path, headers, body, signal, order }: LinkRequest): Promise<LinkResponse> {
@@ -77,11 +83,11 @@ export class Link {
       if (signal?.aborted) return reject(abortReason(signal));
       const id = ++lastId;
       const message = linkMessage({ id, path, headers, after: order?.after }, body);
-      if (order) order.id = id;
       this.#socket?.ref().write(encodeFrame(opcodes.binary, message));
       const forget = signal && onAbort(signal, () => this.#abandon(id, signal, Boolean(order)));
       this.#waiting.set(id, { sentAt: performance.now(), resolve, reject, forget });
       this.#usedAt = Date.now();
+      order?.onSent(id);
     });
   }
 

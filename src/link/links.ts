@@ -22,6 +22,8 @@ interface Address {
 const bodyLengthMax = 1_000_000;
 const retryMs = 250;
 const retryMsMax = 60_000;
+/** A load balancer in front of three masters chooses a standby two times out of three. */
+const retryableMsMax = 2_000;
 
 export class Links {
   readonly #connect: Connect | undefined;
@@ -34,7 +36,7 @@ export class Links {
 
   /** Call this for a successful HTTP response that has `linkHeader`. */
   offered(origin: string): void {
-    if (this.#isClosed || process.env["SKEIN_LINK"] === "0") return;
+    if (this.#isClosed) return;
     const known = this.#addresses.get(origin) ?? { link: undefined, failures: 0, retryAt: 0 };
     this.#addresses.set(origin, Object.assign(known, { offeredAt: performance.now() }));
   }
@@ -64,13 +66,14 @@ export class Links {
     const now = performance.now();
     if (link) {
       address.failures = link.hasWorked ? 0 : address.failures + 1;
-      address.retryAt = now + Math.min(retryMs * (2 ** address.failures - 1), retryMsMax);
+      const msMax = link.isRetryable ? retryableMsMax : retryMsMax;
+      address.retryAt = now + Math.min(retryMs * (2 ** address.failures - 1), msMax);
       // The master may be gone, so the next link needs a new offer.
       address.offeredAt = -Infinity;
     }
     const { authorization } = headers;
     const isDue = now >= address.retryAt && now - address.offeredAt < linkIdleMs;
-    const mayOpen = isDue && authorization !== undefined;
+    const mayOpen = isDue && authorization !== undefined && process.env["SKEIN_LINK"] !== "0";
     address.link = mayOpen
       ? new Link({ origin, authorization, connect: this.#connect })
       : undefined;

@@ -4,12 +4,17 @@
 import { Links } from "../link/links.ts";
 import { linkHeader } from "../protocol/routes/link.ts";
 import { byFetch, type Exchange } from "./fetch-send.ts";
+import { isFetchDirect } from "./direct-fetch.ts";
 import { producerOver, type Producer, type ProducerOptions } from "./producer.ts";
 
 export { SkeinError } from "../protocol/errors.ts";
 
+/** A program may create a producer per request, and never closes one. So those with the same token share a link. */
+let linksByToken = new Map<string | undefined, Links>();
+const tokensMax = 256;
+
 export function createProducer<App = unknown>(options: ProducerOptions = {}): Producer<App> {
-  return producerOver(options, isNode() ? withLinks() : byFetch);
+  return producerOver(options, isNode() ? byLink : byFetch);
 }
 
 /** Bun, Deno and workerd also match the condition, but implement only a part of Node's sockets. */
@@ -20,18 +25,29 @@ function isNode(): boolean {
   return process?.getBuiltinModule !== undefined && !isOther;
 }
 
-function withLinks(): Exchange {
+const byLink: Exchange = async (origin, request, headers, signal) => {
+  const { path, body = "", order } = request;
+  // A request that follows another must stay on that one's link.
+  if (order?.after === undefined && !isFetchDirect())
+    return byFetch(origin, request, headers, signal);
+  const links = linksOf(headers["authorization"]);
+  const linked = links.send(origin, { path, headers, body, signal, order });
+  if (!linked) {
+    const response = await byFetch(origin, request, headers, signal);
+    if (response.ok && response.headers.get(linkHeader)) links.offered(origin);
+    return response;
+  }
+  const { status, header, text } = await linked;
+  const get = (name: string) => header(name) ?? null;
+  return { ok: status < 300, status, headers: { get }, body: null, text: async () => text };
+};
+
+function linksOf(authorization: string | undefined): Links {
+  const known = linksByToken.get(authorization);
+  if (known) return known;
+  // A forgotten link closes when it is idle.
+  if (linksByToken.size >= tokensMax) linksByToken = new Map();
   const links = new Links();
-  return async (origin, request, headers, signal) => {
-    const { path, body = "", order } = request;
-    const linked = links.send(origin, { path, headers, body, signal, order });
-    if (!linked) {
-      const response = await byFetch(origin, request, headers, signal);
-      if (response.ok && response.headers.get(linkHeader)) links.offered(origin);
-      return response;
-    }
-    const { status, header, text } = await linked;
-    const get = (name: string) => header(name) ?? null;
-    return { ok: status < 300, status, headers: { get }, body: null, text: async () => text };
-  };
+  linksByToken.set(authorization, links);
+  return links;
 }

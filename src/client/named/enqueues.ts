@@ -12,7 +12,6 @@ import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts"
 import { Batcher } from "../batcher.ts";
 import { producerPaths } from "../paths.ts";
 import { backoffMs, namedRetries } from "../retry.ts";
-import type { RequestOrder } from "../transport.ts";
 import { abortReason, pause } from "../wait.ts";
 import { atLimit, isRetried, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
@@ -44,9 +43,12 @@ interface Member {
 
 interface Flight {
   readonly members: readonly Member[];
-  readonly order: RequestOrder;
+  /** The id of the flight that it follows. */
+  readonly after: number | undefined;
   readonly stop: AbortController;
   readonly release: () => void;
+  /** Only a request on a link gets one, and only such a request can be followed. */
+  id?: number;
   failure?: Error;
 }
 
@@ -71,7 +73,7 @@ export class EnqueueSender {
   #flights: Flight[] = [];
   readonly #batcher = new Batcher<Member>({
     inFlightMax: pipelinedMax,
-    isHeld: () => this.#flights.some(({ order, failure }) => !order.id || failure),
+    isHeld: () => this.#flights.some(({ id, failure }) => !id || failure),
     sizeMax: requestBytesMax - envelopeBytes,
     sizeOf: ({ job }) => job.bytes + 1,
     countMax: ({ most }) => most,
@@ -122,14 +124,23 @@ export class EnqueueSender {
   }
 
   async #try(members: readonly Member[], release: () => void): Promise<void> {
-    const order = { after: this.#flights.at(-1)?.order.id, id: undefined };
-    const flight: Flight = { members, order, release, stop: new AbortController() };
+    const after = this.#flights.at(-1)?.id;
+    const flight: Flight = { members, after, release, stop: new AbortController() };
+    const onSent = (id: number) => {
+      flight.id = id;
+      this.#batcher.schedule();
+    };
     const { signal } = flight.stop;
     this.#flights.push(flight);
     for (const one of members) one.doubts++;
     const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
     try {
-      const request = { method: "POST", path: producerPaths.enqueue, body, order };
+      const request = {
+        method: "POST",
+        path: producerPaths.enqueue,
+        body,
+        order: { after, onSent },
+      };
       const items = itemsOf(await this.#send(request, signal), members.length);
       this.#last = undefined;
       for (const [index, one] of members.entries()) this.#answered(one, items[index]);
@@ -161,11 +172,10 @@ export class EnqueueSender {
     member.timer = setTimeout(() => this.#batcher.add(member), noteFailure(member, error));
   }
 
-  async #failed({ members, order, stop, failure: error }: Flight): Promise<void> {
-    if (order.after) {
+  async #failed({ members, after, stop, failure: error }: Flight): Promise<void> {
+    if (after) {
       // It may have failed only because of the request before it, so its next try decides.
-      if (error instanceof SkeinError && error.code === "overloaded")
-        for (const one of members) one.doubts--;
+      if (createdNothing(error)) for (const one of members) one.doubts--;
       return this.#requeue(members);
     }
     // The newest call decides, so that none gives up before its time.
@@ -227,8 +237,12 @@ function settle(member: Member, answer: Enqueued | Error): void {
 
 /** Returns how long to wait before the next try. */
 function noteFailure(member: Member, error: SkeinError): number {
-  // A leader that is out of capacity has created nothing. After any other failure it may have.
-  if ([429, 507].includes(error.kind.status)) member.doubts--;
+  if (createdNothing(error)) member.doubts--;
   member.last = error;
   return backoffMs(error, namedRetries, member.tries++);
+}
+
+/** A leader that is out of capacity has created nothing. After any other failure it may have. */
+function createdNothing(error: unknown): boolean {
+  return error instanceof SkeinError && [429, 507].includes(error.kind.status);
 }
