@@ -20,6 +20,8 @@ import { fromProblem, SkeinError, type ErrorCode } from "../protocol/errors.ts";
 import { isPlainLoopback, type ClusterAddress } from "./place.ts";
 
 const silenceMs = 1_500;
+/** Frameworks such as Next.js would otherwise cache the response to a read. */
+const always = { redirect: "manual", cache: "no-store" } as const;
 
 /** With `onLines`, the response is a stream. */
 export type FetchSend = (
@@ -88,9 +90,8 @@ export function sendByFetch({ origins, token }: ClusterAddress, exchange: Exchan
   };
 }
 
-/** Without `no-store`, frameworks such as Next.js would cache the response to a read. */
 export const byFetch: Exchange = (origin, { method, path, body = null }, headers, signal) =>
-  fetch(origin + path, { method, headers, body, signal, redirect: "manual", cache: "no-store" });
+  fetch(origin + path, { method, headers, body, signal, ...always });
 
 function headersOf(token: string, { body, key }: NamedRequest) {
   const headers: Record<string, string> = { authorization: `Bearer ${token}` };
