@@ -12,7 +12,6 @@ import { fromProblem, SkeinError, type Problem } from "../../protocol/errors.ts"
 import { Batcher } from "../batcher.ts";
 import { producerPaths } from "../paths.ts";
 import { backoffMs, namedRetries } from "../retry.ts";
-import type { RequestOrder } from "../transport.ts";
 import { abortReason, pause } from "../wait.ts";
 import { atLimit, isRetried, whyOver, type Limit, type Send } from "./tries.ts";
 import type { Enqueued } from "./types.ts";
@@ -44,14 +43,22 @@ interface Member {
 
 interface Flight {
   readonly members: readonly Member[];
-  readonly order: RequestOrder;
+  /** The id of the flight that it follows. */
+  readonly after: number | undefined;
   readonly stop: AbortController;
   readonly release: () => void;
+  /** Only a request on a link gets one, and only such a request can be followed. */
+  id?: number;
   failure?: Error;
 }
 
 /** While this many requests are in flight, the next batch grows. */
 const pipelinedMax = 4;
+/**
+ * Callers that each wait for their last job all resume together. As one batch they would leave the leader idle while
+ * they run, and be idle while it does. So on a link, half of such a group leaves early, unless it is smaller than this.
+ */
+const splitJobsMin = 32;
 /** The master's limit. The table of limits is larger than this whole folder, so a test compares the two. */
 export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
@@ -69,9 +76,11 @@ export class EnqueueSender {
   readonly #send: Send;
   /** In the order in which they were sent. */
   #flights: Flight[] = [];
+  /** The jobs that have returned on a link since the last request was sent. */
+  #returned = 0;
   readonly #batcher = new Batcher<Member>({
     inFlightMax: pipelinedMax,
-    isHeld: () => this.#flights.some(({ order, failure }) => !order.id || failure),
+    isHeld: () => this.#flights.some(({ id, failure }) => !id || failure),
     sizeMax: requestBytesMax - envelopeBytes,
     sizeOf: ({ job }) => job.bytes + 1,
     countMax: ({ most }) => most,
@@ -117,19 +126,32 @@ export class EnqueueSender {
         for (const flight of this.#flights)
           if (flight.members.every(({ done }) => !done)) flight.stop.abort();
       });
-      for (const one of members) this.#batcher.add(one);
+      let queued = 0;
+      for (const one of members) queued = this.#batcher.add(one);
+      const isHalf = this.#returned >= splitJobsMin && 2 * queued >= this.#returned;
+      if (isHalf && this.#flights.length === 0) this.#batcher.flush();
     });
   }
 
   async #try(members: readonly Member[], release: () => void): Promise<void> {
-    const order = { after: this.#flights.at(-1)?.order.id, id: undefined };
-    const flight: Flight = { members, order, release, stop: new AbortController() };
+    const after = this.#flights.at(-1)?.id;
+    const flight: Flight = { members, after, release, stop: new AbortController() };
+    const onSent = (id: number) => {
+      flight.id = id;
+      this.#batcher.schedule();
+    };
     const { signal } = flight.stop;
     this.#flights.push(flight);
+    this.#returned = 0;
     for (const one of members) one.doubts++;
     const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
     try {
-      const request = { method: "POST", path: producerPaths.enqueue, body, order };
+      const request = {
+        method: "POST",
+        path: producerPaths.enqueue,
+        body,
+        order: { after, onSent },
+      };
       const items = itemsOf(await this.#send(request, signal), members.length);
       this.#last = undefined;
       for (const [index, one] of members.entries()) this.#answered(one, items[index]);
@@ -147,6 +169,7 @@ export class EnqueueSender {
 
   #land(flight: Flight): void {
     this.#flights = this.#flights.filter((one) => one !== flight);
+    if (flight.id) this.#returned += flight.members.length;
     flight.release();
   }
 
@@ -161,11 +184,10 @@ export class EnqueueSender {
     member.timer = setTimeout(() => this.#batcher.add(member), noteFailure(member, error));
   }
 
-  async #failed({ members, order, stop, failure: error }: Flight): Promise<void> {
-    if (order.after) {
+  async #failed({ members, after, stop, failure: error }: Flight): Promise<void> {
+    if (after) {
       // It may have failed only because of the request before it, so its next try decides.
-      if (error instanceof SkeinError && error.code === "overloaded")
-        for (const one of members) one.doubts--;
+      if (createdNothing(error)) for (const one of members) one.doubts--;
       return this.#requeue(members);
     }
     // The newest call decides, so that none gives up before its time.
@@ -227,8 +249,12 @@ function settle(member: Member, answer: Enqueued | Error): void {
 
 /** Returns how long to wait before the next try. */
 function noteFailure(member: Member, error: SkeinError): number {
-  // A leader that is out of capacity has created nothing. After any other failure it may have.
-  if ([429, 507].includes(error.kind.status)) member.doubts--;
+  if (createdNothing(error)) member.doubts--;
   member.last = error;
   return backoffMs(error, namedRetries, member.tries++);
+}
+
+/** A leader that is out of capacity has created nothing. After any other failure it may have. */
+function createdNothing(error: unknown): boolean {
+  return error instanceof SkeinError && [429, 507].includes(error.kind.status);
 }
