@@ -106,6 +106,11 @@ export interface PeerWelcome extends PeerIdentity {
 export interface PeerAppended {
   readonly kind: "appended";
   readonly index: number;
+  /**
+   * True if the batch is a renewal that has just been stored. The leader then sends false before it appends anything
+   * but another renewal. Heartbeats and versions before 0.8.0 leave it out.
+   */
+  readonly isIdle?: boolean | undefined;
 }
 
 /**

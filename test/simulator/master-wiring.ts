@@ -169,6 +169,7 @@ function createLoop(
         else done(result);
       }),
     read: (index, done) => journal.read(index, done),
+    appending: (index, isRenewal) => parts().peers.appending(index, isRenewal),
     look: (done) => parts().tail.look(done),
     defer: (fire) => process.later(0, "turn", fire),
     newBatchId: () => world.random.ids.hex(32),
@@ -259,9 +260,7 @@ function createPeers(
       });
     },
     onLeaderGone: (term) => parts().leadership.gone(term),
-    onAppended: (index) => {
-      if (index > parts().loop.appliedIndex) parts().tail.look();
-    },
+    onAppended: (notification) => parts().tail.notified(notification),
     onHello: ({ id, incarnation, addresses, levels }) => {
       const request = { kind: "joinMaster", id, incarnation, addresses, levels } as const;
       parts().loop.request(request, 256, () => {});

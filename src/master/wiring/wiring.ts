@@ -253,6 +253,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
       if (refusal) parts().troubles.stalls.withheld(parts().loop.durableIndex + 1);
       return refusal?.text;
     },
+    appending: (index, isRenewal) => parts().peers.appending(index, isRenewal),
     look: (done) => parts().tail.look(done),
     perform(durable) {
       const { loop } = parts();
@@ -270,13 +271,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     },
     rebuild: (why) => void rebuild(options, parts(), why),
     stuck: () => parts().stoppedWriters?.stuck(),
-    deposed() {
-      parts().tail.resume();
-      parts().sessions.deposed();
-      parts().services.deposed();
-      parts().planner.stop();
-      parts().store?.deposed();
-    },
+    deposed: () => endTerm(parts()),
     leaderElsewhere: () => parts().leadership.leaderElsewhere(),
     halt,
     admit(request, turn) {
@@ -298,6 +293,14 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
       return conditions.resting(recalls.resting());
     },
   };
+}
+
+function endTerm({ tail, sessions, services, planner, store }: Master): void {
+  tail.resume();
+  sessions.deposed();
+  services.deposed();
+  planner.stop();
+  store?.deposed();
 }
 
 /** Any journal error halts the master, except for an unavailable engine, which the load waits for. */
@@ -433,9 +436,7 @@ function wirePeers(wiring: Wiring): Peers {
     heard: (workers) => loop.peek((state) => parts().sessions.hears(state, workers)),
     dial: (address, events) => peerDial(wiring)(nearest(address), events),
     onLeaderGone: (term) => parts().leadership.gone(term),
-    onAppended: (index) => {
-      if (index > loop.appliedIndex) parts().tail.look();
-    },
+    onAppended: (notification) => parts().tail.notified(notification),
     onHello: ({ id, incarnation, addresses, levels }) => {
       const master = { id, incarnation, addresses, levels };
       loop.request({ kind: "joinMaster", ...master }, 256, () => {});
@@ -656,6 +657,7 @@ function wireTroubles(wiring: Wiring, peers: Peers): Troubles {
     metrics,
     own: identity.id,
     dataDir: workersDir === undefined ? dir : dirname(workersDir),
+    ownDir: dir,
     live: () => peers.live(),
     problems: (state) => watchedProblems(parts(), state, loop.time()),
   });

@@ -297,6 +297,7 @@ export class LeaderTurns {
     this.#headIsAhead = false;
     const flight: Flight = { batch, turn, recalls, answers, waiting, resigns, reads: [], since };
     this.#flight = flight;
+    this.#ports.appending?.(batch.index, turn.entries[0]?.kind === "renewed");
     this.#appender.send(batch, {
       durable: () => this.#durable(flight),
       refused: (code, why) => this.#refused(flight, code, why),

@@ -29,6 +29,8 @@ export interface LoopPorts {
   readonly clock: Clock;
   readonly log: Log;
   append(expected: number, batch: EncodedBatch, done: (result: AppendResult) => void): void;
+  /** Called once for each batch of a leader, before it is appended. */
+  appending?(index: number, isRenewal: boolean): void;
   /** Why the journal refuses every append, while that is known. Called before each turn of a leader. */
   refusal?(): string | undefined;
   /** Reads a contested index; undefined above the head. The appender retries after an error. */

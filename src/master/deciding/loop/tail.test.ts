@@ -34,11 +34,16 @@ function master({ leads = false } = {}) {
     overtaken() {},
     halt() {},
   });
-  const append = ({ count = 1, everyMs = Number(limits.renewMs), notifies = true }) => {
+  const append = ({
+    count = 1,
+    everyMs = Number(limits.renewMs),
+    notifies = true,
+    isIdle = true,
+  }) => {
     for (let n = 0; n < count; n++) {
       clock.pass(everyMs);
       loop.durableIndex = ++journal.head;
-      if (notifies && !loop.leads) tail.look();
+      if (notifies && !loop.leads) tail.notified({ index: journal.head, isIdle });
     }
   };
   return { clock, journal, loop, tail, append };
@@ -56,13 +61,36 @@ test("the standby of an idle leader reads once per renewal, and finds one whose 
 });
 
 test.each([
-  ["the leader is busy", { everyMs: 20 }],
+  ["the leader is busy", { everyMs: 20, isIdle: false }],
   ["no notifications arrive", { notifies: false }],
 ])("a standby finds any batch within 200 ms while %s", (_, how) => {
   const { clock, journal, loop, append } = master();
   append({ count: 3 });
   append({ count: 5, ...how });
   clock.pass(100);
+  journal.head++;
+  clock.pass(200);
+  expect(loop.appliedIndex).toBe(journal.head);
+});
+
+test.each([0, 150, 450])(
+  "a standby finds work within 200 ms if its leader froze while appending it, %i ms after a renewal",
+  (afterMs) => {
+    const { clock, journal, loop, tail, append } = master();
+    append({ count: 3 });
+    clock.pass(afterMs);
+    tail.notified({ index: journal.head++, isIdle: false });
+    clock.pass(200);
+    expect(loop.appliedIndex).toBe(journal.head);
+  },
+);
+
+test("a standby keeps polling if its leader is too old to say that it is idle", () => {
+  const { clock, journal, loop, tail } = master();
+  for (let renewals = 0; renewals < 3; renewals++) {
+    clock.pass(limits.renewMs);
+    tail.notified({ index: ++journal.head });
+  }
   journal.head++;
   clock.pass(200);
   expect(loop.appliedIndex).toBe(journal.head);

@@ -1,8 +1,8 @@
 // Tails the journal: reads the batches beyond this master's state and hands them to the loop.
 //
 // - It reads when notified (by the leader, the engine or a caller) and polls every `tailMs`, so a lost
-//   notification only causes a delay. While notifications announce only the renewals of an idle leader, it polls
-//   only if one is overdue.
+//   notification only causes a delay. While the leader says that it is idle, it polls only if a renewal is overdue.
+//   The leader retracts that before it appends anything else, because it may freeze before it can report the batch.
 // - One read runs at a time. A request during a read causes another one, so `done` always covers everything
 //   that was in the journal at the time of the request.
 // - A leader reads no batches (J4). It only checks the head.
@@ -15,6 +15,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { Deadline, restTickMs } from "../../../lib/deadline.ts";
 import type { Log } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { PeerAppended } from "../../../protocol/peer-messages.ts";
 import type { Loop } from "./loop.ts";
 
 export interface TailPorts {
@@ -33,7 +34,7 @@ export interface TailPorts {
 }
 
 const tailMs = 200;
-/** How far the time between two renewals may be from `renewMs`. */
+/** How late a renewal may be before a poll looks for it. */
 const jitterMs = 100;
 /** Appends tell a leader that it was deposed, but only a read tells it that reads are failing. */
 const headMsMax = 10_000;
@@ -52,11 +53,8 @@ export class JournalTail {
   #headAskedAt = 0;
   /** The leader's last batch at the previous poll. */
   #polledIndex = 0;
-  /** Whether the latest read was a poll, rather than the result of a notification. */
-  #isPolling = false;
-  /** When the last read that found a batch began. */
-  #foundAt = -Infinity;
-  #noPollBefore = 0;
+  /** The renewal of an idle leader, and the time at which the next one is overdue. */
+  #renewal: { readonly index: number; readonly overdueAt: number } | undefined;
 
   constructor(ports: TailPorts) {
     this.#ports = ports;
@@ -68,8 +66,16 @@ export class JournalTail {
 
   /** Call this when this master stops leading. Nobody notifies it until it has read who leads next. */
   resume(): void {
-    this.#noPollBefore = 0;
+    this.#renewal = undefined;
     this.#poll.within(tailMs);
+  }
+
+  /** Handles a notification from the leader. */
+  notified({ index, isIdle }: Pick<PeerAppended, "index" | "isIdle">): void {
+    const { clock, loop } = this.#ports;
+    if (isIdle) this.#renewal = { index, overdueAt: clock.now() + limits.renewMs + jitterMs };
+    else if (isIdle === false) this.resume();
+    if (index > loop.appliedIndex) this.look();
   }
 
   stop(): void {
@@ -88,7 +94,6 @@ export class JournalTail {
 
   /** Calls `done` once everything now in the journal is folded in, or the read has failed. */
   look(done: () => void = () => {}): void {
-    this.#isPolling = false;
     this.#again.push(done);
     this.#read();
   }
@@ -99,11 +104,10 @@ export class JournalTail {
       this.#poll.byTick(restTickMs);
       return this.#watchHead();
     }
-    const leftMs = this.#noPollBefore - clock.now();
+    const renewal = this.#renewal;
+    const leftMs = renewal?.index === loop.appliedIndex ? renewal.overdueAt - clock.now() : 0;
     this.#poll.within(leftMs > 0 ? leftMs : tailMs);
-    if (leftMs > 0 || this.#reading) return;
-    this.#isPolling = true;
-    this.#read();
+    if (leftMs <= 0 && !this.#reading) this.look();
   }
 
   #read(): void {
@@ -120,7 +124,6 @@ export class JournalTail {
       else {
         this.#answered();
         for (const batch of batches) loop.follow(batch);
-        if (batches.length > 0) this.#found(batches.length, asked);
         // A read is limited in size, so there may be more.
         if (batches.length > 0 && !this.#isAtHead()) return this.#read();
         this.#headAt = asked;
@@ -128,13 +131,6 @@ export class JournalTail {
       }
       this.#done();
     });
-  }
-
-  #found(count: number, asked: number): void {
-    const isIdle = count === 1 && asked - this.#foundAt >= limits.renewMs - jitterMs;
-    this.#foundAt = asked;
-    if (isIdle && !this.#isPolling) this.#noPollBefore = asked + limits.renewMs + jitterMs;
-    else this.resume();
   }
 
   #isAtHead(): boolean {

@@ -17,18 +17,26 @@ export interface Space {
   readonly ownBytes?: number | undefined;
 }
 
+export interface Folders {
+  readonly dataDir: string;
+  /** This master's folder in the data directory, which holds its temporary copies. */
+  readonly ownDir: string;
+}
+
 const addUpMs = 60_000;
 
 export class DiskSpace {
   readonly #dir: string;
+  readonly #ownDir: string;
   readonly #clock: Clock;
   #disk: Space | undefined;
   #ownBytes: number | undefined;
   #isLooking = false;
   #addedUpAt = -Infinity;
 
-  constructor(dir: string, clock: Clock) {
-    this.#dir = dir;
+  constructor({ dataDir, ownDir }: Folders, clock: Clock) {
+    this.#dir = dataDir;
+    this.#ownDir = ownDir;
     this.#clock = clock;
   }
 
@@ -49,11 +57,11 @@ export class DiskSpace {
 
   async #measure(isTrouble: boolean): Promise<void> {
     // A copy may grow or be deleted between the two measurements, so it is measured before and after.
-    const before = await temporaryBytesIn(this.#dir);
+    const before = await temporaryBytesIn(this.#ownDir);
     const { blocks, bfree, bavail, bsize } = await statfs(this.#dir);
     // Some file systems do not tell their size.
     if (blocks === 0) return;
-    const temporaryBytes = Math.max(before, await temporaryBytesIn(this.#dir));
+    const temporaryBytes = Math.max(before, await temporaryBytesIn(this.#ownDir));
     this.#disk = { usedBytes: (blocks - bfree) * bsize, freeBytes: bavail * bsize, temporaryBytes };
     if (!isTrouble || this.#clock.now() - this.#addedUpAt < addUpMs) return;
     this.#ownBytes = await bytesUnder(this.#dir);

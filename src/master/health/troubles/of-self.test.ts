@@ -95,7 +95,7 @@ test("Skein's files are added up only for a trouble, and links are not followed"
   await mkdir(join(dir, "deep"));
   await writeFile(join(dir, "deep", "file"), randomBytes(1e6), { flush: true });
   await symlink(join(dir, "deep"), join(dir, "link"));
-  const disk = new DiskSpace(dir, systemClock);
+  const disk = new DiskSpace({ dataDir: dir, ownDir: dir }, systemClock);
   const look = (isTrouble: boolean) => {
     disk.look(isTrouble);
     return disk.space;
@@ -108,11 +108,12 @@ test("Skein's files are added up only for a trouble, and links are not followed"
 test("temporary copies of the archive are measured with the disk", async () => {
   const dir = await mkdtemp(join(tmpdir(), "skein-space-"));
   onTestFinished(() => rm(dir, { recursive: true }));
+  const ownDir = join(dir, "masters", "m1");
   for (const folder of ["outgoing", "archive-copies", "history"]) {
-    await mkdir(join(dir, folder));
-    await writeFile(join(dir, folder, "file"), randomBytes(1e6), { flush: true });
+    await mkdir(join(ownDir, folder), { recursive: true });
+    await writeFile(join(ownDir, folder, "file"), randomBytes(1e6), { flush: true });
   }
-  const disk = new DiskSpace(dir, systemClock);
+  const disk = new DiskSpace({ dataDir: dir, ownDir }, systemClock);
   disk.look(false);
   await expect.poll(() => Math.round((disk.space?.temporaryBytes ?? 0) / 1e6)).toBe(2);
 });

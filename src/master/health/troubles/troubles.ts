@@ -4,7 +4,7 @@ import type { State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Metrics } from "../metrics/metrics.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
-import { DiskSpace } from "./disk-space.ts";
+import { DiskSpace, type Folders } from "./disk-space.ts";
 import { Evidence } from "./evidence.ts";
 import { BlockedTasks } from "./blocked-tasks.ts";
 import type { Problem } from "./problem.ts";
@@ -20,9 +20,8 @@ export interface Troubles {
   stop(): void;
 }
 
-export interface TroublesOptions extends Pick<WatchPorts, "loop" | "log" | "own"> {
+export interface TroublesOptions extends Folders, Pick<WatchPorts, "loop" | "log" | "own"> {
   readonly clock: Clock;
-  readonly dataDir: string;
   readonly metrics: Pick<Metrics, "lookAtSpeed">;
   readonly live: () => readonly Standby[];
   /** The problems that may be troubles. `skein status` shows the same ones. */
@@ -35,7 +34,7 @@ export function watchTroubles(options: TroublesOptions): Troubles {
   const stalls = new Stalls({ clock, loop, own, countsSleep: process.platform !== "linux" });
   const continued = () => stalls.continued();
   process.on("SIGCONT", continued);
-  const disk = new DiskSpace(options.dataDir, clock);
+  const disk = new DiskSpace(options, clock);
   const find = (state: State) => {
     metrics.lookAtSpeed();
     evidence.standBy(live());

@@ -218,7 +218,7 @@ export class LeaderLink {
       case "welcome":
         return this.#welcomed(call, message);
       case "appended":
-        return this.#ports.onAppended(message.index);
+        return this.#ports.onAppended(message);
       case "fetch":
         return this.#fetch(call, message);
       case "whoHears": {

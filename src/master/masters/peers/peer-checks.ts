@@ -53,7 +53,11 @@ const toStandby: Checks<ToStandby> = {
     const { leads } = message;
     if (typeof leads !== "boolean") throw wrong("leads", leads, "true or false");
   },
-  appended: (message) => checkWhole(message, "index"),
+  appended(message) {
+    checkWhole(message, "index");
+    const { isIdle = false } = message;
+    if (typeof isIdle !== "boolean") throw wrong("isIdle", isIdle, "true or false");
+  },
   fetch(message) {
     checkHashes(message);
     checkWhole(message, "after");

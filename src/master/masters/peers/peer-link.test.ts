@@ -50,7 +50,7 @@ class Master {
       heard: (workers) => workers,
       dial: peerDial({ token: given, dialer: new Dialer(), log: silentLog }),
       onLeaderGone: (term) => void this.gone.push(term),
-      onAppended: (index) => void this.bells.push(index),
+      onAppended: ({ index }) => void this.bells.push(index),
       onHello() {},
       onStanding() {},
       onHave: (_standby, hashes) => void this.had.push(...hashes),

@@ -8,6 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { peerProtocol } from "../../../protocol/peer-messages.ts";
 import type {
   FromStandby,
+  PeerAppended,
   PeerIdentity,
   PeerStanding,
   PeerTrouble,
@@ -94,7 +95,7 @@ export interface PeersPorts {
   /** Standby: there is evidence that this term's leader no longer leads. Called once per term. */
   onLeaderGone(term: number): void;
   /** Standby: the journal has grown to this index. */
-  onAppended(index: number): void;
+  onAppended(notification: PeerAppended): void;
   /** Leader: a standby sent hello, or was already connected when this master was elected. */
   onHello(standby: Standby): void;
   /** Leader: a standby reported its progress. */

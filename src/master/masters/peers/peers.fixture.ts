@@ -101,6 +101,7 @@ export class Fellow {
   readonly peers: Peers;
   readonly warnings: string[] = [];
   readonly gone: number[] = [];
+  readonly idleNews: [index: number, isIdle: boolean][] = [];
   readonly bells: number[] = [];
   readonly hellos: string[] = [];
   readonly refusals: string[] = [];
@@ -130,7 +131,10 @@ export class Fellow {
       heard: (workers) => workers.filter((worker) => this.hears.includes(worker)),
       dial: (address, events) => net.dial(address, events),
       onLeaderGone: (term) => void this.gone.push(term),
-      onAppended: (index) => void this.bells.push(index),
+      onAppended: ({ index, isIdle }) => {
+        this.bells.push(index);
+        if (isIdle !== undefined) this.idleNews.push([index, isIdle]);
+      },
       onHello: (standby) => void this.hellos.push(standby.id),
       onStanding: (standby) => void this.standings.push(standby),
       onHave: (standby, hashes, applied) => {

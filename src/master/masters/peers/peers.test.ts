@@ -332,3 +332,20 @@ test("a leader that stops says goodbye, and is gone when its port refuses", () =
   expect(standby.gone).toEqual([1]);
   expect(standby.peers.leaderHeardMs()).toBe(Infinity);
 });
+
+test("a leader says that it is idle after each renewal, and retracts that before it appends work", () => {
+  leader.elect(1, standby);
+  for (const [index, isRenewal] of [true, true, false, false, true].entries()) {
+    net.clock.pass(limits.renewMs);
+    leader.peers.appending(10 + index, isRenewal);
+    net.clock.pass(limits.renewMs);
+    leader.peers.appended(10 + index);
+  }
+  net.clock.pass(limits.renewMs);
+  expect(standby.idleNews).toEqual([
+    [10, true],
+    [11, true],
+    [11, false],
+    [14, true],
+  ]);
+});

@@ -39,6 +39,11 @@ export class Peers {
     this.#keepTicking();
   }
 
+  /** Call this before each append, so that the standbys of an idle leader resume polling in time. */
+  appending(index: number, isRenewal: boolean): void {
+    this.#standbys.appending(index, isRenewal);
+  }
+
   /** Notifies the standbys that the journal has grown to this index. */
   appended(index: number): void {
     this.#standbys.notify(index);

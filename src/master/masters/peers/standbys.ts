@@ -9,6 +9,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { peerProtocol } from "../../../protocol/peer-messages.ts";
 import type {
   FromStandby,
+  PeerAppended,
   PeerHello,
   PeerRefuse,
   PeerStanding,
@@ -49,6 +50,8 @@ export class Standbys {
   #leads = 0;
   #index = 0;
   #notified = 0;
+  /** The index of this leader's latest batch, if that is a renewal. */
+  #renewal: number | undefined;
   #cancelPause: CancelTimer | null = null;
   #beatAt = 0;
 
@@ -78,10 +81,15 @@ export class Standbys {
     for (const session of [...this.#byId.values()]) this.#welcome(session);
   }
 
+  appending(index: number, isRenewal: boolean): void {
+    if (this.#renewal !== undefined && !isRenewal) this.#notifyAll({ isIdle: false });
+    this.#renewal = isRenewal ? index : undefined;
+  }
+
   notify(index: number): void {
     this.#index = Math.max(this.#index, index);
     if (this.#cancelPause || this.#byId.size === 0 || this.#ports.leads() === 0) return;
-    this.#notifyAll();
+    this.#notifyAll(this.#index === this.#renewal ? { isIdle: true } : {});
     this.#cancelPause = this.#ports.clock.after(notifyMs, () => {
       this.#cancelPause = null;
       if (this.#index > this.#notified) this.notify(this.#index);
@@ -136,9 +144,9 @@ export class Standbys {
     }
   }
 
-  #notifyAll(): void {
+  #notifyAll(news: Pick<PeerAppended, "isIdle"> = {}): void {
     this.#notified = this.#index;
-    const notification = { kind: "appended", index: this.#index } as const;
+    const notification = { kind: "appended", index: this.#index, ...news } as const;
     for (const { connection } of this.#byId.values()) connection.send([notification]);
   }
 
