@@ -30,8 +30,27 @@ function loadBundle(): Program | undefined {
     .filter((name) => !name.includes("."))
     .map((layer) => writtenAt(`../${layer}/tsconfig.tsbuildinfo`));
   if (compiledAt.some((at) => at !== undefined && at > bundledAt)) return undefined;
+  cacheCompiledCode();
   // A bundle exports what `loadModules` returns.
   return process.getBuiltinModule("node:module").createRequire(import.meta.url)(file) as Program;
+}
+
+/**
+ * Saves about a fifth of a daemon's start, since Node 22.8. Whoever can write to the cache can run code in a master, so
+ * it is kept inside this package, and not in Node's default folder in /tmp. Only the package's owner uses it, so that
+ * `sudo skein` leaves no files that the owner cannot delete. Node ignores a folder that it cannot write to.
+ */
+function cacheCompiledCode(): void {
+  const enable: unknown = Reflect.get(
+    process.getBuiltinModule("node:module"),
+    "enableCompileCache",
+  );
+  if (typeof enable !== "function") return;
+  const root = process
+    .getBuiltinModule("node:url")
+    .fileURLToPath(new URL("../..", import.meta.url));
+  if (process.getBuiltinModule("node:fs").statSync(root).uid !== process.getuid?.()) return;
+  Reflect.apply(enable, undefined, [`${root}node_modules/.cache/skein-compiled`]);
 }
 
 function writtenAt(path: string): number | undefined {
