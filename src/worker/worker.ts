@@ -203,7 +203,11 @@ class WorkerProcess implements Life {
     this.#removeBundles();
     void this.#shipper.start();
     void this.#machine.start();
-    this.#executor.support.use.start(options, () => this.agent.loadChanged());
+    this.#executor.support.use.start({
+      ownsProcess: options.ownsProcess,
+      hasAttempts: () => this.agent.attempts.held > 0,
+      onSamples: () => this.agent.loadChanged(),
+    });
     this.#link.sessions.start();
   }
 

@@ -9,6 +9,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { linkAbortController } from "../../../lib/abort.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
+import { nextTick, restTickMs } from "../../../lib/deadline.ts";
 import type { BlobId } from "../../../payloads/blobs/blob-files.ts";
 import type { PeerClient } from "../../../payloads/transfer/peer-client.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -24,7 +25,6 @@ export interface RelayOptions extends Omit<RelayParts, "client"> {
   readonly retentionClock: Pick<Clock, "wall">;
 }
 
-const lookMs = 1_000;
 const askMastersMs = 60_000;
 /** Copies may not use the last 30 % of the disk. On a large disk, that would be more than a master needs. */
 const reserveShare = 0.3;
@@ -124,7 +124,8 @@ export class Relay {
         trouble = why;
       }
       // The wait rejects only when the master stops.
-      await delay(lookMs, undefined, { signal, ref: false }).catch(() => {});
+      const waitMs = Math.ceil(nextTick(systemClock, restTickMs) - systemClock.now());
+      await delay(waitMs, undefined, { signal, ref: false }).catch(() => {});
     }
   }
 

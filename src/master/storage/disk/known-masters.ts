@@ -4,6 +4,8 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { systemClock } from "../../../lib/clock.ts";
+import { onEveryTick } from "../../../lib/deadline.ts";
 import { writeWholeSync } from "../../../lib/files/whole-file.ts";
 import type { Log } from "../../../lib/log.ts";
 
@@ -29,7 +31,7 @@ export function keepKnownMasters(
   log: Log,
 ): () => void {
   let written = knownMasters(dir).join("\n");
-  const timer = setInterval(() => {
+  return onEveryTick(systemClock, lookMs, () => {
     const text = addresses().join("\n");
     if (text === "" || text === written) return;
     written = text;
@@ -38,6 +40,5 @@ export function keepKnownMasters(
     } catch (error) {
       log.warn("failed to save the other masters' addresses", { error });
     }
-  }, lookMs);
-  return () => clearInterval(timer);
+  });
 }

@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
+import { IdleBackoff, onNextTick } from "../../../lib/deadline.ts";
 import { type Measured, mergeSamples, samplesMax } from "../../../protocol/compute/slot-samples.ts";
 import type { SlotSample } from "../../../protocol/compute/slot-samples.ts";
 import type { WorkerLoad } from "../../../protocol/messages.ts";
@@ -11,8 +12,17 @@ import { readProc, treeOf } from "../common/process-tree.ts";
 import { childrenCpuMs, cpuMsOf } from "../common/process-use.ts";
 
 /** A look takes up to half a millisecond for each slot, so many slots are looked at less often. */
-const lookMs = { least: 2_000, perSlot: 50 };
+const lookMs = { least: 2_000, perSlot: 50, idle: 20_000 };
+/** A worker without attempts is idle if its slots use less than this, in thousandths of a core. */
+const idleCpuMax = 20;
 const childrenFile = `${process.pid}/task/${process.pid}/children`;
+
+export interface UseWatchOptions {
+  /** There is a sum only if the worker owns its process, because otherwise not all children are its slots. */
+  readonly ownsProcess: boolean | undefined;
+  readonly hasAttempts: () => boolean;
+  readonly onSamples: () => void;
+}
 
 interface Reading {
   readonly at: number;
@@ -38,9 +48,15 @@ export class UseWatch {
     this.#clock = clock;
   }
 
-  /** There is a sum only if the worker owns its process, because otherwise not all children are its slots. */
-  start({ ownsProcess }: { readonly ownsProcess?: boolean }, onSamples: () => void): void {
+  start({ ownsProcess, hasAttempts, onSamples }: UseWatchOptions): void {
+    const backoff = new IdleBackoff(this.#clock, lookMs.idle);
     const look = async () => {
+      if (hasAttempts() || (this.#measured?.cpu ?? 0) >= idleCpuMax) backoff.reset();
+      if (!backoff.isDue) {
+        this.#timer = onNextTick(this.#clock, lookMs.least, () => void look());
+        return;
+      }
+      backoff.polled();
       const startedAt = this.#clock.now();
       for (const [pid, slot] of this.#shared) {
         await this.#sample(pid, slot);
