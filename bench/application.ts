@@ -7,7 +7,7 @@ import { monotonicMs } from "./clock.ts";
  * - `plain` returns its number, and `answer` is the same with a caller who waits for the result.
  * - `printing` also writes a line to its log. `delayed` is due in a week.
  * - `waiting` waits for somebody else, and `crowd` until all other jobs have started too.
- * - `ordinary` notes when it started, and waits briefly, as if for a database.
+ * - `ordinary` notes when it started, and waits briefly, as if for a database. It is the only work without labels.
  * - `steps` runs five durable steps, and its caller waits for the result.
  * - `after`, `mapping` and `running` are flows, whose parent adds up the results of its children.
  */
@@ -53,7 +53,8 @@ export const inputOf = (n: number): Input => ({
 export const keyOf = (n: number): string => `order-${n}`;
 export const labelsOf = (n: number) => ({ order: String(n), customer: `c${n % 1_000}` });
 /** The peers have no labels, so their jobs carry them in their data. */
-export const dataOf = (n: number) => ({ ...inputOf(n), labels: labelsOf(n) });
+export const dataOf = (n: number, work?: Work) =>
+  work === "ordinary" ? inputOf(n) : { ...inputOf(n), labels: labelsOf(n) };
 export const lineOf = ({ n, to }: Input): string => `sent message ${n} to ${to}`;
 
 export function childrenOf(parent: number): number[] {

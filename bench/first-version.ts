@@ -2,8 +2,7 @@
  * `npm run bench -- first-version [--quick] [--only sqlite,disk,masters,large,last,last-failover]`
  *
  * Compares this version with 0.1.0, also under loads that an optimization could hurt. `last` and `last-failover`
- * compare it with the last release. Each version has its own
- * cluster and its own SDK. Both stay alive and take turns.
+ * compare it with the last release. Each version has its own cluster and its own SDK. Both stay alive and take turns.
  */
 import { copyFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -11,12 +10,13 @@ import { Closer } from "../src/lib/closer.ts";
 import { setWhims, whimsEnv, whimsLibrary } from "../test/chaos/whims.ts";
 import { at, Said } from "../test/faults/tools.ts";
 import { cli, ProcessCluster } from "../test/processes/process-cluster.ts";
-import { installRelease, type Release } from "../test/released/releases.ts";
+import type { Release } from "../test/released/releases.ts";
 import { tsx } from "../test/tools/machine.ts";
 import type { Step } from "./desk-program.ts";
 import { deskOf, deskProgram, type Desk } from "./desk.ts";
 import { lastRelease } from "./machine.ts";
 import { ratioOfRates } from "./pairs.ts";
+import { installForBench } from "./release.ts";
 import { figure, type Row } from "./rows.ts";
 import { runSuite } from "./suite.ts";
 import { quiet } from "./usage.ts";
@@ -63,7 +63,7 @@ export function runFirstVersion(args: readonly string[]): Promise<void> {
           [`÷ ${lastRelease}: one task at a time`, "oneByOne", 200],
           [`÷ ${lastRelease}: one job of 200,000 tasks`, "map", 200_000],
         ]),
-      "last-failover": () => compareFailover(rounds),
+      "last-failover": () => compareFailover(quick ? 1 : 3 * rounds),
     };
   });
 }
@@ -110,7 +110,7 @@ async function compareFailover(rounds: number): Promise<Row> {
 }
 
 export async function startBothVersions(open: Closer, setup: Partial<Setup> = {}) {
-  const first = installRelease(setup.release ?? "0.1.0");
+  const first = installForBench(setup.release ?? "0.1.0");
   open.defer(async () => first[Symbol.dispose]());
   for (const file of ["desk-program.ts", "noop-rate.ts", "tasks.ts"]) {
     copyFileSync(join(dirname(deskProgram), file), join(first.project, file));

@@ -60,7 +60,8 @@ export function runGoals(args: readonly string[]): Promise<void> {
         return { what, unit: "/s", goal: { atLeast: 10_000 }, ...rate };
       },
       queued: () => queuedRows(1_000_000 * share, rounds),
-      failover: () => failoverRows(quick ? 5 : 25),
+      failover: () => failoverRows("sqlite", quick ? 5 : 25),
+      "etcd-failover": () => failoverRows("etcd", quick ? 5 : 25),
       commands: () => commandRows(4 * rounds),
       workers: () => manyWorkers(rounds),
       growth: () => largeJob(10_000_000 * share),

@@ -16,6 +16,9 @@ export interface Program<Methods> extends AsyncDisposable {
 /** The root's tsx, whatever the current directory is. */
 export const tsx = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
 
+/** The longest call sends 250,000 jobs. */
+const callMsMax = 300_000;
+
 export function startProgram<Methods>(
   file: string,
   env: Readonly<Record<string, string>> = {},
@@ -26,8 +29,12 @@ export function startProgram<Methods>(
     pid: child.pid ?? 0,
     call: (method, ...args) =>
       new Promise((resolve, reject) => {
-        const fail = () => reject(new Error(`${file} failed in ${String(method)}`));
+        const where = `in ${String(method)}`;
+        const fail = () => reject(new Error(`${file} failed ${where}`));
+        const timer = setTimeout(() => reject(new Error(`${file} hangs ${where}`)), callMsMax);
+        timer.unref();
         child.once("exit", fail).once("message", (answer: { result: never }) => {
+          clearTimeout(timer);
           child.off("exit", fail);
           resolve(answer.result);
         });

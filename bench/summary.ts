@@ -36,11 +36,11 @@ export function withFigures(page: string): string {
   const distinct = (texts: string[]) => [...new Set(texts)].toSorted().join("; ");
   const days = distinct(newest.map(({ date }) => date.slice(0, 10)));
   const machines = distinct(newest.map(({ machine }) => machine));
-  const skeins = ["--app", "hosted", lastRelease];
+  const workers = ["--app", "hosted"];
   const sections = {
     version: `All figures are of version ${version}, measured on ${days}. Machine: ${machines}.`,
-    day: dayTable(results, "SQLite", [...skeins, "BullMQ"]),
-    "postgres-day": dayTable(results, "PostgreSQL", [...skeins, "BullMQ", "pg-boss", "DBOS"]),
+    day: dayTable(results, "SQLite", [...workers, lastRelease, "BullMQ"]),
+    "postgres-day": dayTable(results, "PostgreSQL", [...workers, "BullMQ", "pg-boss", "DBOS"]),
     apps: table(["Skein", "BullMQ"], appLines(results)),
     hosted: table(["Skein", "BullMQ"], hostedLines(results)),
     postgres: table(["Skein", "graphile-worker", "pg-boss", "DBOS"], postgresLines(results)),
@@ -133,7 +133,7 @@ function postgresLines({ rates, value }: Results): Line[] {
 }
 
 function waitingLines({ matching }: Results): Line[] {
-  return matching("waiting", /at rest$|snapshot$|startup$|empty cluster/).map((row) => [
+  return matching("waiting", /at rest$|snapshot$|startup($|,)|empty cluster/).map((row) => [
     row.what,
     textOf(row),
     row.cells?.[lastRelease],
@@ -156,6 +156,7 @@ function failoverLines({ matching, value }: Results): Line[] {
     ["two masters, until the next result, p50", cells?.["Skein"], cells?.[lastRelease]],
     ["three masters under load, until a new task starts, p99", value("goals", /start, p99, SQL/)],
     ["the same on etcd", value("goals", /start, p99, etcd/)],
+    ["three masters under load, slowest submit, p99", value("goals", /submit, p99, SQL/)],
     ["two masters on PostgreSQL, longest wait for a result", value("cloud", /SIGKILL/)],
   ];
 }
@@ -166,6 +167,7 @@ function capacityLines({ rates, value }: Results): Line[] {
     ["named jobs, on PostgreSQL", rates("cloud", /one program: Skein ÷/)[0]],
     ["flows of five steps, on PostgreSQL", rates("cloud", /64 at a time: --app/)[0]],
     ["tasks of one large job", rates("first-version", /^÷ .*one job/)[0]],
+    ["memory for a million delayed jobs", value("waiting", /^1,000,000 delayed.*memory at/)],
     ["memory for a million suspended flows", value("waiting", /^1,000,000 suspended.*memory at/)],
     ["rate with 1,000 simulated workers ÷ with 10", value("goals", /simulated workers/)],
   ];

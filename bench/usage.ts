@@ -42,11 +42,20 @@ export function ticksOfEndedChildren(pid: number): number {
 /** The CPU time and the bytes written to disk by these processes and their descendants, including ended ones. */
 export function spentBy(pids: readonly number[]): { cpuMs: number; bytes: number } {
   const all = pids.flatMap(descendantsOf);
-  const bytesOf = (pid: number) => /^write_bytes: (\d+)/m.exec(readProc(`${pid}/io`))?.[1] ?? 0;
   return {
     cpuMs: 10 * total(all.map((pid) => ticksOf(pid) + ticksOfEndedChildren(pid))),
-    bytes: total(all.map(bytesOf).map(Number)),
+    bytes: total(all.map(bytesWrittenBy)),
   };
+}
+
+/**
+ * `write_bytes` counts an entire folio of the page cache whenever a part of it becomes dirty. PostgreSQL fills a new
+ * WAL segment with large writes, and each commit of 8 KiB then counts as 256 KiB. `wchar` has the bytes of its
+ * write calls instead. That counter does not suit Node and Redis, which also write to sockets with those calls.
+ */
+function bytesWrittenBy(pid: number): number {
+  const counter = readProc(`${pid}/comm`) === "postgres\n" ? "wchar" : "write_bytes";
+  return Number(new RegExp(`^${counter}: (\\d+)`, "m").exec(readProc(`${pid}/io`))?.[1] ?? 0);
 }
 
 /**

@@ -14,6 +14,8 @@ import { median } from "../statistics.ts";
 const ways = ["Skein", "Skein in SQL"] as const;
 const peers = ["graphile-worker", "pg-boss"] as const;
 
+const warmFlows = 1_500;
+
 const settings = { fsync: "on", synchronous_commit: "on", max_connections: "200" };
 
 export async function besidePeers(load: Omit<Shape, "work">, plan: Plan): Promise<Row[]> {
@@ -51,7 +53,14 @@ export async function besideDbos(callers: number, atLeast: number, plan: Plan): 
     entrantOf("DBOS", shape),
     entrantOf("Skein", shape),
     entrantOf("Skein", { ...shape, isHosted: true }),
-  ];
+  ].map((entrant) => async (open: Closer) => {
+    const side = await entrant(open);
+    if ("absent" in side) return side;
+    // One caller would need a minute to warm the code up. The second batch sets the rate that sizes the next one.
+    await side.run(Math.ceil(warmFlows * plan.scale), 64);
+    await side.run(2 * callers);
+    return side;
+  });
   const results = await inTurns(entrants, shape, plan);
   const [other = [], ...rates] = results.map(ratesOf);
   const { seconds, words } = durationOf(results);

@@ -1,7 +1,6 @@
 /** Starts the systems of an ordinary day. Each has its own database server, whose costs count as its own. */
 import { join } from "node:path";
 import type { Closer } from "../../src/lib/closer.ts";
-import { installRelease } from "../../test/released/releases.ts";
 import { entrantOf } from "../jobs/compare.ts";
 import { ownDatabase } from "../jobs/graphile.ts";
 import type { Shape } from "../jobs/shapes.ts";
@@ -10,6 +9,7 @@ import { withDisk } from "../jobs/slow-disk.ts";
 import type { Absent, SystemName } from "../jobs/system.ts";
 import { lastRelease } from "../machine.ts";
 import { makeTemporaryDirectory } from "../peers/cleanup.ts";
+import { installForBench } from "../release.ts";
 
 export const engines = ["sqlite", "postgres"] as const;
 export type Engine = (typeof engines)[number];
@@ -37,12 +37,12 @@ export async function openEntries(open: Closer, field: Field): Promise<Entry[]> 
     ["--app", "Skein"],
     ["hosted", "Skein", { isHosted: true }],
   ];
-  if (field.withPeers) {
-    const installed = installRelease(lastRelease);
+  if (field.withPeers && field.engine === "sqlite") {
+    const installed = installForBench();
     open.defer(() => installed[Symbol.dispose]());
     wanted.push([lastRelease, "Skein", { release: installed }]);
-    for (const peer of peers[field.engine]) wanted.push([peer, peer]);
   }
+  if (field.withPeers) for (const peer of peers[field.engine]) wanted.push([peer, peer]);
   const entries: Entry[] = [];
   for (const [name, system, own] of wanted) {
     const starts = join(makeTemporaryDirectory("starts"), "starts");

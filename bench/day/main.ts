@@ -1,17 +1,17 @@
 /**
- * `npm run bench -- day [--only sqlite-100,…] [--rounds 5] [--batches 4000] [--quick] [--no-peers] [--save]`
+ * `npm run bench -- day [--only sqlite-100,…] [--rounds 5] [--batches 2000] [--quick] [--no-peers] [--save]`
  *
  * An ordinary day: named jobs arrive one by one, so batching hides no fixed cost. Measures both kinds of worker,
- * beside the last release and the peers. Each engine, `sqlite` and `postgres`, has these parts:
+ * beside the peers and, on SQLite, the last release. Each engine, `sqlite` and `postgres`, has these parts:
  *
  * - `ENGINE-10`, `ENGINE-100` and `ENGINE-300` measure CPU, latency, writes and memory at that rate.
  * - `ENGINE-10-slow` and so on measure the time until a job starts, with 1 ms added to each fsync.
  * - `ENGINE-rest` measures the CPU time without any jobs.
  *
  * A round of Skein lasts from one snapshot to the next, so that a median cannot drop their cost. With the default
- * period, one round would take three minutes at 100 jobs per second. So the masters take snapshots five times as
+ * period, one round would take three minutes at 100 jobs per second. So the masters take snapshots ten times as
  * often, which counts against Skein: a snapshot also has a fixed cost. At 10 jobs per second, even that round
- * would take seven minutes, so it has a fixed length instead.
+ * would take three minutes, so it has a fixed length instead.
  *
  * `--batches` sets the period for all rates, and `--batches 20000` is the masters' default. `--quick` only shows
  * that it all runs.
@@ -27,7 +27,7 @@ const text = { type: "string" } as const;
 const options = { ...suiteOptions, rounds: text, batches: text };
 
 const sizes = {
-  whole: { rounds: 5, scale: 1, batches: limits.snapshotBatches / 5 },
+  whole: { rounds: 5, scale: 1, batches: limits.snapshotBatches / 10 },
   quick: { rounds: 1, scale: 0.1, batches: 200 },
 };
 

@@ -1,4 +1,4 @@
-/** The figures of an ordinary day, and the ratios to BullMQ that Skein must and should stay within on SQLite. */
+/** The figures of an ordinary day, and the ratios to BullMQ that Skein must and should stay within. */
 import { ratioOf } from "../jobs/compare.ts";
 import { lastRelease } from "../machine.ts";
 import { figure, medianOf, type Row } from "../rows.ts";
@@ -40,6 +40,8 @@ export const loadMetrics = [
 
 const engineNames = { sqlite: "SQLite", postgres: "PostgreSQL" };
 const workers = ["--app", "hosted"];
+/** The goals are for SQLite at these rates. The ratios differ at other rates. */
+const goalRates = new Set([0, 100]);
 
 /**
  * Returns a row for each kind of worker and for the last release. The first row also has the figures of all
@@ -61,7 +63,7 @@ export function rowsOf(
   const skeins = samples.filter(([system]) => [...workers, lastRelease].includes(system));
   return skeins.map(([system, own], at): Row => {
     const measured = medianOf(peer ? ratioOf(own, peer).samples : own);
-    const hasGoal = peer && engine === "sqlite" && workers.includes(system);
+    const hasGoal = peer && engine === "sqlite" && goalRates.has(rate) && workers.includes(system);
     return {
       what: `${title}: ${system}${peer ? " ÷ BullMQ" : ""}`,
       unit: peer ? "×" : unit,

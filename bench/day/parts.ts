@@ -1,6 +1,7 @@
 /**
- * The measurements of an ordinary day. Systems are loaded at the same time as far as two cores allow, so that
- * they share the machine's noise. Beyond that they take turns within each round.
+ * The measurements of an ordinary day. The systems take turns within each round, so that the machine's drift affects
+ * all of them. Loaded at the same time, they would wait for each other's CPU time and fsyncs, which moves every
+ * ratio of latencies toward 1. Only the lowest rate is light enough for that.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Closer } from "../../src/lib/closer.ts";
@@ -26,8 +27,8 @@ interface Load extends Omit<Field, "withPeers"> {
 
 /** The first thousands of jobs cost more, because V8 is still compiling. */
 const warmSeconds = 15;
-/** The jobs per second, summed over all systems, that leave two cores a good part of their time. */
-const togetherMax = { sqlite: 400, postgres: 100 };
+/** Systems are loaded at the same time up to this many jobs per second in total. */
+const togetherMax = 50;
 /** A round that is not a snapshot period lasts for this many jobs, but no longer than `roundSecondsMax`. */
 const roundJobs = 1_000;
 const roundSecondsMax = 15;
@@ -74,15 +75,19 @@ async function runRounds(load: Load, plan: Plan, share: number) {
   const entries = await openEntries(open, { ...load, withPeers: plan.withPeers });
   console.error("warming up …");
   await warmUp(entries, warmSeconds * plan.scale);
-  if (load.batches) await Promise.all(entries.map(reachSnapshot));
+  // A job takes about one batch, or fewer if the machine is overloaded.
+  const periodMsMax = load.batches && 30_000 + (3_000 * load.batches) / load.rate;
+  if (periodMsMax) await Promise.all(entries.map((entry) => reachSnapshot(entry, periodMsMax)));
   const seconds = Math.min(roundJobs / load.rate, roundSecondsMax) * share * plan.scale;
-  const waveSize = Math.max(1, Math.floor(togetherMax[load.engine] / load.rate));
+  const waveSize = Math.max(1, Math.floor(togetherMax / load.rate));
   const results = entries.map((entry) => ({ entry, rounds: new Array<Round>() }));
   for (let round = 0; round < plan.rounds; round++) {
     for (let at = 0; at < results.length; at += waveSize) {
       const wave = results.slice(at, at + waveSize);
       console.error(`round ${round + 1}: ${wave.map(({ entry }) => entry.name).join(", ")} …`);
-      const periods = wave.map(({ entry }) => (load.batches ? nextSnapshot(entry) : undefined));
+      const periods = wave.map(({ entry }) =>
+        periodMsMax ? nextSnapshot(entry, periodMsMax) : undefined,
+      );
       // A peer keeps working for as long as any Skein beside it.
       const longest = Promise.all([...periods.filter((one) => !!one), sleep(1_000 * seconds)]);
       await Promise.all(
@@ -105,18 +110,18 @@ async function warmUp(entries: readonly Entry[], seconds: number): Promise<void>
 }
 
 /** Brings Skein to the beginning of a snapshot period. */
-async function reachSnapshot({ side }: Entry): Promise<void> {
+async function reachSnapshot({ side }: Entry, boundMs: number): Promise<void> {
   const last = side.servers.lastSnapshot?.();
   if (last === undefined) return;
-  while (side.servers.lastSnapshot?.() === last) await side.run(50);
+  await until(() => side.run(100).then(() => side.servers.lastSnapshot?.() !== last), boundMs);
   await side.check();
 }
 
-/** Returns nothing for a peer. The default period takes over half an hour at 10 jobs per second. */
-function nextSnapshot({ side: { servers } }: Entry): Promise<void> | undefined {
+/** Returns nothing for a peer. */
+function nextSnapshot({ side: { servers } }: Entry, boundMs: number): Promise<void> | undefined {
   const last = servers.lastSnapshot?.();
   if (last === undefined) return undefined;
-  return until(() => servers.lastSnapshot?.() !== last, 3_600_000);
+  return until(() => servers.lastSnapshot?.() !== last, boundMs);
 }
 
 function methodOf({ batches }: Load, { rounds }: Plan): string {

@@ -5,7 +5,7 @@ import { until } from "../../test/processes/tools.ts";
 import { startsFlushMs } from "../application.ts";
 import { median, percentile } from "../statistics.ts";
 import { readNotes } from "../task-notes.ts";
-import { spentBy, usageOf } from "../usage.ts";
+import { quiet, spentBy, usageOf } from "../usage.ts";
 import type { Entry } from "./entries.ts";
 
 export type Round = Awaited<ReturnType<typeof runRound>>;
@@ -18,9 +18,11 @@ export async function runRound(entry: Entry, rate: number, during: () => Promise
   const { side } = entry;
   const pids = side.servers.pids();
   const [from, before, began] = [side.sent, spentBy(pids), performance.now()];
-  const mibs = [usageOf(pids).mib];
+  // A process shrinks while it waits for its turn, so the first reading comes later.
+  const mibs: number[] = [];
   const looking = setInterval(() => mibs.push(usageOf(pids).mib), memoryEveryMs);
   const arrived = await side.arrive(rate, during).finally(() => clearInterval(looking));
+  mibs.push(usageOf(pids).mib);
   const { sentAt, enqueueMs } = arrived;
   const jobs = sentAt.length;
   const startedAt = await startsOf(entry, from);
@@ -28,6 +30,7 @@ export async function runRound(entry: Entry, rate: number, during: () => Promise
   const after = spentBy(pids);
   await side.drained(jobs, began);
   await side.check();
+  await quiet(pids, 3_000);
   return {
     serverCpu: (after.cpuMs - before.cpuMs) / jobs,
     callerCpu: arrived.cpuMs / jobs,

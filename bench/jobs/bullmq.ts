@@ -59,7 +59,8 @@ export async function openBullmqCaller(connection: BullmqStore, setup: Setup): P
     async send(n) {
       const jobId = app.keyOf(n);
       if (flows) return flows.add(flowOf(n)).then(() => jobId);
-      const job = await queue.add(app.pick(app.names, n), app.dataOf(n), { jobId, ...later });
+      const data = app.dataOf(n, work);
+      const job = await queue.add(app.pick(app.names, n), data, { jobId, ...later });
       if (events) app.checkResult(work, n, await job.waitUntilFinished(events, 60_000));
       return jobId;
     },

@@ -51,7 +51,7 @@ async function openQueue(settings: DbosSettings): Promise<Caller> {
   return {
     async send(n) {
       const workflowID = app.keyOf(n);
-      await client.enqueue({ workflowName, queueName: settings.queue, workflowID }, app.dataOf(n));
+      await client.enqueue({ workflowName, queueName: settings.queue, workflowID }, app.inputOf(n));
       return workflowID;
     },
     async check(n, id) {

@@ -14,8 +14,9 @@ export async function enqueuerOf(address: ProducerOptions, setup: Setup): Promis
   // The other sides have no timeout either, so a stall costs time and does not end the run.
   const jobs = createProducer({ ...address, callTimeout: "1m" });
   const enqueue = async (task: string, n: number, input: unknown, more?: EnqueueOptions) => {
-    const own = { id: withoutKeys ? undefined : app.keyOf(n), labels: app.labelsOf(n), ...more };
-    return jobs.enqueue(task, input, own);
+    const id = withoutKeys ? undefined : app.keyOf(n);
+    const labels = work !== "ordinary" && { labels: app.labelsOf(n) };
+    return jobs.enqueue(task, input, { id, ...labels, ...more });
   };
   const enqueues = (from: readonly { name: string }[], more?: (n: number) => EnqueueOptions) => {
     return async (n: number) =>

@@ -19,7 +19,7 @@ export function runHosted(args: readonly string[]): Promise<void> {
   return runSuite("hosted", args, (quick, withPeers) => {
     const sizes = quick
       ? { rounds: 1, seconds: 0.2, warmSeconds: 0.1 }
-      : { rounds: 5, seconds: 6, warmSeconds: 3 };
+      : { rounds: 5, seconds: 4, warmSeconds: 3 };
     const plan: Plan = { ...sizes, scale: 1, withPeers, withGraphile: false, named: "plain" };
     // Filling the queue takes longer than emptying it.
     const backlogPlan = { ...plan, warmSeconds: sizes.warmSeconds / 3, scale: quick ? 0.02 : 1 };

@@ -30,13 +30,13 @@ export async function startBoss(open: Closer, setup: Setup): Promise<Servers | A
   };
 }
 
-export async function openBossCaller(settings: BossSettings): Promise<Caller> {
+export async function openBossCaller(settings: BossSettings, { work }: Setup): Promise<Caller> {
   const boss = await openBoss(settings);
   return {
     async send(n) {
       // A caller's id must be a UUID.
       const id = `00000000-0000-4000-8000-${String(n).padStart(12, "0")}`;
-      await boss.send(queue, { name: app.pick(app.names, n), ...app.dataOf(n) }, { id });
+      await boss.send(queue, { name: app.pick(app.names, n), ...app.dataOf(n, work) }, { id });
       return id;
     },
   };

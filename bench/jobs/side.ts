@@ -78,10 +78,10 @@ export class Side {
     return { jobs, seconds };
   }
 
-  async run(jobs: number): Promise<Run> {
+  async run(jobs: number, callers = this.#load.callers): Promise<Run> {
     const { programs, sent } = this;
     const edge = (at: number) => sent + Math.round((jobs * at) / programs.length);
-    const { callers, isBacklog } = this.#load;
+    const { isBacklog } = this.#load;
     if (isBacklog) await this.#setPaused(true);
     let began = performance.now();
     await Promise.all(programs.map((one, at) => one.call("send", edge(at), edge(at + 1), callers)));

@@ -6,16 +6,17 @@
  * `--no-peers` is given. `--quick` only shows that it all runs.
  */
 import { Closer } from "../../src/lib/closer.ts";
-import { installRelease } from "../../test/released/releases.ts";
-import { entrantOf, ratioOf } from "../jobs/compare.ts";
+import { until } from "../../test/processes/tools.ts";
+import { entrantOf } from "../jobs/compare.ts";
 import { Side } from "../jobs/side.ts";
 import { lastRelease } from "../machine.ts";
 import { ratioOfRates } from "../pairs.ts";
+import { installForBench } from "../release.ts";
 import { figure, medianOf, type Row } from "../rows.ts";
 import { median } from "../statistics.ts";
 import { runSuite } from "../suite.ts";
 import { quiet, restMs } from "../usage.ts";
-import { flows, Pile, type Contents } from "./pile.ts";
+import { boundMs, flows, Pile, type Contents } from "./pile.ts";
 
 interface Plan {
   readonly rounds: number;
@@ -62,28 +63,35 @@ async function measure(
     const text = `${figure(before)} ${unit}`;
     return { cells: { ...cells, [lastRelease]: text }, note: `${lastRelease}: ${text}` };
   };
-  const mibRow = (what: string, mibs: number[], before: number | undefined): Row => ({
-    what,
-    unit: "MiB",
-    ...medianOf(mibs),
-    ...cellsOf("MiB", median(mibs), before),
-  });
-  const starts = {
-    ...medianOf(own.starts),
-    ...cellsOf("s", median(own.starts), old && median(old.starts)),
-  };
-  const growth = medianOf(own.peaks.map((peak) => peak / own.restMib));
+  const rowIn =
+    (unit: string) =>
+    (what: string, all: number[], before: number | undefined): Row => ({
+      what,
+      unit,
+      ...medianOf(all),
+      ...cellsOf(unit, median(all), before),
+    });
+  const [mibRow, secondsRow] = [rowIn("MiB"), rowIn("s")];
+  const oldStart = old && median(old.starts);
+  // The master that accepted the jobs may keep more memory at rest than a restarted one.
+  const growth = medianOf(own.peaks.map((peak) => peak / Math.min(own.restMib, own.idleMib)));
   const rows: Row[] = [
     { ...mibRow("master memory at rest", [own.restMib], old?.restMib), ...atMost(700) },
     mibRow("peak memory while they were enqueued", [own.fillMib], old?.fillMib),
-    { ...mibRow("peak memory during a snapshot", own.peaks, old?.peakMib), ...atMost(1.5 * 700) },
+    { ...mibRow("peak memory during a snapshot", own.peaks, old?.peaks[0]), ...atMost(1.5 * 700) },
     { what: "peak memory during a snapshot ÷ at rest", unit: "×", ...growth, ...atMost(1.5) },
-    { what: "master startup", unit: "s", ...starts },
-    ...(old
+    secondsRow(
+      "first master startup, replaying the enqueues",
+      [own.replaySeconds],
+      old?.replaySeconds,
+    ),
+    secondsRow("master startup", own.starts, oldStart),
+    ...(oldStart
       ? [
           {
             what: `master startup ÷ ${lastRelease}`,
-            ...ratioOf(own.starts, old.starts),
+            unit: "×",
+            ...medianOf(own.starts.map((seconds) => seconds / oldStart)),
             ...atMost(0.25),
           },
         ]
@@ -97,26 +105,27 @@ async function measure(
 async function measureToday(contents: Contents, plan: Plan, spansSnapshot: boolean) {
   await using open = new Closer();
   const pile = await Pile.fill(open, contents);
-  const memory = await pile.memory(plan.restMs);
-  await pile.shortenJournal();
-  const [starts, peaks]: [number[], number[]] = [[], []];
-  while (starts.length < plan.rounds) {
-    starts.push(await pile.restart());
-    peaks.push(await pile.snapshotMib());
-  }
-  await pile.restartWith(plan.batches);
-  return { ...memory, starts, peaks, rates: await flowRates(open, pile, plan, spansSnapshot) };
+  const costs = await costsOf(pile, plan, { snapshots: plan.rounds, starts: plan.rounds });
+  return { ...costs, rates: await flowRates(open, pile, plan, spansSnapshot) };
 }
 
+/** The last release is only the baseline, and five rounds of it would take ten minutes. */
 async function measureRelease(contents: Contents, plan: Plan) {
-  using release = installRelease(lastRelease);
+  using release = installForBench();
   await using open = new Closer();
   const pile = await Pile.fill(open, contents, release);
+  return await costsOf(pile, plan, { snapshots: 1, starts: Math.ceil(plan.rounds / 2) });
+}
+
+async function costsOf(pile: Pile, plan: Plan, counts: { snapshots: number; starts: number }) {
   const memory = await pile.memory(plan.restMs);
-  const peakMib = await pile.shortenJournal();
+  console.error(`${figure(memory.restMib)} MiB at rest; taking snapshots …`);
+  const snapshots = await pile.snapshots(counts.snapshots);
+  console.error(`peaks of ${snapshots.peaks.map(figure).join(", ")} MiB; restarting …`);
   const starts: number[] = [];
-  while (starts.length < plan.rounds) starts.push(await pile.restart());
-  return { ...memory, starts, peakMib };
+  while (starts.length < counts.starts) starts.push(await pile.restart(plan.batches));
+  console.error(`starts in ${starts.map(figure).join(", ")} s`);
+  return { ...memory, ...snapshots, starts };
 }
 
 async function flowRates(
@@ -140,9 +149,12 @@ async function flowRates(
   const pairs = await ratioOfRates(plan.rounds, rateOf(full), rateOf(empty));
   if (!spansSnapshot) return [{ what, goal, ...pairs }];
   // Rounds of a few seconds leave out the snapshots, whose cost grows with the waiting jobs.
-  const [last, before, began] = [servers.lastSnapshot(), full.sent, performance.now()];
-  while (servers.lastSnapshot() === last) await full.runFor(plan.seconds);
-  const seconds = (performance.now() - began) / 1_000;
+  const [last, before] = [servers.lastSnapshot(), full.sent];
+  let seconds = 0;
+  await until(async () => {
+    seconds += (await full.runFor(2 * plan.seconds)).seconds;
+    return servers.lastSnapshot() !== last;
+  }, 2 * boundMs);
   const value = (full.sent - before) / seconds / (pairs.sides?.[1] ?? Number.NaN);
   const note = `${figure(full.sent - before)} flows in ${figure(seconds)} s`;
   return [

@@ -5,7 +5,7 @@ import { createProducer } from "skein/producer";
 import type { Closer } from "../../src/lib/closer.ts";
 import { until } from "../../test/processes/tools.ts";
 import * as app from "../application.ts";
-import { boundMs, suspendedOf } from "../apps/steps.ts";
+import { suspendedOf } from "../apps/steps.ts";
 import { parked } from "../jobs/app.ts";
 import type { Shape } from "../jobs/shapes.ts";
 import { startSkein, type SkeinServers } from "../jobs/skein.ts";
@@ -25,7 +25,9 @@ export const flows: Shape = { what: "new flows", work: "steps", callers: 64, nam
 /** The jobs are enqueued in chunks, of which the worker is at most two behind. */
 const chunkJobs = 5_000;
 /** No command takes a snapshot. With this period a few requests cause one, but a start alone does not. */
-const shortPeriod = 32;
+const shortPeriod = 16;
+/** The slowest wait is for the last release's snapshot of a million jobs, which takes over a minute. */
+export const boundMs = 300_000;
 
 export class Pile {
   readonly servers: SkeinServers;
@@ -66,20 +68,24 @@ export class Pile {
     return { fillMib: peakMibOf(this.#pid), restMib: mibOf(this.#pid, "Rss") };
   }
 
-  /** Takes a snapshot, so that the next start does not depend on where the period stood. Returns its peak. */
-  async shortenJournal(): Promise<number> {
-    await this.restartWith(shortPeriod);
-    return this.snapshotMib();
+  /**
+   * Restarts the master, and has it take snapshots. The first one also folds the batches since the last regular
+   * snapshot, which that start has to replay.
+   */
+  async snapshots(count: number) {
+    const replaySeconds = await this.restart(shortPeriod);
+    const all: { beforeMib: number; peakMib: number }[] = [];
+    while (all.length < count) all.push(await this.#snapshot());
+    return {
+      replaySeconds,
+      peaks: all.map((one) => one.peakMib),
+      idleMib: Math.min(...all.map((one) => one.beforeMib)),
+    };
   }
 
-  /** Restarts the master with this snapshot period, or with the default. */
-  async restartWith(batches: number | undefined): Promise<void> {
+  /** Kills the master. Returns the seconds from its next start until it leads. `batches` is its snapshot period. */
+  async restart(batches?: number): Promise<number> {
     this.#env["SKEIN_SNAPSHOT_BATCHES"] = String(batches ?? "");
-    await this.restart();
-  }
-
-  /** Kills the master. Returns the seconds from its next start until it leads. */
-  async restart(): Promise<number> {
     const { cluster } = this.servers;
     const [master] = cluster.masters;
     await cluster.killMaster();
@@ -94,17 +100,17 @@ export class Pile {
     return seconds;
   }
 
-  /** Causes a snapshot, and returns the master's peak memory during it. Call `shortenJournal` first. */
-  async snapshotMib(): Promise<number> {
-    await quiet([this.#pid], boundMs);
+  /** Sends no requests while the master is busy, because they would start a second snapshot. */
+  async #snapshot() {
+    const [last, beforeMib] = [this.servers.lastSnapshot(), mibOf(this.#pid, "Rss")];
     forgetPeak(this.#pid);
-    const last = this.servers.lastSnapshot();
-    let paused = false;
     await until(async () => {
-      await this.#client.setQueue("unused", { paused: (paused = !paused) });
+      for (let n = 0; n < shortPeriod / 2; n++)
+        await this.#client.setQueue("unused", { paused: n % 2 === 0 });
+      await quiet([this.#pid], boundMs);
       return this.servers.lastSnapshot() !== last;
     }, boundMs);
-    return peakMibOf(this.#pid);
+    return { beforeMib, peakMib: peakMibOf(this.#pid) };
   }
 
   async #checkArchive(): Promise<void> {
@@ -138,5 +144,8 @@ async function enqueueAll(servers: SkeinServers, { kind, jobs }: Contents): Prom
 
 /** The metrics of a large cluster are costly, so this asks only twice per second. */
 function suspended(servers: SkeinServers, jobs: number): Promise<void> {
-  return until(() => sleep(400).then(async () => (await suspendedOf(servers)) >= jobs), boundMs);
+  return until(async () => {
+    if ((await suspendedOf(servers)) >= jobs) return true;
+    return sleep(400, false);
+  }, boundMs);
 }
