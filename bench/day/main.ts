@@ -4,7 +4,7 @@
  * An ordinary day: named jobs arrive one by one, so batching hides no fixed cost. Measures both kinds of worker,
  * beside the peers and, on SQLite, the last release. Each engine, `sqlite` and `postgres`, has these parts:
  *
- * - `ENGINE-10`, `ENGINE-100` and `ENGINE-300` measure CPU, latency, writes and memory at that rate.
+ * - `ENGINE-10`, `ENGINE-100` and `ENGINE-300` measure CPU, latency and writes. The first two also measure memory.
  * - `ENGINE-10-slow` and so on measure the time until a job starts, with 1 ms added to each fsync.
  * - `ENGINE-rest` measures the CPU time without any jobs.
  *

@@ -35,7 +35,6 @@ export const loadMetrics = [
   "enqueueP99",
   "start",
   "written",
-  "memory",
 ] as const;
 
 const engineNames = { sqlite: "SQLite", postgres: "PostgreSQL" };

@@ -8,7 +8,7 @@ import { Closer } from "../../src/lib/closer.ts";
 import { plural } from "../../src/protocol/text.ts";
 import { until } from "../../test/processes/tools.ts";
 import { figure, type Row } from "../rows.ts";
-import { idleShareOf, quiet, restMs } from "../usage.ts";
+import { idleShareOf, quiet, restMs, usageOf } from "../usage.ts";
 import { openEntries, type Engine, type Entry, type Field } from "./entries.ts";
 import { loadMetrics, rowsOf } from "./metrics.ts";
 import { runRound, type Round } from "./round.ts";
@@ -35,17 +35,26 @@ const roundSecondsMax = 15;
 /** A median alone needs fewer jobs. */
 const slowShare = 0.3;
 const restSeconds = 6;
+const memoryEveryMs = 2_000;
+/** Above this rate, two cores cannot carry all systems at the same time. */
+const memoryRateMax = 100;
 
 export async function atRate(load: Load, plan: Plan): Promise<Row[]> {
-  const rounds = await runRounds(load, plan, 1);
-  return loadMetrics.flatMap((metric) => {
+  await using open = new Closer();
+  const entries = await openWarm(open, load, plan);
+  const memory = load.rate <= memoryRateMax ? await memoryRows(entries, load, plan) : [];
+  const rounds = await runRounds(entries, load, plan, 1);
+  const costs = loadMetrics.flatMap((metric) => {
     const samples = rounds.map(([name, all]) => [name, all.map((one) => one[metric])] as const);
     return rowsOf(metric, load, samples, methodOf(load, plan));
   });
+  return [...costs, ...memory];
 }
 
 export async function onSlowDisk(load: Load, plan: Plan): Promise<Row[]> {
-  const rounds = await runRounds({ ...load, syncMs: 1 }, plan, slowShare);
+  await using open = new Closer();
+  const entries = await openWarm(open, { ...load, syncMs: 1 }, plan);
+  const rounds = await runRounds(entries, load, plan, slowShare);
   const samples = rounds.map(([name, all]) => [name, all.map(({ start }) => start)] as const);
   return rowsOf("slowStart", load, samples, methodOf(load, plan));
 }
@@ -69,12 +78,34 @@ export async function atRest(engine: Engine, plan: Plan): Promise<Row[]> {
   return rowsOf("rest", { engine, rate: 0 }, samples, plural(plan.rounds, "round"));
 }
 
-/** `share` shortens the rounds. Returns the rounds of each system, with its name. */
-async function runRounds(load: Load, plan: Plan, share: number) {
-  await using open = new Closer();
+async function openWarm(open: Closer, load: Load, plan: Plan): Promise<Entry[]> {
   const entries = await openEntries(open, { ...load, withPeers: plan.withPeers });
   console.error("warming up …");
   await warmUp(entries, warmSeconds * plan.scale);
+  return entries;
+}
+
+/** V8 shrinks the heap of a process that waits for its turn. So all systems are read together, right after the warm-up. */
+async function memoryRows(entries: readonly Entry[], load: Load, plan: Plan): Promise<Row[]> {
+  const samples = await Promise.all(
+    entries.map(async ({ name, side }) => {
+      const mibs: number[] = [];
+      const began = performance.now();
+      const { sentAt } = await side.arrive(load.rate, async () => {
+        while (mibs.length < plan.rounds) {
+          await sleep(memoryEveryMs * plan.scale);
+          mibs.push(usageOf(side.servers.pids()).mib);
+        }
+      });
+      await side.drained(sentAt.length, began);
+      return [name, mibs] as const;
+    }),
+  );
+  return rowsOf("memory", load, samples, plural(plan.rounds, "reading"));
+}
+
+/** `share` shortens the rounds. Returns the rounds of each system, with its name. */
+async function runRounds(entries: readonly Entry[], load: Load, plan: Plan, share: number) {
   // A job takes about one batch, or fewer if the machine is overloaded.
   const periodMsMax = load.batches && 30_000 + (3_000 * load.batches) / load.rate;
   if (periodMsMax) await Promise.all(entries.map((entry) => reachSnapshot(entry, periodMsMax)));
@@ -90,11 +121,10 @@ async function runRounds(load: Load, plan: Plan, share: number) {
       );
       // A peer keeps working for as long as any Skein beside it.
       const longest = Promise.all([...periods.filter((one) => !!one), sleep(1_000 * seconds)]);
-      await Promise.all(
-        wave.map(async ({ entry, rounds }, i) => {
-          rounds.push(await runRound(entry, load.rate, () => periods[i] ?? longest));
-        }),
-      );
+      const running = wave.map(async ({ entry, rounds }, i) => {
+        rounds.push(await runRound(entry, load.rate, () => periods[i] ?? longest));
+      });
+      await Promise.all([longest, ...running]);
     }
   }
   return results.map(({ entry, rounds }) => [entry.name, rounds] as const);

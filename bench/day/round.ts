@@ -5,24 +5,17 @@ import { until } from "../../test/processes/tools.ts";
 import { startsFlushMs } from "../application.ts";
 import { median, percentile } from "../statistics.ts";
 import { readNotes } from "../task-notes.ts";
-import { quiet, spentBy, usageOf } from "../usage.ts";
+import { quiet, spentBy } from "../usage.ts";
 import type { Entry } from "./entries.ts";
 
 export type Round = Awaited<ReturnType<typeof runRound>>;
-
-/** Reading a process's memory briefly blocks its page faults, so it must be rare. */
-const memoryEveryMs = 5_000;
 
 /** Jobs arrive until `during` resolves. Throws unless each of them started once and succeeded. */
 export async function runRound(entry: Entry, rate: number, during: () => Promise<unknown>) {
   const { side } = entry;
   const pids = side.servers.pids();
   const [from, before, began] = [side.sent, spentBy(pids), performance.now()];
-  // A process shrinks while it waits for its turn, so the first reading comes later.
-  const mibs: number[] = [];
-  const looking = setInterval(() => mibs.push(usageOf(pids).mib), memoryEveryMs);
-  const arrived = await side.arrive(rate, during).finally(() => clearInterval(looking));
-  mibs.push(usageOf(pids).mib);
+  const arrived = await side.arrive(rate, during);
   const { sentAt, enqueueMs } = arrived;
   const jobs = sentAt.length;
   const startedAt = await startsOf(entry, from);
@@ -38,7 +31,6 @@ export async function runRound(entry: Entry, rate: number, during: () => Promise
     enqueueP99: percentile(enqueueMs, 0.99),
     start: median(sentAt.map((at, i) => (startedAt.get(from + i) ?? Number.NaN) - at)),
     written: (after.bytes - before.bytes) / 1_000 / jobs,
-    memory: median(mibs),
   };
 }
 
