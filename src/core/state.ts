@@ -568,7 +568,7 @@ export interface Worker {
   hosted: HostedUse | null;
   /** Derived, and only a hint for placement (see placement/small-jobs.ts). */
   readonly ends: RecentEnds;
-  /** Another such hint: how many tasks of its latest order's job were on other workers at that time. */
+  /** Another such hint: the most tasks that the job of its latest order has had on other workers since. */
   assignedElsewhere: number;
   /** Derived: the ranges that may still be assigned here, `ranged` tasks in total (see on-worker.ts). */
   ranges: TaskRange[];

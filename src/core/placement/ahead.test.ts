@@ -50,17 +50,14 @@ test("tiny tasks are recalled at once for more urgent work", () => {
   expect(cluster.recalls).toEqual([{ worker, job: job.number, count: 99 }]);
 });
 
-test("a backlog of tiny tasks is not recalled while earlier orders can explain its delay", () => {
+test("a backlog of tiny tasks is kept while the job's other orders can explain its delay", () => {
+  const order = limits.aheadPerWorker + 1;
   const cluster = new Cluster();
-  measured(cluster.submit({ tasks: 30_000 }), 1);
+  measured(cluster.submit({ tasks: 4 * order }), 1);
   const busy = ["a", "b", "c", "d"].map((id) => cluster.worker(id));
   for (const id of ["e", "f", "g", "h"]) cluster.worker(id);
-  const recalledAfter = (ms: number) => {
-    cluster.wait(ms);
-    return cluster.recalls.map(({ worker }) => worker);
-  };
-  expect(recalledAfter(limits.aheadMs - 1)).toEqual([]);
-  expect(recalledAfter(1)).toEqual(busy.slice(0, 2));
-  expect(recalledAfter(100)).toEqual(busy.slice(0, 3));
-  expect(recalledAfter(100)).toEqual(busy);
+  cluster.wait(Math.floor((3 * order) / 100) - 1);
+  expect(cluster.recalls).toEqual([]);
+  cluster.wait(1);
+  expect(cluster.recalls.map(({ worker }) => worker)).toEqual(busy);
 });

@@ -32,7 +32,7 @@ import { placeGang, type HostOf } from "./gangs.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
 import { chooseNear, goesNear } from "./near.ts";
 import { DataLocality } from "./data-locality.ts";
-import { noteOrder, recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
+import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
 
 export interface PlaceOptions extends ExemptWorkers {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
@@ -222,7 +222,7 @@ interface Run extends Pick<Choice, "worker" | "count"> {
 function assignRun(turn: Turn, room: PlacementCapacity, run: Run): number {
   const { job, task: first, worker } = run;
   const count = job.suspects ? runWithoutSuspects(job, first, run.count) : run.count;
-  noteOrder(worker, job);
+  worker.assignedElsewhere = 0;
   emit(turn, {
     kind: "assigned",
     v: 1,

@@ -106,24 +106,22 @@ function keepsUntil(state: State, worker: Worker, smallSince: number): number {
   const last = range.first + range.count - 1;
   const isThere =
     stateOf(job.tasks, last) === taskState.assigned && workerOf(job.tasks, last) === worker.number;
-  return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + overdueMs(worker) : 0;
+  return isThere ? job.createdTime + (job.tasks.run?.since[last] ?? 0) + overdueMs(worker, job) : 0;
 }
 
 /** A busy leader records at least this many outcomes per millisecond. */
 const outcomesPerMs = 100;
 
 /**
- * The outcomes of an order queue up behind those of earlier orders. With many workers that can be seconds of work for
- * the leader, and recalling the backlogs that only seem stuck would add to it.
+ * A worker's outcomes queue up with those of the job's other workers. With many workers that can be seconds of work
+ * for the leader, and recalling the backlogs that only seem stuck would add to it. The peak since the order counts,
+ * because the leader sends later orders before it reads these outcomes, and the wait must not shrink as they arrive.
  */
-function overdueMs({ assignedElsewhere }: Worker): number {
-  return Math.max(limits.aheadMs, Math.floor(assignedElsewhere / outcomesPerMs));
-}
-
-/** Call this before tasks of the job are assigned to the worker. */
-export function noteOrder(worker: Worker, { tasks }: Job): void {
+function overdueMs(worker: Worker, { tasks }: Job): number {
   const assigned = tasks.counts[taskState.assigned] ?? 0;
-  worker.assignedElsewhere = Math.max(0, assigned - worker.activeCount - worker.aheadCount);
+  const elsewhere = assigned - worker.activeCount - worker.aheadCount;
+  worker.assignedElsewhere = Math.max(worker.assignedElsewhere, elsewhere);
+  return Math.max(limits.aheadMs, Math.floor(worker.assignedElsewhere / outcomesPerMs));
 }
 
 /** Recalls attempts that are in the way of higher-priority tasks in the same queue. Long ones yield to more. */
