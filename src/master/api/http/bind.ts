@@ -179,7 +179,8 @@ async function handle(
 ): Promise<unknown> {
   const route: Route = routes[name];
   const moment = askedMoment(name, request, reply);
-  const checking = context.reads.checkSeen(request);
+  const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
+  const checking = context.reads.checkSeen(request, bytes.length);
   if (checking) await checking;
   if (route.method === "GET") {
     const wanted = parse(readQuery, request.query, "The query") as ReadQuery;
@@ -188,7 +189,6 @@ async function handle(
   context.reads.checkArchive(route.path);
   const query = parse(route.query, ownQuery(route, request, reply), "The query");
   const fields = chosenFields(route, query);
-  const bytes = request.body instanceof Uint8Array ? request.body : new Uint8Array(0);
   const isRaw = rawRoutes.some((raw) => raw === name);
   const call = {
     bearer: bearerOf(request.raw),

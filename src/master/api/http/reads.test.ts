@@ -36,7 +36,9 @@ test("a submit waits for the election at a standby that lacks a batch which its 
   expect((await standby.get("/v1/status", { headers })).json).toMatchObject(refusal);
 
   const held = standby.post("/v1/jobs", body, { headers });
-  await expect.poll(() => loop.inboxBytes).toBeGreaterThan(0);
+  await expect
+    .poll(() => loop.inboxBytes)
+    .toBeGreaterThan(256 + JSON.stringify(commandSpec).length);
   for (const batch of await standby.journal.readAfter(loop.appliedIndex, 1e6)) loop.follow(batch);
   expect((await held).json).toMatchObject({
     ...refusal,

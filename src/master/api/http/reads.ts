@@ -83,10 +83,11 @@ export class Reads {
   /**
    * Refuses a client that has seen a batch that this journal does not contain. An older copy was restored in
    * that case, so the request could be misinterpreted. Returns a promise only if the batch is not found at once.
+   * `bytes` is the size of the buffered body, which counts while the request waits for an election.
    *
    * @throws SkeinError `older_copy`, `stalled`, `not_leading`
    */
-  checkSeen({ method, headers }: Pick<FastifyRequest, "method" | "headers">) {
+  checkSeen({ method, headers }: Pick<FastifyRequest, "method" | "headers">, bytes: number) {
     const seen = parsePositionText(headers[seenHeader]);
     if (!seen) return undefined;
     const { loop, leadership } = this.#master;
@@ -98,7 +99,6 @@ export class Reads {
     if (method === "GET" || method === "HEAD" || !isElecting) return check();
     // A standby may lack the last batch of a leader that has just died. A change still waits for the election (L9),
     // unless this master is cut off from the journal, and so would only keep the client from trying the others.
-    const bytes = Number(headers["content-length"]) || 0;
     return requireLead({ master: this.#master }, bytes).then(check);
   }
 

@@ -107,7 +107,7 @@ async function handle(
   { onQueued }: Turn,
 ): Promise<unknown> {
   if (bytes.length > bodyBytesMax(name)) throw bodyTooLarge(bodyBytesMax(name));
-  const checking = context.reads.checkSeen(request);
+  const checking = context.reads.checkSeen(request, bytes.length);
   if (checking) await checking;
   const bearer = bearerOf(request.raw);
   const params = undefined;
