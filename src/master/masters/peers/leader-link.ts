@@ -34,7 +34,8 @@ interface Call {
   cancelDeadline: CancelTimer;
 }
 
-const delayMsMin = 25;
+/** The first redial often reaches a dying process whose port is still open, and the election waits for the second. */
+const delayMsMin = 5;
 const delayMsMax = 500;
 const lookAgainMs = 10;
 /** An explicit refusal is unlikely to change soon. */

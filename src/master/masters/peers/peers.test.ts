@@ -72,6 +72,17 @@ test("a leader that died is told gone as soon as its port refuses, once a term",
   expect(standby.gone).toEqual([3]);
 });
 
+test("a redial that a dying leader still accepts is soon followed by another", () => {
+  leader.elect(3, standby);
+  net.clock.pass(1_000);
+  net.cutAll();
+  net.clock.pass(1);
+  net.listeners.delete(leader.address);
+  net.cutAll();
+  net.clock.pass(10);
+  expect([standby.gone, net.dials]).toEqual([[3], 3]);
+});
+
 test("the cut from a dead leader is forgotten as soon as the next leader is known", () => {
   leader.elect(3, standby);
   net.clock.pass(1_000);
