@@ -35,6 +35,7 @@ import { probePort, type ProbePorts } from "../data/blobs/port-probe.ts";
 import { Relay } from "../data/relay/relay.ts";
 import { OutcomeHub } from "../deciding/hub.ts";
 import { admit } from "../deciding/loop/admission.ts";
+import { createDefer } from "../deciding/loop/defer.ts";
 import { headTerm, journalPorts } from "../deciding/loop/journal-ports.ts";
 import type { LoopPorts } from "../deciding/loop/loop-ports.ts";
 import { Loop } from "../deciding/loop/loop.ts";
@@ -240,6 +241,7 @@ function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics
     clock: systemClock,
     log,
     ...ofJournal,
+    defer: createDefer(systemClock),
     append(expected, batch, done) {
       const { stalls } = parts().troubles;
       stalls.appending(batch.index);

@@ -9,7 +9,7 @@ import type { LoopPorts } from "./loop-ports.ts";
 export function journalPorts(
   journal: Journal,
   halt: (why: Error) => void,
-): Pick<LoopPorts, "append" | "read" | "newBatchId" | "defer"> {
+): Pick<LoopPorts, "append" | "read" | "newBatchId"> {
   return {
     append(expected, batch, done) {
       journal.append(expected, batch).then(done, halt);
@@ -18,7 +18,6 @@ export function journalPorts(
       readOrTrimmed(journal, index).then(done, (error: unknown) => done(asError(error)));
     },
     newBatchId,
-    defer: (fire) => void setImmediate(fire),
   };
 }
 
