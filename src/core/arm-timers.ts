@@ -1,15 +1,16 @@
 // Rebuilds the timers from the state, after a snapshot is loaded or when stale timers pile up.
 
 import { taskState } from "../protocol/model.ts";
+import { isParked } from "./columns.ts";
 import { freeAt } from "./data/payload-uses.ts";
 import { armBuilds } from "./environments/pauses.ts";
 import { isAsking } from "./flows/asks.ts";
 import { armProbation } from "./hosted/suspects.ts";
-import { isPacked, wholeJob } from "./packing/scanned.ts";
+import { isPacked } from "./packing/scanned.ts";
 import { armPauses } from "./rates/key-pauses.ts";
 import { armRates } from "./rates/rates.ts";
-import type { Job, State } from "./state.ts";
-import { addTimer, clearTimers } from "./timers.ts";
+import type { Job, PackedJob, State } from "./state.ts";
+import { addTimer, clearTimers, type Timer } from "./timers.ts";
 import { armWallWaits } from "./wall-waits.ts";
 import { armSteps } from "./steps/snapshot.ts";
 import { isSuspended } from "./steps/steps.ts";
@@ -35,22 +36,11 @@ export function armTimers(state: State): void {
   const { timers } = state;
   clearTimers(timers);
   clearTimers(state.wallTimers);
+  clearTimers(state.overdueDelays);
+  state.overdue.length = 0;
   for (const job of state.jobs.scan()) {
-    if (job.ended !== "") continue;
-    // The timer is needed even after the delay has passed, because the tasks may not have been woken yet.
-    if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
-      addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
-    if (!isPacked(job)) armTasks(state, job);
-    armWallWaits(state, job);
-    armSteps(state, job);
-    if (job.flow?.asking)
-      addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
-    const { queuedMs } = job.kind.spec.timeouts;
-    if (queuedMs === 0) continue;
-    for (const { createdTime, first, count } of wholeJob(job).parts) {
-      const at = createdTime + queuedMs;
-      addTimer(timers, { at, kind: "queued", job: job.number, first, count });
-    }
+    if (isPacked(job)) armPacked(state, job);
+    else if (job.ended === "") armJob(state, job);
   }
   armRates(state);
   for (const { nextTime: at } of state.hooks.values())
@@ -67,6 +57,45 @@ export function armTimers(state: State): void {
     addTimer(timers, { at: state.time, kind: "keys", client });
   for (const [hash, use] of state.payloads) {
     if (use.uses <= 0) addTimer(timers, { at: freeAt(use), kind: "payload", hash });
+  }
+}
+
+/** Arms the same timers as `armJob` would. A million rows must not hold up the loop, so it decodes little else. */
+function armPacked({ timers, wallTimers, time: now }: State, packed: PackedJob): void {
+  const job = packed.number;
+  const isStep = isParked(packed);
+  const timerAt = (at: number): Timer =>
+    isStep ? { at, kind: "step", job, task: 0 } : { at, kind: "wake", job };
+  for (const { time, wall } of packed.deadlines) {
+    addTimer(timers, timerAt(time));
+    if (wall !== undefined && (isStep || time > now)) addTimer(wallTimers, timerAt(wall));
+  }
+  const { queuedMs } = packed.kind.spec.timeouts;
+  if (queuedMs > 0)
+    addTimer(timers, {
+      at: packed.createdTime + queuedMs,
+      kind: "queued",
+      job,
+      first: 0,
+      count: 1,
+    });
+}
+
+function armJob(state: State, job: Job): void {
+  const { timers } = state;
+  // The timer is needed even after the delay has passed, because the tasks may not have been woken yet.
+  if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
+    addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
+  armTasks(state, job);
+  armWallWaits(state, job);
+  armSteps(state, job);
+  if (job.flow?.asking)
+    addTimer(timers, { at: job.flow.askUntil, kind: "asks", job: job.number, first: 0 });
+  const { queuedMs } = job.spec.timeouts;
+  if (queuedMs === 0) return;
+  for (const { createdTime, first, count } of job.parts) {
+    const at = createdTime + queuedMs;
+    addTimer(timers, { at, kind: "queued", job: job.number, first, count });
   }
 }
 

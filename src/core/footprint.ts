@@ -2,10 +2,11 @@
 //
 // `state.bytes` is the base, and columns.ts has its prices. It is part of the digest, so those prices never change.
 // This file adds what they leave out. Nothing here is journaled, so a later version may change any of it.
-// A packed job counts as the object that it becomes when it wakes, so the estimate is then an upper bound.
+// A packed job counts as its row. It counts as an object again when it wakes, so wakes wait while memory is short.
 
 import { limits } from "../protocol/limits.ts";
 import { offsetBytesPerTask, runBytesPerTask, stateBytesPerTask } from "./columns.ts";
+import { stepsLevel } from "./masters/feature-level.ts";
 import { isPacked } from "./packing/scanned.ts";
 import type { ClientKeys, Footprint, Part, ScannedJob, State } from "./state.ts";
 
@@ -48,6 +49,9 @@ const bytesPerTimer = 100;
 const bytesPerBuffer = 600;
 /** About what the estimate charges for a delayed or suspended job with a small input. */
 const bytesPerWaitingJob = 1_200;
+/** What a row saves at least, compared with the object, and how much of the rest is outside the heap. */
+const bytesSavedPerRow = 800;
+const offHeapPerRow = 100;
 export const bytesPerTask = stateBytesPerTask + runBytesPerTask;
 
 export const noGrowth: Growth = { bytes: 0, offHeap: 0 };
@@ -59,7 +63,8 @@ export function memoryUse(
   growth = noGrowth,
 ): MemoryUse {
   const bytes = bytesOfState(state) + growth.bytes;
-  const inHeap = bytes - state.footprint.offHeap - growth.offHeap;
+  const offHeap = state.footprint.offHeap + packedJobs(state) * offHeapPerRow;
+  const inHeap = bytes - offHeap - growth.offHeap;
   let use: MemoryUse = { bytes, bytesMax: limits.stateBytesMax, bound: "ceiling", master: "" };
   for (const { master, bytes: memoryBytes } of masters) {
     const bytesMax = roomIn(memoryBytes);
@@ -92,6 +97,16 @@ export function fitsTwice(state: State, memoryBytes: number): boolean {
 }
 
 export function bytesOfState(state: State): number {
+  return bytesAsObjects(state) - packedJobs(state) * bytesSavedPerRow;
+}
+
+/** The packed jobs, once all masters and their snapshots keep them as rows. Older masters hold them as objects. */
+export function packedJobs({ jobs, featureLevel }: State): number {
+  return featureLevel >= stepsLevel ? jobs.packedCount : 0;
+}
+
+function bytesAsObjects(state: State): number {
+  const timers = state.timers.heap.length + state.overdue.length + state.overdueDelays.heap.length;
   const entries = state.keyPaces.size + state.keyPauses.size + state.unique.size + state.kept.size;
   return (
     state.bytes +
@@ -101,13 +116,13 @@ export function bytesOfState(state: State): number {
     state.classes.size * bytesPerClass +
     state.concurrency.size * bytesPerConcurrencyKey +
     entries * bytesPerMapEntry +
-    state.timers.heap.length * bytesPerTimer
+    timers * bytesPerTimer
   );
 }
 
 /** Roughly the part of the estimate that is in use now, without the jobs that are packed. It differs between masters. */
 export function bytesUnpacked(state: State): number {
-  return bytesOfState(state) - state.jobs.packedCount * bytesPerWaitingJob;
+  return bytesAsObjects(state) - state.jobs.packedCount * bytesPerWaitingJob;
 }
 
 /** The memory of parts that are not in the state yet, once their tasks have run. */
@@ -122,9 +137,10 @@ export function growthBy(parts: readonly { bytes: Uint8Array; count: number }[])
 
 /** Counts a job as it enters or leaves the state. Its labels may take two bytes per character. */
 export function countJob({ footprint }: Counted, job: ScannedJob, sign: 1 | -1): void {
-  footprint.extra += sign * job.labels.length;
+  footprint.extra += sign * (isPacked(job) ? job.labelsLength : job.labels.length);
   countTasks({ footprint }, job, sign * job.tasks.count);
-  if (!isPacked(job)) for (const part of job.parts) countInputs({ footprint }, part, sign);
+  if (isPacked(job)) countInputs({ footprint }, { bytes: job.longInput, count: 1 }, sign);
+  else for (const part of job.parts) countInputs({ footprint }, part, sign);
 }
 
 /** A task's run columns count from the start, because an accepted job must be able to run. */
@@ -133,7 +149,11 @@ export function countTasks({ footprint }: Counted, { tasks }: ScannedJob, count:
   if (tasks.run === null) footprint.extra += count * runBytesPerTask;
 }
 
-export function countInputs({ footprint }: Counted, { bytes, count }: Part, sign: 1 | -1): void {
+export function countInputs(
+  { footprint }: Counted,
+  { bytes, count }: Pick<Part, "bytes" | "count">,
+  sign: 1 | -1,
+): void {
   if (bytes === null || typeof bytes === "string") return;
   footprint.extra += sign * bytesPerBuffer;
   footprint.offHeap += sign * (bytes.length + count * offsetBytesPerTask);
@@ -151,9 +171,13 @@ export function countClient({ footprint }: Counted, { recent }: ClientKeys, sign
 export function footprintOf(state: State): Footprint {
   const counted = { footprint: { extra: 0, keys: 0, offHeap: 0 } };
   for (const job of state.jobs.scan()) countJob(counted, job, 1);
-  for (const key of state.userKeys.keys()) countUserKey(counted, key, 1);
-  for (const client of state.clients.values()) countClient(counted, client, 1);
+  countKeys(counted, state);
   return counted.footprint;
+}
+
+export function countKeys(counted: Counted, { userKeys, clients }: State): void {
+  for (const key of userKeys.keys()) countUserKey(counted, key, 1);
+  for (const client of clients.values()) countClient(counted, client, 1);
 }
 
 type Counted = Pick<State, "footprint">;

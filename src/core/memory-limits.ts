@@ -4,9 +4,10 @@
 import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { plural, sizeText } from "../protocol/text.ts";
-import { bytesPerObject, bytesPerPayload, bytesPerRun } from "./columns.ts";
+import { bytesPerLeanJob, bytesPerObject, bytesPerPayload, bytesPerRun } from "./columns.ts";
 import { bytesOfState, bytesPerTask, memoryUse, noGrowth, shareOf } from "./footprint.ts";
 import type { Growth, MemoryUse } from "./footprint.ts";
+import { jobsInPhase } from "./jobs/phases.ts";
 import { refuse, type Refusal } from "./refusal.ts";
 import type { Job, State } from "./state.ts";
 import type { Turn } from "./turn.ts";
@@ -76,6 +77,24 @@ function isCrowdedBy({ state, memory }: Sized, crowd: number): boolean {
     if (tasks.run !== null && (tasks.counts[crowd] ?? 0) > 0 && --left <= 0) return true;
   }
   return false;
+}
+
+/** Delayed jobs were accepted earlier, so they take precedence over new jobs. They leave room for running tasks. */
+const delayEndShare = (1 + limits.followUpShare) / 2;
+
+export function isAboveDelayLimit({ state, memory }: Sized): boolean {
+  return shareOf(memoryUse(state, memory)) > delayEndShare;
+}
+
+/** Whether packed jobs must stay delayed although they are due. This ends when the ready jobs have run. */
+export function holdsDelays(sized: Sized): boolean {
+  if (!isAboveDelayLimit(sized)) return false;
+  const { state, memory } = sized;
+  let awake = state.unsettled.size;
+  for (const kind of state.kinds.byNumber.values())
+    awake += jobsInPhase(kind, "ready", false) + jobsInPhase(kind, "ready", true);
+  // As in `isCrowdedBy`, work must continue if something else takes the memory.
+  return awake * bytesPerLeanJob >= memoryUse(state, memory).bytesMax / 10;
 }
 
 /** Finished jobs are in the archive too, so their columns may take only a small part of the memory. */

@@ -9,7 +9,7 @@ import type { Job, Part, State } from "./state.ts";
 import { sumPart } from "./sums.ts";
 
 /** A single line up to this size is kept as a string, which takes a fifth of the memory of two arrays. */
-const stringBytesMax = 512;
+export const stringBytesMax = 512;
 
 /** Copies the lines: they may be a view into a whole batch or request, which the state must not keep alive. */
 export function keepLines(job: Job, lines: Uint8Array, count: number) {

@@ -11,7 +11,7 @@ import { present } from "./invariants.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
 import { countPhase } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
-import { decodeJob, encodeJob } from "./jobs/job-snapshot.ts";
+import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
@@ -19,6 +19,7 @@ import { featureLevels, appsLevel, stepsLevel } from "./masters/feature-level.ts
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { packWaiting } from "./packing/pack.ts";
 import { joinRows, RowRun, type ReadRows } from "./packing/rows.ts";
+import { hashOfId } from "./packing/scanned.ts";
 import { pairs, plain, type Loose, type Plain } from "./plain.ts";
 import { slotsMaxOf } from "./workers/register.ts";
 import { armNames } from "./data/names.ts";
@@ -44,7 +45,7 @@ import { hasRetention } from "./jobs/queue.ts";
 import { deriveSteps, levelOfSteps } from "./steps/snapshot.ts";
 import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 import { owesUndo } from "./undos/status.ts";
-import { footprintOf } from "./footprint.ts";
+import { countJob, countKeys, packedJobs } from "./footprint.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -110,8 +111,8 @@ export function encodeJobs(state: State): { count: number; items: Iterable<Plain
 }
 
 /** Older masters cannot read packed rows, so they get each packed job in the form that they know. */
-function storesRows({ jobs, featureLevel }: State): boolean {
-  return jobs.packedCount > 0 && featureLevel >= stepsLevel;
+function storesRows(state: State): boolean {
+  return packedJobs(state) > 0;
 }
 
 /**
@@ -125,6 +126,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     footprint: _footprint,
     timers: _timers,
     overdue: _overdue,
+    overdueDelays: _overdueDelays,
     wallTimers: _wallTimers,
     wallDoubtedUntil,
     nameTimers: _nameTimers,
@@ -181,12 +183,17 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     ...encodePaces(state),
     ...(keyPauses.size > 0 && { keyPauses }),
     ...(kinds.next > 1 && { kinds: encodeKinds(kinds) }),
-    jobs: [],
-    jobNumbers: [],
+    ...encodeJobFields(state),
     workers: encodeWorkers(state),
     queues: encodeQueues(state),
     classes: [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]),
   }) as Record<string, Plain>; // an object stays an object
+}
+
+/** The caller fills in `jobs`. With `indexSizes`, a load allocates each index only once. */
+function encodeJobFields(state: State) {
+  const indexSizes = [state.jobNumbers.size, state.callerIds.size];
+  return { ...(storesRows(state) && { indexSizes }), jobs: [], jobNumbers: [] };
 }
 
 function encodePaces(state: State) {
@@ -335,24 +342,31 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   for (const worker of state.workers.values())
     state.workerNumbers.set(worker.info.id, worker.number);
   if (loose["kinds"]) decodeKinds(state, loose["kinds"] as Loose);
-  for (const item of jobs ?? (loose["jobs"] as Plain[])) {
-    if (typeof item === "function") restoreRun(state, new RowRun(state, { read: item, start: 0 }));
-    // The bytes are copied, because they may be a view of a whole chunk of the file.
-    else if (item instanceof Uint8Array) restoreRun(state, new RowRun(state, new Uint8Array(item)));
-    else restoreJob(state, decodeJob(state, item));
-    packWaiting(state);
-  }
+  const [ids = 0, callerIds = 0] = (loose["indexSizes"] ?? []) as number[];
+  state.jobNumbers.reserve(ids);
+  state.callerIds.reserve(callerIds);
+  restoreJobs(state, jobs ?? (loose["jobs"] as Plain[]));
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
   for (const job of state.jobs.unpacked()) if (job.ended === "") pairUp(state, job);
   for (const worker of state.workers.values()) deriveSlots(state, worker);
   restoreClasses(state, loose["classes"] as StoredClass[]);
   const away = [...state.workers.values()].filter(isAway);
   for (const { number } of away.toSorted((a, b) => a.lostTime - b.lostTime)) state.away.add(number);
-  Object.assign(state.footprint, footprintOf(state));
+  countKeys(state, state);
   armTimers(state);
   armNames(state);
   touchAll(state);
   return state;
+}
+
+function restoreJobs(state: State, items: Iterable<Plain | ReadRows>): void {
+  for (const item of items) {
+    if (typeof item === "function") restoreRun(state, new RowRun(state, { read: item, start: 0 }));
+    // The bytes are copied, because they may be a view of a whole chunk of the file.
+    else if (item instanceof Uint8Array) restoreRun(state, new RowRun(state, new Uint8Array(item)));
+    else restoreJob(state, decodeJob(state, item));
+    packWaiting(state);
+  }
 }
 
 function restoreJob(state: State, job: Job): void {
@@ -379,16 +393,18 @@ function restoreRun(state: State, run: RowRun): void {
       const queue = present(state.queues.get(job.kind.spec.queue), "queue");
       queue.suspended++;
       queue.parked++;
-    } else if (job.wakeTime <= state.time) state.unsettled.set(job.number, 0);
+    }
   }
 }
 
 function indexJob(state: State, job: ScannedJob): void {
   const { kind } = job;
-  state.jobNumbers.set(job.id, job.number);
+  const { jobNumbers } = state;
+  jobNumbers.setByHash(present(hashOfId(job, "id", jobNumbers.seed), "a job's id"), job.number);
   holdCallerId(state, job);
   holdKind(state, kind);
   countPhase(job, 1);
+  countJob(state, job, 1);
   noteKindRuns(kind, job.runMicros, job.runCount);
 }
 
@@ -453,7 +469,11 @@ function derive(state: State, job: Job): void {
   if (job.ended !== "") return;
   if (job.outgrown) state.outgrown.add(job);
   if (job.stopping !== null) state.sweeping.add(job.number);
-  // A delayed job is looked at when its timer fires.
-  else if ((job.tasks.counts[taskState.waiting] ?? 0) > 0 && !onlyWaitsForTime(state, job))
+  // A delayed job is settled when its timer fires. So is any job that may be packed, even if its delay has passed.
+  else if (
+    (job.tasks.counts[taskState.waiting] ?? 0) > 0 &&
+    !isSimple(job) &&
+    !onlyWaitsForTime(state, job)
+  )
     state.unsettled.set(job.number, 0);
 }

@@ -97,6 +97,8 @@ export interface State {
   readonly wallTimers: Timers;
   /** Derived: the deadlines of waits that have passed while memory was short, oldest first (see steps/deadlines.ts). */
   readonly overdue: StepTimer[];
+  /** Derived: the same for the delays of packed jobs (see packing/wake.ts). */
+  readonly overdueDelays: Timers;
   /** Derived: when names expire, in wall-clock time. */
   readonly nameTimers: Timers;
   /** Derived: the sum of `copies` over all payloads. */
@@ -336,6 +338,13 @@ export interface Job {
  * Prefer `kind.spec` to `spec`, which may have to parse the rare fields.
  */
 export interface PackedJob extends Readonly<Pick<Job, PackedField>> {
+  /** The end of its delay, or the deadlines of its suspension. */
+  readonly deadlines: readonly Deadline[];
+  /** Its input, if an object would hold it in a buffer. */
+  readonly longInput: Uint8Array | null;
+  readonly labelsLength: number;
+  /** Continues a hash of `JobIndex` with one of its ids, without building the string. Undefined if it has no such id. */
+  hashOf(name: "id" | "callerId", seed: number): number | undefined;
   /** Whether the text occurs in its ids, or in the JSON of its labels or rare fields. */
   mentions(text: string): boolean;
   toJob(): Job;
@@ -346,6 +355,12 @@ type PackedField =
   | "number" | "id" | "callerId" | "kind" | "spec" | "labels" | "payloads" | "tasks" | "steps" | "flow"
   | "createdTime" | "createdWall" | "delayMs" | "wakeTime" | "ended" | "endedWall" | "runMicros" | "runCount"
   | "hashA" | "hashB" | "retriedBy" | "idReusedBy" | "ignoresWall" | "backoffWalls";
+
+/** `wall` is undefined if only cluster time applies. */
+export interface Deadline {
+  readonly time: number;
+  readonly wall: number | undefined;
+}
 
 /** A job as `jobs.scan` yields it. */
 export type ScannedJob = Job | PackedJob;
@@ -743,6 +758,7 @@ function createDerived() {
     footprint: { extra: 0, keys: 0, offHeap: 0 },
     timers: createTimers(),
     overdue: [] as StepTimer[],
+    overdueDelays: createTimers(),
     wallTimers: createTimers(),
     nameTimers: createTimers(),
     copiesWanted: 0,

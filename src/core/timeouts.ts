@@ -13,7 +13,7 @@ import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
 import { expireNames } from "./data/names.ts";
 import { freePayloads } from "./data/payloads.ts";
-import { dueOf, stateOf } from "./columns.ts";
+import { dueOf, isParked, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
 import { mayAwaitSweep } from "./flows/families.ts";
@@ -22,7 +22,9 @@ import { resumeKey } from "./rates/key-pauses.ts";
 import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
 import { isRoundOver } from "./gangs/ends.ts";
-import type { Job, Part } from "./state.ts";
+import { isPacked, isStopping } from "./packing/scanned.ts";
+import { endDelayAt, endOverdueDelays } from "./packing/wake.ts";
+import type { Job, Part, ScannedJob } from "./state.ts";
 import { addTimer, nextTimerAt, takeTimer, timerIn } from "./timers.ts";
 import type { QueuedTimer, Timer } from "./timers.ts";
 import { emit, type Turn } from "./turn.ts";
@@ -35,7 +37,7 @@ import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
-import { hasTooManyFinished } from "./memory-limits.ts";
+import { hasTooManyFinished, holdsDelays } from "./memory-limits.ts";
 
 const timersPerTurn = 5_000;
 
@@ -49,7 +51,8 @@ export function expire(turn: Turn): boolean {
     fire(turn, timer, slice);
   }
   const hasMoreOverdue = endOverdueWaits(turn);
-  const hasMoreWaits = endWaitsByWall(turn) || hasMoreOverdue;
+  const hasMoreDelays = endOverdueDelays(turn);
+  const hasMoreWaits = endWaitsByWall(turn) || hasMoreOverdue || hasMoreDelays;
   for (const number of turn.state.sweeping) {
     if (turn.swept >= limits.sliceTasksMax) break;
     const job = turn.state.jobs.get(number);
@@ -92,9 +95,8 @@ function fire(turn: Turn, timer: Timer, slice: Slice): void {
     if (dueOf(job, timer.task) <= turn.time) {
       emit(turn, { kind: "woken", v: 1, job: timer.job, ...wholeIfGang(job, timer.task, 1) });
     }
-  } else if (timer.kind === "wake") {
-    if (state.jobs.has(timer.job)) state.unsettled.set(timer.job, 0);
-  } else if (timer.kind === "queued") endOverdue(turn, timer, slice);
+  } else if (timer.kind === "wake") endDelayAt(turn, timer);
+  else if (timer.kind === "queued") endOverdue(turn, timer, slice);
   else if (timer.kind === "asks") slice.ends -= endUnanswered(turn, timer);
   else if (timer.kind === "payload")
     freePayloads(turn, { kind: "freePayloads", hashes: freeable(turn, timer.hash) });
@@ -121,13 +123,15 @@ function endWaitsByWall(turn: Turn): boolean {
       continue;
     }
     if ((timer?.kind !== "wake" && timer?.kind !== "backoff") || timer.at > turn.wall) return false;
-    const job = jobs.get(timer.job);
+    const job = jobs.peek(timer.job);
     const task = timer.kind === "backoff" ? timer.task : undefined;
     const early = job ? endTimeOf(job, task, timer.at) - turn.time : 0;
     // Usually both clocks agree, and the timer in cluster time does the work.
     if (job && early > limits.clockSkewMs) {
       if (turn.wall - timer.at + early > turn.wallGainMax) return false;
-      if (task === undefined) emit(turn, { kind: "delayEnded", v: 1, job: job.number });
+      if (isPacked(job) && holdsDelays(turn)) return false;
+      if (task === undefined || isPacked(job))
+        emit(turn, { kind: "delayEnded", v: 1, job: job.number });
       else emit(turn, { kind: "woken", v: 1, job: job.number, ...wholeIfGang(job, task, 1) });
     }
     takeTimer(wallTimers, turn.wall);
@@ -136,10 +140,10 @@ function endWaitsByWall(turn: Turn): boolean {
 }
 
 /** The cluster time at which the job's delay or the task's backoff ends, or 0 if its timer is stale. */
-function endTimeOf(job: Job, task: number | undefined, wall: number): number {
-  if (job.ended !== "" || job.stopping !== null) return 0;
+function endTimeOf(job: ScannedJob, task: number | undefined, wall: number): number {
+  if (job.ended !== "" || isStopping(job)) return 0;
   if (task === undefined) return delayEndWall(job) === wall ? job.wakeTime : 0;
-  if (job.backoffWalls?.get(task) !== wall) return 0;
+  if (isPacked(job) || job.backoffWalls?.get(task) !== wall) return 0;
   return dueOf(job, task);
 }
 
@@ -149,7 +153,11 @@ function endTimeOf(job: Job, task: number | undefined, wall: number): number {
  */
 function endOverdue(turn: Turn, timer: QueuedTimer, slice: Slice): void {
   const { timers } = turn.state;
-  const job = turn.state.jobs.get(timer.job);
+  const job = turn.state.jobs.peek(timer.job);
+  if (job && isPacked(job)) {
+    if (!isParked(job)) addTimer(timers, { ...timer, at: recheckTime(turn, job) });
+    return;
+  }
   const part = job && partOf(job, timer.first);
   if (!job || !part || job.ended !== "" || job.stopping !== null) return;
   const over = timer.first + timer.count;
@@ -183,10 +191,13 @@ function queueDue(turn: Turn, job: Job, part: Part, task: number): number {
   const { run } = job.tasks;
   if ((run?.attempt[task] ?? 0) > 0) return never;
   const state = stateOf(job.tasks, task);
-  if (state === taskState.waiting || isAsking(job, task))
-    return turn.time + Math.max(queuedMs, 1_000);
+  if (state === taskState.waiting || isAsking(job, task)) return recheckTime(turn, job);
   if (state !== taskState.ready) return never;
   return Math.max(part.createdTime, job.createdTime + (run?.since[task] ?? 0)) + queuedMs;
+}
+
+function recheckTime({ time }: Turn, { kind }: ScannedJob): number {
+  return time + Math.max(kind.spec.timeouts.queuedMs, 1_000);
 }
 
 function freeable(turn: Turn, hash: string): string[] {

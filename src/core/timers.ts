@@ -9,7 +9,7 @@ export type Timer =
   | AsksTimer
   | StepTimer
   | RateTimer
-  | { readonly at: number; readonly kind: "wake"; readonly job: number }
+  | WakeTimer
   | { readonly at: number; readonly kind: "hook" }
   | { readonly at: number; readonly kind: "probation" }
   | { readonly at: number; readonly kind: "drain"; readonly worker: number }
@@ -20,6 +20,13 @@ export type Timer =
   | { readonly at: number; readonly kind: "keys"; readonly client: string }
   | { readonly at: number; readonly kind: "name"; readonly name: string }
   | { readonly at: number; readonly kind: "payload"; readonly hash: string };
+
+/** The end of a job's delay. */
+export interface WakeTimer {
+  readonly at: number;
+  readonly kind: "wake";
+  readonly job: number;
+}
 
 /** The queue timeout for a range of tasks within one part. */
 export interface QueuedTimer {

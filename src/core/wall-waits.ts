@@ -64,7 +64,7 @@ export function endBackoff(job: Job, task: number): void {
   if (job.backoffWalls?.delete(task) && job.backoffWalls.size === 0) delete job.backoffWalls;
 }
 
-export function armWallWaits({ wallTimers, time }: State, job: ScannedJob): void {
+export function armWallWaits({ wallTimers, time }: State, job: Job): void {
   const end = job.wakeTime > time ? delayEndWall(job) : undefined;
   if (end !== undefined) addTimer(wallTimers, { at: end, kind: "wake", job: job.number });
   for (const [task, at] of job.backoffWalls ?? []) {

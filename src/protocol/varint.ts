@@ -33,6 +33,11 @@ export class ByteWriter {
     this.length += value.length;
   }
 
+  /** Appends what another writer holds, without an intermediate copy. */
+  append(other: ByteWriter): void {
+    this.bytes(other.#bytes.subarray(0, other.length));
+  }
+
   /** Returns a copy of the bytes written. */
   done(): Uint8Array {
     return this.#bytes.slice(0, this.length);

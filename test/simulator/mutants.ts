@@ -92,15 +92,15 @@ export const mutants: readonly Mutant[] = [
   one(
     "back-off timers are not armed again after a snapshot",
     "src/core/arm-timers.ts",
-    "    if (!isPacked(job)) armTasks(state, job);\n",
+    "  armTasks(state, job);\n",
     "",
     14,
   ),
   one(
     "delays are not armed again after a snapshot",
     "src/core/arm-timers.ts",
-    "    if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)\n",
-    "    if (job.wakeTime < 0)\n",
+    "  if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)\n",
+    "  if (job.wakeTime < 0)\n",
     2,
   ),
   one(

@@ -1,6 +1,7 @@
 // The map from the ids that callers give to the named jobs in the state (I1).
 
-import { callerKey } from "../packing/job-index.ts";
+import { callerKey, callerSeed } from "../packing/job-index.ts";
+import { hashOfId } from "../packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../state.ts";
 
 export function jobOfCaller(state: State, task: string, id: string): Job | undefined {
@@ -10,9 +11,9 @@ export function jobOfCaller(state: State, task: string, id: string): Job | undef
 
 /** Called when a job enters the state. A retry takes the id over, and so does a job with `reuseId`. */
 export function holdCallerId({ callerIds, deleting }: State, job: ScannedJob): void {
-  const { callerId, number } = job;
-  if (callerId === "" || (job.retriedBy ?? job.idReusedBy) || deleting.has(number)) return;
-  callerIds.set(callerKey(job.kind.spec.task, callerId), number);
+  const hash = hashOfId(job, "callerId", callerSeed(callerIds, job.kind.spec.task));
+  if (hash === undefined || (job.retriedBy ?? job.idReusedBy) || deleting.has(job.number)) return;
+  callerIds.setByHash(hash, job.number);
 }
 
 /** Called when a job is deleted, or leaves the state. */

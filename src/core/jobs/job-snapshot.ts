@@ -89,16 +89,21 @@ export function encodeJob(job: Job): Plain {
 }
 
 /** Whether the job is still as its submit made it, so that a row says all about it. */
-export function fitsInRow(job: Job): boolean {
+function fitsInRow(job: Job): boolean {
+  if (!isSimple(job) || typeof job.parts[0]?.bytes !== "string") return false;
+  return job.wakeTime === job.createdTime + job.delayMs;
+}
+
+/** Whether the job has one input, is not running, and has none of the features that need more fields. */
+export function isSimple(job: Job): boolean {
   if (!job.tasks.shared || job.open || job.stopping !== null || job.parts.length > 1) return false;
   const [part] = job.parts;
-  if (typeof part?.bytes !== "string") return false;
+  if (!part || part.bytes === null) return false;
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
   if ((job.steps && !isParked(job)) || job.waivesUndos) return false;
-  const isAtOnce = part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
-  return isAtOnce && job.wakeTime === job.createdTime + job.delayMs;
+  return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
 }
 
 function parkingOf({ tasks: { run } }: Job): [attempt: number, failures: number] {

@@ -7,18 +7,19 @@ import type { JobNumber } from "../../protocol/ids.ts";
 import { allocate } from "../arrays.ts";
 
 const slotsMin = 16;
+const loadMax = 0.75;
 
 export class JobIndex {
+  readonly seed: number;
   #hashes = new Int32Array(slotsMin);
   /** No job has the number 0, so it marks a free slot. */
   #numbers = new Float64Array(slotsMin);
   #size = 0;
-  readonly #seed: number;
   readonly #keyOf: (number: JobNumber) => string | undefined;
 
   /** Callers choose their ids, so `salt` makes the keys that collide differ between clusters. */
   constructor(salt: string, keyOf: (number: JobNumber) => string | undefined) {
-    this.#seed = hashOf(salt, 0x811c9dc5);
+    this.seed = hashOf(salt, 0x811c9dc5);
     this.#keyOf = keyOf;
   }
 
@@ -27,7 +28,7 @@ export class JobIndex {
   }
 
   get(key: string): JobNumber | undefined {
-    return this.#numbers[this.#slotOf(key, hashOf(key, this.#seed))] || undefined;
+    return this.#numbers[this.#slotOf(hashOf(key, this.seed), key)] || undefined;
   }
 
   has(key: string): boolean {
@@ -36,19 +37,30 @@ export class JobIndex {
 
   /** The job must be in the state, and replaces any other that has the key. */
   set(key: string, number: JobNumber): void {
-    const hash = hashOf(key, this.#seed);
-    const slot = this.#slotOf(key, hash);
+    this.setByHash(hashOf(key, this.seed), number);
+  }
+
+  /** Like `set`, with the hash of the key from `seed`. */
+  setByHash(hash: number, number: JobNumber): void {
+    const slot = this.#slotOf(hash, number);
     if (this.#numbers[slot] === 0) this.#size++;
     this.#hashes[slot] = hash;
     this.#numbers[slot] = number;
-    if (this.#size > 0.75 * this.#numbers.length) this.#resize(2 * this.#numbers.length);
+    if (this.#size > loadMax * this.#numbers.length) this.#resize(2 * this.#numbers.length);
+  }
+
+  /** Makes room for this many keys in one step. The table shrinks again as keys are deleted. */
+  reserve(keys: number): void {
+    let slots = this.#numbers.length;
+    while (keys > loadMax * slots) slots *= 2;
+    if (slots > this.#numbers.length) this.#resize(slots);
   }
 
   /** Removes the key if this job has it. The job may have left the state already. */
   delete(key: string, number: JobNumber): void {
     const [hashes, numbers] = [this.#hashes, this.#numbers];
     const mask = numbers.length - 1;
-    let free = hashOf(key, this.#seed) & mask;
+    let free = hashOf(key, this.seed) & mask;
     for (; numbers[free] !== number; free = (free + 1) & mask) if (numbers[free] === 0) return;
     // A search stops at a free slot, so the entries that were displaced past this one move up.
     for (let slot = (free + 1) & mask; numbers[slot] !== 0; slot = (slot + 1) & mask) {
@@ -63,12 +75,14 @@ export class JobIndex {
       this.#resize(numbers.length / 2);
   }
 
-  /** The slot that has the key, or else the free one where it belongs. */
-  #slotOf(key: string, hash: number): number {
+  /** The slot that has the key, or else the free one where it belongs. A job's number stands for its key. */
+  #slotOf(hash: number, key: string | JobNumber): number {
     const mask = this.#numbers.length - 1;
     for (let slot = hash & mask; ; slot = (slot + 1) & mask) {
       const number = this.#numbers[slot] ?? 0;
-      if (number === 0 || (this.#hashes[slot] === hash && this.#keyOf(number) === key)) return slot;
+      if (number === 0) return slot;
+      if (this.#hashes[slot] !== hash) continue;
+      if (this.#keyOf(number) === (typeof key === "string" ? key : this.#keyOf(key))) return slot;
     }
   }
 
@@ -92,11 +106,18 @@ export function callerKey(task: string, callerId: string): string {
   return `${task}\n${callerId}`;
 }
 
-function hashOf(text: string, seed: number): number {
+/** The hash of a `callerKey` up to the caller's id. */
+export function callerSeed({ seed }: JobIndex, task: string): number {
+  return hashOf("\n", hashOf(task, seed));
+}
+
+export function hashOf(text: string, seed: number): number {
   let hash = seed;
-  for (let i = 0; i < text.length; i++) {
-    hash = Math.imul(hash ^ text.charCodeAt(i), 0x2c1b3c6d);
-    hash ^= hash >>> 15;
-  }
+  for (let i = 0; i < text.length; i++) hash = mixHash(hash, text.charCodeAt(i));
   return hash;
+}
+
+export function mixHash(hash: number, codeUnit: number): number {
+  const mixed = Math.imul(hash ^ codeUnit, 0x2c1b3c6d);
+  return mixed ^ (mixed >>> 15);
 }

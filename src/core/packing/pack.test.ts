@@ -1,16 +1,19 @@
 import { encode } from "@msgpack/msgpack";
 import { describe, expect, test } from "vitest";
 import { assertState } from "../../../test/simulator/check-state.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import { lines, plainSpec } from "../cluster.fixture.ts";
+import { lines, masterWithRoom, plainSpec } from "../cluster.fixture.ts";
 import { createDigestMemory, digest, digestOf, renewDigestMemory } from "../digest.ts";
 import { attempts } from "../flows/flows.fixture.ts";
-import { bytesOfState } from "../footprint.ts";
+import { bytesOfState, memoryUse, shareOf } from "../footprint.ts";
 import { jobOfCaller } from "../ids/caller-ids.ts";
+import { openTurn } from "../machine.ts";
 import { appsLevel } from "../masters/feature-level.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { State } from "../state.ts";
 import { StepCluster } from "../steps/steps.fixture.ts";
+import { expire } from "../timeouts.ts";
 import { isRun, jobsPerPage } from "./job-table.ts";
 import { packPages, packWaiting } from "./pack.ts";
 
@@ -46,13 +49,17 @@ class WaitingCluster extends StepCluster {
     return job;
   }
 
+  get share(): number {
+    return shareOf(memoryUse(this.state, this.memory));
+  }
+
   packAll(): void {
     for (const number of this.state.jobs.keys()) this.state.jobs.markDue(number);
     packPages(this.state, Infinity, () => true);
   }
 }
 
-/** Seven jobs that can be packed, with every field that a row has. */
+/** Eight jobs that can be packed, with every field that a row has. */
 function varied(): WaitingCluster {
   const cluster = new WaitingCluster();
   cluster.submit({ spec: { delayMs: day } });
@@ -70,6 +77,7 @@ function varied(): WaitingCluster {
   const provisional = cluster.submit();
   cluster.record(provisional, { type: "sleep", name: "nap", ms: day });
   cluster.suspend(provisional, 0, undefined, true);
+  cluster.suspended("long", {}, `"${"é".repeat(1_000)}"`);
   return cluster;
 }
 
@@ -80,13 +88,13 @@ describe("a packed job", () => {
   test("is unpacked with all the fields that it had", () => {
     const [plain, packed] = [varied(), varied()];
     packed.packAll();
-    expect(packed.state.jobs.packedCount).toBe(7);
+    expect(packed.state.jobs.packedCount).toBe(8);
     digest(plain.state, createDigestMemory());
     for (const job of plain.state.jobs.values()) expect(packed.job(job.number)).toEqual(job);
     expect(packed.state.jobs.packedCount).toBe(0);
   });
 
-  test("leads to the same entries, digests and memory use as an object", () => {
+  test("leads to the same entries, digests and counted bytes as an object", () => {
     const [plain, packed] = [varied(), varied()];
     const memory = renewDigestMemory(packed.state);
     const changes: ((cluster: WaitingCluster) => unknown)[] = [
@@ -103,7 +111,7 @@ describe("a packed job", () => {
       for (const cluster of [plain, packed]) change(cluster);
       expect(packed.entries).toEqual(plain.entries);
       expect(digest(packed.state, memory)).toBe(digestOf(plain.state));
-      expect(bytesOfState(packed.state)).toBe(bytesOfState(plain.state));
+      expect(packed.state.footprint).toEqual(plain.state.footprint);
     }
   });
 
@@ -113,7 +121,7 @@ describe("a packed job", () => {
     const { state } = cluster;
     expect(state.jobs.read(() => jobOfCaller(state, "noop", "é")?.number)).toBe(2);
     expect(state.jobNumbers.get("0000000000000003")).toBe(3);
-    expect(state.jobs.packedCount).toBe(7);
+    expect(state.jobs.packedCount).toBe(8);
   });
 
   test("is never one that other parts of the state refer to, or that a row cannot hold", () => {
@@ -124,6 +132,7 @@ describe("a packed job", () => {
     cluster.submit({ spec: { delayMs: day, retryOf: first.id } });
     cluster.submit({ spec: { delayMs: day, labels: { long: "x".repeat(5_000) } } });
     cluster.submit({ spec: { delayMs: day + 0.5 } });
+    cluster.enqueue("large", { delayMs: day }, `"${"x".repeat(5_000)}"`);
     cluster.submit({ spec: { delayMs: day }, tasks: 2 });
     cluster.submit({ spec: { delayMs: day }, open: true });
     cluster.invoked(cluster.submit(), "child", { delayMs: day });
@@ -140,10 +149,11 @@ describe("a snapshot with packed jobs", () => {
     packed.job(3);
     for (const cluster of [plain, packed]) cluster.state = reloaded(cluster.state);
     expect(digest(packed.state, createDigestMemory())).toBe(digestOf(plain.state));
-    expect(packed.state.jobs.packedCount).toBe(6);
+    expect(packed.state.jobs.packedCount).toBe(7);
     for (const name of ["timers", "wallTimers", "footprint", "queues", "kinds"] as const)
       expect(packed.state[name]).toEqual(plain.state[name]);
     assertState(packed.state);
+    expect(packed.state.jobs.read(() => jobOfCaller(packed.state, "noop", "é")?.number)).toBe(2);
     for (const cluster of [plain, packed]) cluster.wait(2 * day);
     expect(packed.entries).toEqual(plain.entries);
   });
@@ -157,6 +167,7 @@ describe("a snapshot with packed jobs", () => {
     }
     packed.packAll();
     expect(packed.state.jobs.packedCount).toBe(2);
+    expect(bytesOfState(packed.state)).toBe(bytesOfState(plain.state));
     expect(encodeState(packed.state)).toEqual(encodeState(plain.state));
     expect(encodeState(packed.state)).toMatchObject({ version: appsLevel });
   });
@@ -177,6 +188,79 @@ describe("a snapshot with packed jobs", () => {
   });
 });
 
+describe("the memory limit", () => {
+  const order = (
+    cluster: WaitingCluster,
+    phase: string,
+    n: number,
+    spec: Partial<JobSpec> = {},
+  ) => {
+    const [id, input] = [`order_${1e6 + n}`, `{"n":${1e6 + n},"to":"user${n}@example.com"}`];
+    const labels = { order: `${1e6 + n}`, customer: "c123" };
+    if (phase === "delayed") cluster.enqueue(id, { ...spec, labels, delayMs: 30 * day }, input);
+    else cluster.suspended(id, { ...spec, labels }, input);
+  };
+
+  test.each(["delayed", "suspended"])(
+    "of a master with 4 GiB admits a million %s jobs",
+    (phase) => {
+      const cluster = new WaitingCluster();
+      cluster.memory = [{ master: "m1", bytes: 4 * 2 ** 30, heapBytes: 2 * 2 ** 30 }];
+      for (let n = 0; n < 500; n++) order(cluster, phase, n);
+      cluster.packAll();
+      expect(2_000 * cluster.share).toBeLessThan(limits.delayedShare);
+    },
+  );
+
+  test.each([
+    ["delayed", "both clocks", 1.1],
+    ["delayed", "the wall clock", 1.1],
+    ["suspended", "both clocks", 2],
+  ])("holds when all %s jobs are due at once by %s, and they all run", (phase, clock, shareMax) => {
+    const cluster = new WaitingCluster();
+    const { state } = cluster;
+    const jobs = 2_500;
+    for (let n = 0; n < jobs; n++) order(cluster, phase, n);
+    cluster.lose(1);
+    const asObjects = bytesOfState(state);
+    cluster.packAll();
+    cluster.memory = [masterWithRoom(bytesOfState(state) / limits.delayedShare)];
+    expect(asObjects).toBeGreaterThan(1.5 * memoryUse(state, cluster.memory).bytesMax);
+
+    if (clock === "both clocks") cluster.wait(30 * day);
+    else
+      expire({
+        ...openTurn(state, 1, state.time, state.wall + 30 * day),
+        memory: cluster.memory,
+        wallGainMax: Infinity,
+      });
+    expect(cluster.share).toBeLessThan(shareMax);
+    expect(state.jobs.packedCount).toBeGreaterThan(jobs / 2);
+    expect(state.jobs.packedCount).toBeLessThan(jobs);
+
+    cluster.wait(30 * day);
+    const worker = cluster.join("other");
+    for (let n = 0; n < jobs; n++) {
+      const [number = 0] = cluster.workerOf(worker).active.keys();
+      cluster.report(worker, cluster.job(number), [{ task: 0 }]);
+    }
+    expect(state.totals.succeeded).toBe(jobs);
+  });
+
+  test("is not used up by the queue timeouts of packed jobs", () => {
+    const cluster = new WaitingCluster();
+    const timeouts = { ...plainSpec.timeouts, queuedMs: 1_000 };
+    order(cluster, "suspended", 1, { timeouts });
+    order(cluster, "delayed", 2, { timeouts });
+    cluster.lose(1);
+    cluster.packAll();
+    cluster.wait(day);
+    expect(cluster.state.jobs.packedCount).toBe(2);
+    for (const ms of [29 * day, 2_000, 2_000]) cluster.wait(ms);
+    expect(cluster.job(2).ended).toBe("failed");
+  });
+});
+
 describe("a backlog", () => {
   test("is packed in bounded steps, apart from its newest pages and the jobs that are due soon", () => {
     const cluster = new WaitingCluster();
@@ -189,8 +273,8 @@ describe("a backlog", () => {
   });
 
   test.each([
-    ["delayed", 120],
-    ["suspended", 170],
+    ["delayed", 140],
+    ["suspended", 190],
   ])("of %s jobs takes at most %i bytes of rows per job", (phase, bytesMax) => {
     const cluster = new WaitingCluster();
     const jobs = 2 * jobsPerPage;

@@ -1,16 +1,17 @@
 // Packs the jobs that only wait (A13). Each master packs on its own schedule, so whether a job is packed must never
-// affect a decision, a digest or a response. That includes the memory limit: footprint.ts charges a packed job as
-// an object, because it becomes one when it wakes, and all jobs may wake at the same time.
+// affect a digest, or the result of an entry. It affects only the estimate of the memory in use (footprint.ts), which
+// is not journaled, and from which the leader alone decides what to admit and when to wake jobs (wake.ts).
 
 import { taskState } from "../../protocol/model.ts";
 import { ByteWriter } from "../../protocol/varint.ts";
 import { isParked } from "../columns.ts";
 import { settleHash } from "../digest.ts";
-import { fitsInRow } from "../jobs/job-snapshot.ts";
+import { isSimple } from "../jobs/job-snapshot.ts";
 import type { Job, PackedJob, State } from "../state.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { isRun, type Page, type Run } from "./job-table.ts";
-import { RowRun, writeRow } from "./rows.ts";
+import { RowRun } from "./rows.ts";
+import { writeRow } from "./write-row.ts";
 
 /** The pages that became due last are left alone. They may still be filling, and a small backlog is not worth it. */
 const pagesLeft = 16;
@@ -83,7 +84,7 @@ const optionalNames = Object.keys({
  * jobs, because the indexes of those relations hold objects, and their scans visit only the unpacked jobs.
  */
 function mayPack(job: Job): boolean {
-  if (!fitsInRow(job) || job.tasks.state[0] === taskState.ready) return false;
+  if (!isSimple(job) || job.tasks.state[0] === taskState.ready) return false;
   if (optionalNames.some((name) => job[name] !== undefined) || stepsOf(job, 0)?.undo) return false;
   const { after, unique, childOf, undoOf, retryOf } = job.spec;
   return after.length === 0 && (unique ?? childOf ?? undoOf ?? retryOf) === null;

@@ -1,110 +1,45 @@
-// The bytes of a packed job. Snapshots of version 8 contain them as they are, so the layout needs a new snapshot
-// version to change.
+// Defines and reads the bytes of a packed job, which write-row.ts writes. Snapshots of version 8 contain them as they
+// are, so the layout needs a new snapshot version to change.
 //
-// A row is a sequence of varints in three sections, so that a scan decodes only the fields that it reads:
+// A row has five sections, so that a scan decodes only the fields that it reads:
 //
-//   head   number, kind, parking (0 if delayed, or else the attempt + 1), failures, the sizes of the next two sections
-//   texts  id, caller's id, labels, rare fields as JSON
-//   rest   the `numberNames`, the steps of a suspended job, the input line
+//   head       number, kind, parking (0 if delayed, or else the attempt + 1), failures, the sizes of the other sections
+//   deadlines  the cluster time and the wall-clock time of each. They repeat parts of `rest`, to arm timers cheaply.
+//   texts      id, caller's id, labels, rare fields as JSON
+//   rest       the `numberNames`, the steps of a suspended job, the input's checksum
+//   input      the bytes of the input line
 //
-// A string is its length and its UTF-16 code units, which round-trips lone surrogates too (J9).
+// All but the input are varints. A string is its length and its UTF-16 code units, which preserves lone surrogates (J9).
 
 import { ByteReader, ByteWriter } from "../../protocol/varint.ts";
 import type { WaitType } from "../../protocol/model/steps.ts";
-import { isParked, oneTask, parkedColumns } from "../columns.ts";
-import { broken, present } from "../invariants.ts";
+import { oneTask, parkedColumns } from "../columns.ts";
+import { present } from "../invariants.ts";
 import { decodeRow, park } from "../jobs/job-snapshot.ts";
 import { kindNumbered } from "../jobs/kind-table.ts";
-import { noLabels, rareOf, withRare } from "../jobs/kinds.ts";
+import { noLabels, withRare } from "../jobs/kinds.ts";
 import type { RareFields } from "../jobs/rare-fields.ts";
-import type { Job, PackedJob, State } from "../state.ts";
-import { nothing, stepsOf, type OpenWait, type TaskSteps } from "../steps/steps.ts";
+import { keepLines, stringBytesMax } from "../parts.ts";
+import type { Deadline, Job, PackedJob, State } from "../state.ts";
+import { nothing, type OpenWait, type TaskSteps } from "../steps/steps.ts";
 import { recomputeSums } from "../sums.ts";
+import { mixHash } from "./job-index.ts";
 import type { Run } from "./job-table.ts";
 
-/** A longer row would make its page expensive to repack. */
-const rowBytesMax = 4_096;
-
+/** A load reads the first four, so they come first. */
 // oxfmt-ignore
-const numberNames = [
-  "createdTime", "delayMs", "createdWall", "hashA", "hashB", "runMicros", "runCount", "startedWall",
-  "attempts", "attemptsLost",
+export const numberNames = [
+  "hashA", "hashB", "runMicros", "runCount", "createdTime", "delayMs", "createdWall", "wakeTime",
+  "startedWall", "attempts", "attemptsLost",
 ] as const satisfies (keyof Job)[];
 
+const textNames = ["id", "callerId", "labels", "rare"] as const;
+type TextName = (typeof textNames)[number];
+
+/** Stands for the wall-clock time of a deadline that has none. */
+export const noWall = -1;
+
 type Kinds = Pick<State, "kinds">;
-
-// ── writing ──────────────────────────────────────────────────────────────────────────────
-
-class SectionWriter extends ByteWriter {
-  /** Whether everything that was written can be read back. */
-  isExact = true;
-
-  reset(): void {
-    this.length = 0;
-    this.isExact = true;
-  }
-
-  integer(value: number): void {
-    if (Number.isInteger(value) && Math.abs(value) < 2 ** 52) this.zigzag(value);
-    else this.isExact = false;
-  }
-
-  text(text: string): void {
-    this.varint(text.length);
-    for (let i = 0; i < text.length; i++) this.varint(text.charCodeAt(i));
-  }
-
-  texts(texts: readonly string[]): void {
-    this.varint(texts.length);
-    for (const text of texts) this.text(text);
-  }
-}
-
-const [texts, rest] = [new SectionWriter(), new SectionWriter()];
-
-/** Appends the row of a job that `mayPack` accepts. Returns false, and appends nothing, if the job does not fit in one. */
-export function writeRow(out: ByteWriter, job: Job): boolean {
-  const { sum, bytes: line } = present(job.parts[0], "the part of a waiting job");
-  if (typeof line !== "string") broken(`job ${job.id} has no short input`);
-  const rare = job.spec === job.kind.spec ? null : rareOf(job.spec);
-  texts.reset();
-  texts.text(job.id);
-  texts.text(job.callerId);
-  texts.text(job.labels === noLabels ? "" : job.labels);
-  texts.text(rare ? JSON.stringify(rare) : "");
-  rest.reset();
-  for (const name of numberNames) rest.integer(job[name]);
-  if (isParked(job)) writeSteps(present(stepsOf(job, 0), "the steps of a parked job"));
-  rest.integer(sum);
-  rest.text(line);
-  if (!rest.isExact || texts.length + rest.length > rowBytesMax) return false;
-  const { run } = job.tasks;
-  out.varint(job.number);
-  out.varint(job.kind.number);
-  out.varint(run ? (run.attempt[0] ?? 0) + 1 : 0);
-  out.varint(run?.failures[0] ?? 0);
-  out.varint(texts.length);
-  out.varint(rest.length);
-  out.bytes(texts.done());
-  out.bytes(rest.done());
-  return true;
-}
-
-function writeSteps(steps: TaskSteps): void {
-  const { count, used, bytes, attempt, request, lastEnd, confirmBy, unstarted } = steps;
-  for (const one of [count, used, bytes, attempt, request, lastEnd, confirmBy, unstarted])
-    rest.integer(one);
-  rest.varint(steps.waits.length);
-  for (const { type, name, time, wall, byWall, child } of steps.waits) {
-    rest.text(type);
-    rest.text(name);
-    for (const one of [time, wall, Number(byWall), child]) rest.integer(one);
-  }
-  rest.texts(steps.events);
-  rest.texts(steps.missed);
-}
-
-// ── reading ──────────────────────────────────────────────────────────────────────────────
 
 /** Returns the same rows each time, from a place outside the state such as a snapshot's file. */
 export type ReadRows = () => Uint8Array;
@@ -195,7 +130,7 @@ function seek(rows: Uint8Array, number: number): ByteReader {
 function skipRow(reader: ByteReader): number {
   const number = reader.varint();
   reader.skip(3);
-  const bytes = reader.varint() + reader.varint();
+  const bytes = reader.varint() + reader.varint() + reader.varint() + reader.varint();
   reader.offset += bytes;
   return number;
 }
@@ -208,11 +143,11 @@ class Row implements PackedJob {
   readonly #kind: number;
   readonly #parking: number;
   readonly #failures: number;
+  readonly #deadlinesAt: number;
   readonly #textsAt: number;
   readonly #restAt: number;
-  /** The `numberNames`, once one of them was read, and the offset after them. */
-  #numbers: number[] | undefined;
-  #stepsAt = 0;
+  readonly #inputAt: number;
+  readonly #end: number;
 
   /** Moves the reader to the next row. */
   constructor(state: Kinds, rows: Uint8Array, reader: ByteReader) {
@@ -222,11 +157,15 @@ class Row implements PackedJob {
     this.#kind = reader.varint();
     this.#parking = reader.varint();
     this.#failures = reader.varint();
+    const deadlinesBytes = reader.varint();
     const textsBytes = reader.varint();
     const restBytes = reader.varint();
-    this.#textsAt = reader.offset;
+    const inputBytes = reader.varint();
+    this.#deadlinesAt = reader.offset;
+    this.#textsAt = this.#deadlinesAt + deadlinesBytes;
     this.#restAt = this.#textsAt + textsBytes;
-    reader.offset = this.#restAt + restBytes;
+    this.#inputAt = this.#restAt + restBytes;
+    reader.offset = this.#end = this.#inputAt + inputBytes;
   }
 
   get kind() {
@@ -246,19 +185,32 @@ class Row implements PackedJob {
   }
 
   get steps() {
-    return this.#parking > 0 ? readSteps(this.#afterNumbers()) : undefined;
+    return this.#parking > 0 ? readSteps(this.#atNumber(numberNames.length)) : undefined;
+  }
+
+  get deadlines() {
+    const found: Deadline[] = [];
+    for (
+      const reader = new ByteReader(this.#rows, this.#deadlinesAt);
+      reader.offset < this.#textsAt;
+    ) {
+      const time = reader.zigzag();
+      const wall = reader.zigzag();
+      found.push({ time, wall: wall === noWall ? undefined : wall });
+    }
+    return found;
   }
 
   get id() {
-    return this.#text(0);
+    return this.#text("id");
   }
 
   get callerId() {
-    return this.#text(1);
+    return this.#text("callerId");
   }
 
   get labels() {
-    return this.#text(2) || noLabels;
+    return this.#text("labels") || noLabels;
   }
 
   get createdTime() {
@@ -274,7 +226,7 @@ class Row implements PackedJob {
   }
 
   get wakeTime() {
-    return this.createdTime + this.delayMs;
+    return this.#integer("wakeTime");
   }
 
   get hashA() {
@@ -305,6 +257,22 @@ class Row implements PackedJob {
     return null;
   }
 
+  get labelsLength() {
+    return this.#atText("labels").varint() || noLabels.length;
+  }
+
+  get longInput() {
+    return this.#end - this.#inputAt > stringBytesMax ? this.#input() : null;
+  }
+
+  hashOf(name: "id" | "callerId", seed: number): number | undefined {
+    const reader = this.#atText(name);
+    const length = reader.varint();
+    let hash = seed;
+    for (let i = 0; i < length; i++) hash = mixHash(hash, reader.varint());
+    return length === 0 ? undefined : hash;
+  }
+
   mentions(text: string): boolean {
     const rows = this.#rows;
     // The first byte of a varint has the lowest seven bits of its value.
@@ -315,15 +283,16 @@ class Row implements PackedJob {
   }
 
   toJob(): Job {
-    const numbers = this.#readNumbers();
-    const reader = this.#afterNumbers();
+    const reader = this.#atNumber(0);
+    const numbers = numberNames.map(() => reader.zigzag());
     const steps = this.#parking > 0 && readSteps(reader);
-    const [time = 0, delayMs = 0, wall = 0] = numbers;
+    const { createdTime: time, createdWall: wall, delayMs } = this;
     // oxfmt-ignore
     const job = decodeRow(this.#state, [
       this.number, this.id, this.#kind, this.labels, delayMs, this.#rare(), time, wall, false,
-      reader.zigzag(), readText(reader), this.callerId,
+      reader.zigzag(), "", this.callerId,
     ]);
+    Object.assign(present(job.parts[0], "the part of a row"), keepLines(job, this.#input(), 1));
     const writable: Record<(typeof numberNames)[number], number> = job;
     for (const [i, name] of numberNames.entries()) writable[name] = numbers[i] ?? 0;
     if (steps) {
@@ -334,6 +303,10 @@ class Row implements PackedJob {
     return job;
   }
 
+  #input(): Uint8Array {
+    return this.#rows.subarray(this.#inputAt, this.#end);
+  }
+
   #hasAt(at: number, text: string): boolean {
     const reader = new ByteReader(this.#rows, at);
     for (let i = 0; i < text.length; i++)
@@ -342,31 +315,28 @@ class Row implements PackedJob {
   }
 
   #rare(): RareFields | null {
-    const json = this.#text(3);
+    const json = this.#text("rare");
     return json === "" ? null : (JSON.parse(json) as RareFields); // `writeRow` wrote it
   }
 
-  #text(place: number): string {
+  #text(name: TextName): string {
+    return readText(this.#atText(name));
+  }
+
+  #atText(name: TextName): ByteReader {
     const reader = new ByteReader(this.#rows, this.#textsAt);
-    for (let i = 0; i < place; i++) reader.skip(reader.varint());
-    return readText(reader);
+    for (let i = 0; textNames[i] !== name; i++) reader.skip(reader.varint());
+    return reader;
   }
 
   #integer(name: (typeof numberNames)[number]): number {
-    return this.#readNumbers()[numberNames.indexOf(name)] ?? 0;
+    return this.#atNumber(numberNames.indexOf(name)).zigzag();
   }
 
-  #readNumbers(): number[] {
-    if (this.#numbers) return this.#numbers;
+  #atNumber(place: number): ByteReader {
     const reader = new ByteReader(this.#rows, this.#restAt);
-    this.#numbers = numberNames.map(() => reader.zigzag());
-    this.#stepsAt = reader.offset;
-    return this.#numbers;
-  }
-
-  #afterNumbers(): ByteReader {
-    this.#readNumbers();
-    return new ByteReader(this.#rows, this.#stepsAt);
+    reader.skip(place);
+    return reader;
   }
 }
 

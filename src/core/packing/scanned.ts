@@ -1,6 +1,7 @@
 // Helpers for scans, which get each job as it is stored: an object or a packed row.
 
 import type { Job, PackedJob, ScannedJob } from "../state.ts";
+import { hashOf } from "./job-index.ts";
 
 export function isPacked(job: ScannedJob): job is PackedJob {
   return "toJob" in job;
@@ -13,6 +14,20 @@ export function wholeJob(job: ScannedJob): Job {
 
 export function isChild(job: ScannedJob): boolean {
   return !isPacked(job) && job.spec.childOf !== undefined;
+}
+
+export function isStopping(job: ScannedJob): boolean {
+  return !isPacked(job) && job.stopping !== null;
+}
+
+/** Continues a hash with one of the job's ids. Returns undefined if it has no such id. */
+export function hashOfId(
+  job: ScannedJob,
+  name: "id" | "callerId",
+  seed: number,
+): number | undefined {
+  if (isPacked(job)) return job.hashOf(name, seed);
+  return job[name] === "" ? undefined : hashOf(job[name], seed);
 }
 
 export type JobTest = (job: ScannedJob) => boolean;

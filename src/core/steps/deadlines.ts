@@ -4,6 +4,7 @@
 import { limits } from "../../protocol/limits.ts";
 import { memoryUse, shareOf } from "../footprint.ts";
 import { holdsWakes } from "../memory-limits.ts";
+import { isStopping } from "../packing/scanned.ts";
 import type { StepTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
 import { endOf } from "./append.ts";
@@ -53,8 +54,8 @@ export function endWaitsAtWall(turn: Turn, timer: StepTimer): boolean {
 }
 
 function waitsOf({ state }: Turn, { job: number, task }: StepTimer): readonly OpenWait[] {
-  const job = state.jobs.get(number);
-  const waits = job?.stopping === null ? stepsOf(job, task)?.waits : undefined;
+  const job = state.jobs.peek(number);
+  const waits = job && !isStopping(job) ? stepsOf(job, task)?.waits : undefined;
   return waits?.filter(({ type }) => type !== "child") ?? [];
 }
 

@@ -4,7 +4,7 @@ import type { WaitType } from "../../protocol/model/steps.ts";
 import { isEnded, isParked } from "../columns.ts";
 import { levelOf } from "../masters/level-table.ts";
 import type { Plain } from "../plain.ts";
-import type { Job, ScannedJob, State } from "../state.ts";
+import type { Job, State } from "../state.ts";
 import { armWait } from "./append.ts";
 import { addSteps } from "./hold.ts";
 import { allSteps, nothing, suspendedIn } from "./steps.ts";
@@ -61,7 +61,7 @@ export function deriveSteps(state: State, job: Job): void {
   queue.parked += Number(isParked(job));
 }
 
-export function armSteps(state: State, job: ScannedJob): void {
+export function armSteps(state: State, job: Job): void {
   for (const { task, waits, confirmBy } of allSteps(job)) {
     if (confirmBy > 0) armConfirmation(state, job.number, task, confirmBy);
     for (const wait of waits) armWait(state, job.number, task, wait);

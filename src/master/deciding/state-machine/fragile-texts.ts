@@ -30,7 +30,7 @@ export function checkTexts(state: State, request: Request): Refusal | undefined 
 export function mayHaveChangedText(state: State): boolean {
   if (state.featureLevel >= appsLevel) return false;
   const services = [...state.services.values()].map(({ record }) => record);
-  const classKeys = [...state.jobs.values()].map(({ classKey }) => classKey);
+  const classKeys = Array.from(state.jobs.values(), ({ classKey }) => classKey);
   const texts = [classKeys, services, [...state.userKeys.keys()], [...state.troubles.keys()]];
   if (hasText(texts, (text) => /[\ufffd\ufeff]/.test(text))) return true;
   // An old snapshot keeps no trace of a dropped byte order mark, but only a long label can have lost one.
