@@ -2,6 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
+import { manifestOf } from "../../../core/apps/apps.fixture.ts";
+import { packPages } from "../../../core/packing/pack.ts";
 import { trimmedAway } from "../../../journal/chain.ts";
 import { createLog } from "../../../lib/log.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
@@ -9,6 +11,7 @@ import { propose } from "../../deciding/loop/propose.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
+import { listSnapshots } from "./snapshots.ts";
 
 let world: ApiWorld;
 let dir: string;
@@ -73,6 +76,42 @@ test("the journal is trimmed to the older of two snapshots that the history has"
   await snapshot();
   await expect.poll(() => world.journal.trimmed()).toBeGreaterThan(0);
   expect(await world.journal.trimmed()).toBeLessThanOrEqual(index);
+});
+
+test("a snapshot follows a large growth of the packed jobs, but not their mere presence", async () => {
+  const { journal, archive, master } = world;
+  const log = createLog({ level: "error", write: (line) => void logged.push(line) });
+  const own = new SnapshotKeeper({ dir, journal, archive, history, log, everyPacked: 10 });
+  own.serve(master.loop);
+  await world.register("w1", { cpu: 1_000 }, manifestOf(["order"]));
+  const addPacked = async (length: number) => {
+    const jobs = Array.from({ length }, (_, input) => ({ task: "order", input, delay: "30d" }));
+    expect((await world.post("/v1/enqueue", { jobs })).status).toBe(200);
+    packPages(
+      master.loop.peek((state) => state),
+      Infinity,
+      () => true,
+    );
+    const { index } = await journal.head();
+    own.appended({
+      index,
+      bytes: new Uint8Array(1),
+      wall: 0,
+      effects: [],
+      recalls: [],
+      elected: false,
+    });
+    return index;
+  };
+  await addPacked(9);
+  const grown = await addPacked(1);
+  await expect.poll(() => own.newest).toBe(grown);
+  await addPacked(9);
+  const grownAgain = await addPacked(1);
+  await expect.poll(() => own.newest).toBeGreaterThanOrEqual(grownAgain);
+  await own[Symbol.asyncDispose]();
+  const files = await listSnapshots(join(dir, "snapshots"));
+  expect(files.map(({ index }) => index)).toEqual([own.newest, grown]);
 });
 
 test("without any new work, two wanted snapshots trim the journal past the last job", async () => {

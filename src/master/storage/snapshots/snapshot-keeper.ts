@@ -2,6 +2,7 @@
 // snapshots. Only the leader records them in the journal and requests trims.
 //
 // - A snapshot is due after the bytes or batches that limits.ts sets, or later for a large state. A trim is tried after each one.
+// - It is also due once many more jobs are packed, because replaying such a job costs ten times as much as loading its row.
 // - A snapshot is recorded only after it has been written, reloaded and compared.
 // - A trim stops at the older of the two newest snapshots, so one damaged file is survivable. It never passes
 //   the archive's watermark.
@@ -17,6 +18,7 @@
 // - On PostgreSQL the keeper requests no trims, because there they follow the cluster checkpoints (O12).
 
 import { join } from "node:path";
+import { packedJobs } from "../../../core/footprint.ts";
 import type { State } from "../../../core/state.ts";
 import { despiteTrims } from "../../../journal/halt.ts";
 import type { Journal, StoredBatch } from "../../../journal/journal.ts";
@@ -50,6 +52,8 @@ export interface SnapshotKeeperOptions {
   /** Journal bytes and batches after which a snapshot is made. */
   readonly everyBytes?: number | undefined;
   readonly everyBatches?: number | undefined;
+  /** The growth in packed jobs after which one is made. */
+  readonly everyPacked?: number | undefined;
   /** Copies another master's snapshot here. Used if the journal starts after all local snapshots. */
   readonly copy?: ((addresses: readonly string[]) => Promise<void>) | undefined;
 }
@@ -67,6 +71,8 @@ const noMemory = new Error("a second copy of the state would not fit in this mas
 
 /** The journal holds two spans between snapshots, and they must fit into the quota of etcd. */
 const stretchMax = 4;
+/** Replaying this many new jobs takes about two seconds. */
+const packedGrowthMax = 100_000;
 /** A postponed trim or a missing snapshot is retried after this many batches. */
 const reviewBatches = 64;
 
@@ -79,6 +85,8 @@ export class SnapshotKeeper implements AsyncDisposable {
   #bytes = 0;
   #batches = 0;
   #snapshotBytes = 0;
+  /** The lowest number of packed jobs since the last snapshot was started or loaded. */
+  #packedLeast = 0;
   #making: Promise<void> | undefined;
   /** The trim point that local snapshots allow, though standbys may not yet. 0 if no trim is pending. */
   #trimUpTo = 0;
@@ -116,6 +124,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     await using snapshot = found.snapshot;
     const state = decodeOpen(snapshot);
     this.#snapshotBytes = snapshot.size;
+    this.#packedLeast = packedJobs(state);
     this.newest = Math.max(this.newest, state.index);
     return state;
   }
@@ -137,7 +146,13 @@ export class SnapshotKeeper implements AsyncDisposable {
     // A large state is costly to write, so the journal may first grow by half of the last snapshot.
     const times = Math.min(stretchMax, Math.max(1, this.#snapshotBytes / 2 / limits.snapshotBytes));
     const due = this.#bytes >= everyBytes * times || this.#batches >= everyBatches * times;
-    if (due || this.#lacksAny(durable.index)) this.#begin(durable.index);
+    if (due || this.#hasBacklogGrown() || this.#lacksAny(durable.index)) this.#begin(durable.index);
+  }
+
+  #hasBacklogGrown(): boolean {
+    const packed = this.#loop?.peek(packedJobs) ?? 0;
+    this.#packedLeast = Math.min(this.#packedLeast, packed);
+    return packed - this.#packedLeast >= (this.#options.everyPacked ?? packedGrowthMax);
   }
 
   /** Takes the snapshot that the history asks for, without waiting for another batch. */
@@ -170,6 +185,7 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#failure = undefined;
     this.#bytes = 0;
     this.#batches = 0;
+    this.#packedLeast = this.#loop?.peek(packedJobs) ?? 0;
     // The leader does not wait for every standby, so it may trim the batches that one is reading.
     this.#making = despiteTrims(this.#options, () => this.#make(index))
       .catch((error: unknown) => {
@@ -178,6 +194,8 @@ export class SnapshotKeeper implements AsyncDisposable {
       })
       .finally(() => {
         this.#making = undefined;
+        // The backlog may have grown meanwhile, and no further batch need follow.
+        if (this.#loop && this.#hasBacklogGrown()) this.#begin(this.#loop.durableIndex);
       });
   }
 
