@@ -23,7 +23,7 @@ test("the producer is small, and has no Node module, no package and nothing of t
   expect(code).toContain("/v1/enqueue");
   // A fifth of it is the table of errors.
   expect(code.length).toBeLessThan(39_000);
-  expect(gzipSync(code).length).toBeLessThan(16_100);
+  expect(gzipSync(code).length).toBeLessThan(16_000);
 });
 
 test("its form for Node adds only the link, and bundles for any platform too", async () => {

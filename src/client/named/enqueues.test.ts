@@ -57,20 +57,3 @@ test("a job that only met a full disk is known not to exist, even if it followed
   await expect(second).rejects.toThrow(/^enough$/);
   await first;
 });
-
-test.for([
-  [64, [64, 32, 32, 32, 32]],
-  [8, [8, 8, 8]],
-] as const)("%i callers that wait for their jobs send batches of %j", async ([callers, counts]) => {
-  const { jobs, sent } = pipelined();
-  const call = async () => {
-    for (let round = 0; round < 3; round++) await jobs.enqueue("mail");
-  };
-  const calls = Array.from({ length: callers }, call);
-  for (let round = 0; round < 3; round++) {
-    await nextTurn();
-    for (const { accept } of sent) accept();
-  }
-  await Promise.all(calls);
-  expect(sent.map(({ count }) => count)).toEqual(counts);
-});

@@ -54,11 +54,6 @@ interface Flight {
 
 /** While this many requests are in flight, the next batch grows. */
 const pipelinedMax = 4;
-/**
- * Callers that each wait for their last job all resume together. As one batch they would leave the leader idle while
- * they run, and be idle while it does. So on a link, half of such a group leaves early, unless it is smaller than this.
- */
-const splitJobsMin = 32;
 /** The master's limit. The table of limits is larger than this whole folder, so a test compares the two. */
 export const requestJobsMax = 1_000;
 /** This is below the default limit of common proxies. */
@@ -76,8 +71,6 @@ export class EnqueueSender {
   readonly #send: Send;
   /** In the order in which they were sent. */
   #flights: Flight[] = [];
-  /** The jobs that have returned on a link since the last request was sent. */
-  #returned = 0;
   readonly #batcher = new Batcher<Member>({
     inFlightMax: pipelinedMax,
     isHeld: () => this.#flights.some(({ id, failure }) => !id || failure),
@@ -126,10 +119,7 @@ export class EnqueueSender {
         for (const flight of this.#flights)
           if (flight.members.every(({ done }) => !done)) flight.stop.abort();
       });
-      let queued = 0;
-      for (const one of members) queued = this.#batcher.add(one);
-      const isHalf = this.#returned >= splitJobsMin && 2 * queued >= this.#returned;
-      if (isHalf && this.#flights.length === 0) this.#batcher.flush();
+      for (const one of members) this.#batcher.add(one);
     });
   }
 
@@ -142,7 +132,6 @@ export class EnqueueSender {
     };
     const { signal } = flight.stop;
     this.#flights.push(flight);
-    this.#returned = 0;
     for (const one of members) one.doubts++;
     const body = `{"jobs":[${members.map(({ job }) => job.json).join()}]}`;
     try {
@@ -169,7 +158,6 @@ export class EnqueueSender {
 
   #land(flight: Flight): void {
     this.#flights = this.#flights.filter((one) => one !== flight);
-    if (flight.id) this.#returned += flight.members.length;
     flight.release();
   }
 
