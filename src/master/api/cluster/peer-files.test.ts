@@ -25,7 +25,8 @@ async function serving() {
     const options = { token, dialer: new Dialer(), ...timeout };
     return readFileSync(await peer.get(address, peerFilePaths.archive, options), "utf8");
   };
-  return { clock, address, copyTo, download, copies: join(world.folder, "archive-copies") };
+  const copies = join(world.folder, "archive-copies");
+  return { clock, address, copyTo, download, copies, logged: world.logged };
 }
 
 const minuteMs = 60_000;
@@ -84,4 +85,21 @@ test("a reader that has stalled for a minute is dropped, and the next one is ser
   (setTimeout.mock.contexts[0] as ServerResponse).socket?.setTimeout(10);
   expect(await next).toBe("archive");
   await expect(once(stalled.resume(), "end")).rejects.toThrow("aborted");
+});
+
+test("a reader that disconnects while its file is being read is not logged as an error", async () => {
+  const { copyTo, download, logged } = await serving();
+  copyTo.mockImplementationOnce(async (path) => {
+    await writeFile(path, "");
+    await truncate(path, 2 ** 20);
+  });
+  const write = vi.spyOn(ServerResponse.prototype, "write");
+  onTestFinished(() => write.mockRestore());
+  write.mockImplementationOnce(function (this: ServerResponse) {
+    queueMicrotask(() => this.destroy().emit("close"));
+    return true;
+  });
+  await expect(download()).rejects.toMatchObject({ code: "unreachable" });
+  expect(await download()).toBe("archive");
+  expect(logged.filter(({ level }) => level === "error")).toEqual([]);
 });

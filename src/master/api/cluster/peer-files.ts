@@ -115,8 +115,13 @@ async function send(
   try {
     await streamResponse(context, options, async (body) => {
       if (start === end) return;
-      const source = createReadStream(file, { start, end: end - 1, highWaterMark: pieceBytes });
-      body.onStop(() => source.destroy());
+      const { signal } = body;
+      const source = createReadStream(file, {
+        start,
+        end: end - 1,
+        highWaterMark: pieceBytes,
+        signal,
+      });
       // A stream without an encoding yields buffers.
       for await (const piece of source) await body.write(piece as Buffer);
     });
