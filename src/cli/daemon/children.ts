@@ -13,6 +13,7 @@ import { defer } from "../../sdk/deferred.ts";
 import type { OnAppOutput } from "../../worker/slots/common/app-launch.ts";
 import type { Io } from "../process/io.ts";
 import type { RelayedOutput } from "./app-output.ts";
+import { withSmallFootprint } from "./footprint.ts";
 
 export interface Ready {
   /** Set in the last line of a drained worker, which must not be restarted. */
@@ -80,11 +81,12 @@ export class ChildFailed extends Error {
 export function startChild({ name, args, env, onLine, onOutput }: DaemonChildOptions): Child {
   // The child's command line selects the cluster, so the environment must not.
   const { SKEIN_URL: _url, SKEIN_DATA: _data, ...rest } = env;
+  const launch = withSmallFootprint(args[0], { execArgv: process.execArgv, env: rest });
   const child = spawn(
     process.execPath,
-    [...process.execArgv, mainFile(), ...args, "--json", "--exit-with-stdin"],
+    [...launch.execArgv, mainFile(), ...args, "--json", "--exit-with-stdin"],
     // The child stays in our process group, so that a signal to the group reaches it too.
-    { stdio: ["pipe", "pipe", "pipe"], env: rest },
+    { stdio: ["pipe", "pipe", "pipe"], env: launch.env },
   );
   const { stdin, stdout, stderr } = child;
   // The child may have exited by the time its stdin is closed.
