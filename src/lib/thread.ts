@@ -42,9 +42,12 @@ export function startThreadsEarly(urls: Readonly<Record<string, URL>>): AsyncDis
   };
 }
 
+/** V8 would let a young generation grow to 48 MiB or more, which an idle thread then keeps. */
+const resourceLimits = { maxYoungGenerationSizeMb: 12 };
+
 function newThread(url: URL, name: string): Worker {
   // The thread runs plain JavaScript, so the parent's loader flags would only slow its startup.
-  return new Worker(pathToFileURL(runnableFile(url)), { execArgv: [], name });
+  return new Worker(pathToFileURL(runnableFile(url)), { execArgv: [], name, resourceLimits });
 }
 
 const bundled = new Map<string, string>();
