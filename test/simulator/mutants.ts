@@ -31,8 +31,8 @@ export const mutants: readonly Mutant[] = [
   one(
     "answers are given before the batch is durable",
     "src/master/deciding/loop/leader-turns.ts",
-    "    this.#flight = flight;\n    this.#appender.send",
-    "    this.#flight = flight;\n    for (const answer of answers.splice(0)) answer();\n    this.#appender.send",
+    "    this.#appender.send(batch, {",
+    "    for (const answer of answers.splice(0)) answer();\n    this.#appender.send(batch, {",
     5,
   ),
   one(
