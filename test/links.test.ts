@@ -1,6 +1,7 @@
 // Producers and attempts use links against the real API, through a relay that damages them.
 
-import { Agent, getGlobalDispatcher, setGlobalDispatcher } from "undici";
+import { Agent, getGlobalDispatcher, interceptors, Pool, setGlobalDispatcher } from "undici";
+import type { Dispatcher } from "undici";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { createClient } from "../src/client/client.ts";
 import { namedJobsOf } from "../src/client/named/over-client.ts";
@@ -155,7 +156,7 @@ test("producers that are created per request share one link", async () => {
   expect([overHttp, relay.seen.upgrades]).toEqual([0, 1]);
 });
 
-function useDispatcher(dispatcher: Agent): void {
+function useDispatcher(dispatcher: Dispatcher): void {
   const before = getGlobalDispatcher();
   setGlobalDispatcher(dispatcher);
   onTestFinished(() => setGlobalDispatcher(before));
@@ -164,6 +165,8 @@ function useDispatcher(dispatcher: Agent): void {
 const customizations: Record<string, () => unknown> = {
   "a dispatcher of its own": () => useDispatcher(new (class Proxying extends Agent {})()),
   "TLS options": () => useDispatcher(new Agent({ connect: { minVersion: "TLSv1.3" } })),
+  "an interceptor": () => useDispatcher(new Agent().compose(interceptors.retry())),
+  "a factory of its own": () => useDispatcher(new Agent({ factory: (origin) => new Pool(origin) })),
   "a replacement": () => vi.stubGlobal("fetch", fetch.bind(globalThis)),
 };
 

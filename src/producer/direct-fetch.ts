@@ -1,7 +1,8 @@
 // Tells whether Node's `fetch` would connect as a link does: directly, and with the default TLS options.
 //
 // A program may give `fetch` an outbound proxy, its own certificates or a mock. A link would bypass all of these, and
-// take the token along. Node has no API for this question, so whatever is not recognized counts as customized.
+// take the token along. Node has no API for this question, so any dispatcher that is not recognized counts as
+// customized. A `fetch` that was replaced before this module was loaded goes unnoticed.
 
 const originalFetch = globalThis.fetch;
 /** Each version of undici reads one of these, and a process may have several versions. */
@@ -16,8 +17,24 @@ function isDefault(dispatcher: object | undefined): boolean {
   // The wrapper only adapts the dispatcher of the newer key.
   if (!dispatcher || dispatcher.constructor.name === "Dispatcher1Wrapper") return true;
   if (dispatcher.constructor.name !== "Agent") return false;
-  const key = Object.getOwnPropertySymbols(dispatcher).find((one) => one.description === "options");
-  if (!key) return false;
-  const { connect, tls, socketPath, localAddress } = Object(Reflect.get(dispatcher, key));
-  return !(connect ?? tls ?? socketPath ?? localAddress);
+  // `compose` returns a proxy of the agent, with another `dispatch`.
+  if (Reflect.get(dispatcher, "dispatch") !== Object.getPrototypeOf(dispatcher).dispatch)
+    return false;
+  if (hiddenField(dispatcher, "factory")?.name !== "defaultFactory") return false;
+  const options = hiddenField(dispatcher, "options");
+  if (!options) return false;
+  return !(options.connect ?? options.tls ?? options.socketPath ?? options.localAddress);
+}
+
+interface Hidden {
+  readonly factory: { readonly name: string };
+  readonly options: Partial<Record<"connect" | "tls" | "socketPath" | "localAddress", unknown>>;
+}
+
+function hiddenField<Name extends keyof Hidden>(
+  agent: object,
+  name: Name,
+): Hidden[Name] | undefined {
+  const key = Object.getOwnPropertySymbols(agent).find((one) => one.description === name);
+  return key && Reflect.get(agent, key);
 }
