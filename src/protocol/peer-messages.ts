@@ -107,7 +107,7 @@ export interface PeerAppended {
   readonly kind: "appended";
   readonly index: number;
   /**
-   * True if the batch is a renewal that has just been stored. The leader then sends false before it appends anything
+   * True if the batch is a renewal that has just been stored. The leader then sends false as it begins to append anything
    * but another renewal. Heartbeats and versions before 0.8.0 leave it out.
    */
   readonly isIdle?: boolean | undefined;

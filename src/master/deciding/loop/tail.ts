@@ -2,7 +2,7 @@
 //
 // - It reads when notified (by the leader, the engine or a caller) and polls every `tailMs`, so a lost
 //   notification only causes a delay. While the leader says that it is idle, it polls only if a renewal is overdue.
-//   The leader retracts that before it appends anything else, because it may freeze before it can report the batch.
+//   The leader retracts that as it begins any other append, because it may freeze before it can report the batch.
 // - One read runs at a time. A request during a read causes another one, so `done` always covers everything
 //   that was in the journal at the time of the request.
 // - A leader reads no batches (J4). It only checks the head.
