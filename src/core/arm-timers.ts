@@ -36,7 +36,7 @@ export function armTimers(state: State): void {
   const { timers } = state;
   clearTimers(timers);
   clearTimers(state.wallTimers);
-  clearTimers(state.overdueDelays);
+  state.overdueDelays.clear();
   state.overdue.length = 0;
   for (const job of state.jobs.scan()) {
     if (isPacked(job)) armPacked(state, job);

@@ -106,7 +106,8 @@ export function packedJobs({ jobs, featureLevel }: State): number {
 }
 
 function bytesAsObjects(state: State): number {
-  const timers = state.timers.heap.length + state.overdue.length + state.overdueDelays.heap.length;
+  let timers = state.timers.heap.length + state.overdue.length;
+  for (const { heap } of state.overdueDelays.values()) timers += heap.length;
   const entries = state.keyPaces.size + state.keyPauses.size + state.unique.size + state.kept.size;
   return (
     state.bytes +

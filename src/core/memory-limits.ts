@@ -5,7 +5,14 @@ import { limits } from "../protocol/limits.ts";
 import { taskState } from "../protocol/model.ts";
 import { plural, sizeText } from "../protocol/text.ts";
 import { bytesPerLeanJob, bytesPerObject, bytesPerPayload, bytesPerRun } from "./columns.ts";
-import { bytesOfState, bytesPerTask, memoryUse, noGrowth, shareOf } from "./footprint.ts";
+import {
+  bytesOfState,
+  bytesPerTask,
+  memoryUse,
+  noGrowth,
+  packedJobs,
+  shareOf,
+} from "./footprint.ts";
 import type { Growth, MemoryUse } from "./footprint.ts";
 import { jobsInPhase } from "./jobs/phases.ts";
 import { refuse, type Refusal } from "./refusal.ts";
@@ -83,18 +90,25 @@ function isCrowdedBy({ state, memory }: Sized, crowd: number): boolean {
 const delayEndShare = (1 + limits.followUpShare) / 2;
 
 export function isAboveDelayLimit({ state, memory }: Sized): boolean {
-  return shareOf(memoryUse(state, memory)) > delayEndShare;
+  return packedJobs(state) > 0 && shareOf(memoryUse(state, memory)) > delayEndShare;
 }
 
-/** Whether packed jobs must stay delayed although they are due. This ends when the ready jobs have run. */
-export function holdsDelays(sized: Sized): boolean {
-  if (!isAboveDelayLimit(sized)) return false;
+/**
+ * The queues whose packed jobs must stay delayed although they are due, until their ready jobs have run. A queue
+ * without ready jobs is never held, because the jobs that take the memory may be paused or have no worker.
+ */
+export function queuesHoldingDelays(sized: Sized): ReadonlySet<string> {
+  const queues = new Set<string>();
+  if (!isAboveDelayLimit(sized)) return queues;
   const { state, memory } = sized;
   let awake = state.unsettled.size;
-  for (const kind of state.kinds.byNumber.values())
-    awake += jobsInPhase(kind, "ready", false) + jobsInPhase(kind, "ready", true);
+  for (const kind of state.kinds.byNumber.values()) {
+    const ready = jobsInPhase(kind, "ready", false) + jobsInPhase(kind, "ready", true);
+    if (ready > 0) queues.add(kind.spec.queue);
+    awake += ready;
+  }
   // As in `isCrowdedBy`, work must continue if something else takes the memory.
-  return awake * bytesPerLeanJob >= memoryUse(state, memory).bytesMax / 10;
+  return awake * bytesPerLeanJob >= memoryUse(state, memory).bytesMax / 10 ? queues : new Set();
 }
 
 /** Finished jobs are in the archive too, so their columns may take only a small part of the memory. */

@@ -97,8 +97,8 @@ export interface State {
   readonly wallTimers: Timers;
   /** Derived: the deadlines of waits that have passed while memory was short, oldest first (see steps/deadlines.ts). */
   readonly overdue: StepTimer[];
-  /** Derived: the same for the delays of packed jobs (see packing/wake.ts). */
-  readonly overdueDelays: Timers;
+  /** Derived: the same for the delays of packed jobs, by queue (see packing/wake.ts). */
+  readonly overdueDelays: Map<string, Timers>;
   /** Derived: when names expire, in wall-clock time. */
   readonly nameTimers: Timers;
   /** Derived: the sum of `copies` over all payloads. */
@@ -758,7 +758,7 @@ function createDerived() {
     footprint: { extra: 0, keys: 0, offHeap: 0 },
     timers: createTimers(),
     overdue: [] as StepTimer[],
-    overdueDelays: createTimers(),
+    overdueDelays: new Map(),
     wallTimers: createTimers(),
     nameTimers: createTimers(),
     copiesWanted: 0,

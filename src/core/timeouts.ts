@@ -23,7 +23,7 @@ import { fireRate } from "./rates/rates.ts";
 import { endRound } from "./gangs/verdict.ts";
 import { isRoundOver } from "./gangs/ends.ts";
 import { isPacked, isStopping } from "./packing/scanned.ts";
-import { endDelayAt, endOverdueDelays } from "./packing/wake.ts";
+import { endDelayAt, endOverdueDelays, mustStayDelayed } from "./packing/wake.ts";
 import type { Job, Part, ScannedJob } from "./state.ts";
 import { addTimer, nextTimerAt, takeTimer, timerIn } from "./timers.ts";
 import type { QueuedTimer, Timer } from "./timers.ts";
@@ -37,7 +37,7 @@ import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
 import { raiseMemory } from "./memory/raise.ts";
 import { startUndos } from "./undos/start.ts";
-import { hasTooManyFinished, holdsDelays } from "./memory-limits.ts";
+import { hasTooManyFinished } from "./memory-limits.ts";
 
 const timersPerTurn = 5_000;
 
@@ -129,7 +129,7 @@ function endWaitsByWall(turn: Turn): boolean {
     // Usually both clocks agree, and the timer in cluster time does the work.
     if (job && early > limits.clockSkewMs) {
       if (turn.wall - timer.at + early > turn.wallGainMax) return false;
-      if (isPacked(job) && holdsDelays(turn)) return false;
+      if (isPacked(job) && mustStayDelayed(turn, job)) return false;
       if (task === undefined || isPacked(job))
         emit(turn, { kind: "delayEnded", v: 1, job: job.number });
       else emit(turn, { kind: "woken", v: 1, job: job.number, ...wholeIfGang(job, task, 1) });

@@ -247,6 +247,31 @@ describe("the memory limit", () => {
     expect(state.totals.succeeded).toBe(jobs);
   });
 
+  test("holds up no other queue when the due jobs of a paused one fill it", () => {
+    const cluster = new WaitingCluster();
+    const { state } = cluster;
+    cluster.setQueue({}, true, "paused");
+    for (let n = 0; n < 2_500; n++) order(cluster, "delayed", n, { queue: "paused" });
+    const others = Array.from({ length: 250 }, (_, n) => `other-${n}`);
+    for (const id of others) cluster.enqueue(id, { delayMs: 31 * day });
+    cluster.lose(1);
+    cluster.packAll();
+    cluster.memory = [masterWithRoom(bytesOfState(state) / limits.delayedShare)];
+    cluster.wait(30 * day);
+    cluster.wait(day);
+    expect(cluster.share).toBeLessThan(1.2);
+
+    const worker = cluster.join("other");
+    const ran = others.map(() => {
+      const [number = 0] = cluster.workerOf(worker).active.keys();
+      const job = cluster.job(number);
+      cluster.report(worker, job, [{ task: 0 }]);
+      return job.callerId;
+    });
+    expect(new Set(ran)).toEqual(new Set(others));
+    expect(state.jobs.packedCount).toBeGreaterThan(1_000);
+  });
+
   test("is not used up by the queue timeouts of packed jobs", () => {
     const cluster = new WaitingCluster();
     const timeouts = { ...plainSpec.timeouts, queuedMs: 1_000 };

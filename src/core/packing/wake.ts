@@ -1,34 +1,51 @@
 // Ends the delays of packed jobs as memory allows (P7). A backlog is admitted at the size of its rows, and may not fit
 // as objects, so its jobs must not all wake at the same time. steps/deadlines.ts does the same for suspended jobs.
 
-import { holdsDelays, isAboveDelayLimit } from "../memory-limits.ts";
-import type { State } from "../state.ts";
-import { addTimer, takeTimer, type WakeTimer } from "../timers.ts";
+import { isAboveDelayLimit, queuesHoldingDelays } from "../memory-limits.ts";
+import type { PackedJob, State } from "../state.ts";
+import { addTimer, createTimers, nextTimerAt, takeTimer, type WakeTimer } from "../timers.ts";
 import type { Turn } from "../turn.ts";
 import { isPacked } from "./scanned.ts";
 
 /** No more than a turn settles, so that a long line does not become objects faster than it becomes ready. */
 const overduePerTurn = 100;
 
-/** While memory is short, the delays of packed jobs line up in `state.overdueDelays`, oldest first. */
+/** While memory is short, the delays of packed jobs line up in `state.overdueDelays`, by queue and oldest first. */
 export function endDelayAt(turn: Turn, timer: WakeTimer): void {
   const { jobs, overdueDelays } = turn.state;
   const job = jobs.peek(timer.job);
-  if (job && isPacked(job) && (overdueDelays.heap.length > 0 || isAboveDelayLimit(turn)))
-    addTimer(overdueDelays, timer);
-  else unsettle(turn.state, timer);
+  if (!job || !isPacked(job)) return unsettle(turn.state, timer);
+  const { queue } = job.kind.spec;
+  if (!overdueDelays.has(queue) && !isAboveDelayLimit(turn)) return unsettle(turn.state, timer);
+  const line = overdueDelays.get(queue) ?? createTimers();
+  overdueDelays.set(queue, line);
+  addTimer(line, timer);
 }
 
-/** Returns true if the next turn can end more. */
+/** Returns true if the next turn may be able to end more. */
 export function endOverdueDelays(turn: Turn): boolean {
   const { overdueDelays } = turn.state;
-  if (overdueDelays.heap.length === 0 || holdsDelays(turn)) return false;
+  if (overdueDelays.size === 0) return false;
+  const held = queuesHoldingDelays(turn);
+  const [oldest] = [...overdueDelays]
+    .filter(([queue]) => !held.has(queue))
+    .sort(([, a], [, b]) => nextTimerAt(a) - nextTimerAt(b));
+  if (!oldest) return false;
+  const [queue, line] = oldest;
   for (let left = overduePerTurn; left > 0; left--) {
-    const timer = takeTimer(overdueDelays, turn.time);
-    if (timer?.kind !== "wake") return false;
+    const timer = takeTimer(line, Infinity);
+    if (timer?.kind !== "wake") break;
     unsettle(turn.state, timer);
   }
-  return true;
+  if (line.heap.length === 0) overdueDelays.delete(queue);
+  return overdueDelays.size > 0;
+}
+
+/** The same rule for a delay that ends by the wall clock. Jobs that have just woken are not ready yet, so they count too. */
+export function mustStayDelayed(turn: Turn, job: PackedJob): boolean {
+  if (!isAboveDelayLimit(turn)) return false;
+  if (turn.state.unsettled.size >= overduePerTurn) return true;
+  return queuesHoldingDelays(turn).has(job.kind.spec.queue);
 }
 
 /** The job is unpacked here instead of when it is settled, so that the next check of the memory includes it. */

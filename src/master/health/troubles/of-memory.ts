@@ -19,7 +19,7 @@ const fullShare = 0.95;
 
 const startsHeld = "New jobs start once those that are backing off have been retried.";
 const wakesHeld = "Suspended tasks wake once those that are already awake have run.";
-const delaysHeld = "Delayed jobs that are due start once the ready ones have run.";
+const delaysHeld = "Delayed jobs that are due start once the ready ones of their queue have run.";
 
 export function ofMemory(sized: Sized): Problem[] {
   const use = memoryUse(sized.state, sized.memory);
@@ -32,7 +32,7 @@ export function ofMemory(sized: Sized): Problem[] {
   const held = [
     ...(holdsStarts(sized) ? [startsHeld] : []),
     ...(sized.state.overdue.length > 0 ? [wakesHeld] : []),
-    ...(holdsDueJobs(sized) ? [delaysHeld] : []),
+    ...(sized.state.overdueDelays.size > 0 ? [delaysHeld] : []),
   ];
   const text = [fullText(sized), rejected, ...held, adviceOn(sized.state, use)].join(" ");
   const problem = (share < fullShare ? warn : bad)(text, null, "/masters");
@@ -47,13 +47,10 @@ export function memoryReasons(sized: Sized, job: Job, task: number): Reason[] {
   };
   if (isSuspended(job, task)) return sized.state.overdue.length > 0 ? reason(wakesHeld) : [];
   const isDue = stateOf(job.tasks, task) === taskState.waiting && job.wakeTime <= sized.state.time;
-  if (isDue && job.delayMs > 0 && holdsDueJobs(sized)) return reason(delaysHeld);
+  if (isDue && job.delayMs > 0 && sized.state.overdueDelays.has(job.spec.queue))
+    return reason(delaysHeld);
   const isNew = stateOf(job.tasks, task) === taskState.ready && isFirstStart(job) && !job.gang;
   return isNew && holdsStarts(sized) ? reason(startsHeld) : [];
-}
-
-function holdsDueJobs({ state }: Sized): boolean {
-  return state.overdueDelays.heap.length > 0;
 }
 
 function fullText({ state, memory }: Sized): string {
