@@ -63,6 +63,7 @@ function loopOf({ world }: SimApps, { loop, life }: Taker, asked: Request[]) {
       if (life.process.alive) loop.request(own, bytes, done);
     },
     read: loop.read.bind(loop),
+    readDecided: loop.readDecided.bind(loop),
     peek: loop.peek.bind(loop),
     get leads() {
       return loop.leads;
