@@ -11,7 +11,7 @@ import { firstServiceSeed } from "./services/knobs.ts";
 import { firstWorkSeed } from "./work/knobs.ts";
 import { World } from "./world.ts";
 
-it.each([2, firstDataSeed, firstServiceSeed, firstWorkSeed, firstWorkSeed + 1])(
+it.each([2, firstDataSeed, firstServiceSeed + 1, firstWorkSeed, firstWorkSeed + 1])(
   "the history of seed %i is replayed, from its beginning and from its middle",
   async (seed) => {
     const world = new World(seed);
