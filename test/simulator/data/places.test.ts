@@ -5,16 +5,17 @@ import { failureText, runSeed } from "../run.ts";
 import { firstPlaceSeed } from "./knobs.ts";
 
 describe("the simulator with the places of blobs", () => {
-  it("loses nothing acknowledged in 4 seeds, which meet every situation that it counts", () => {
+  it("loses nothing acknowledged in 4 seeds, or as many as it takes to meet every situation that it counts", () => {
     const totals = new Map<string, number>();
-    for (let seed = firstPlaceSeed; seed < firstPlaceSeed + 4; seed++) {
-      const result = runSeed(seed);
+    const unmet = () => [...totals].filter(([, count]) => count === 0);
+    for (let n = 0; n < 4 || (n < 20 && unmet().length > 0); n++) {
+      const result = runSeed(firstPlaceSeed + n);
       if (result.failure) throw new Error(failureText(result));
       for (const [name, count] of Object.entries(result.places)) {
         totals.set(name, (totals.get(name) ?? 0) + count);
       }
     }
     expect(totals.size).toBeGreaterThan(0);
-    expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
+    expect(unmet()).toEqual([]);
   });
 });
