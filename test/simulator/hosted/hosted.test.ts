@@ -4,7 +4,7 @@ import { describe, expect, it } from "vitest";
 import { failureText, runAnySeed } from "../run.ts";
 import { firstHostedSeed } from "./knobs.ts";
 
-/** The first two meet them all. */
+/** The test stops as soon as it has met every situation. */
 const seeds = [30, 5, ...Array.from({ length: 40 }, (_, i) => 31 + i)].map(
   (n) => firstHostedSeed + n,
 );
