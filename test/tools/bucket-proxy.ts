@@ -32,6 +32,8 @@ export async function bucketProxy(port: number) {
     if (proxy.fault?.(incoming, response)) return;
     const { method, url: path, headers } = incoming;
     const onward = request({ host: "127.0.0.1", port, method, path, headers }, (answer) => {
+      // The client may have been killed meanwhile, and `pipeline` throws if its target is closed.
+      if (response.destroyed) return void answer.destroy();
       pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => {});
     });
     onward.on("error", () => response.destroy());
