@@ -13,6 +13,7 @@ import "./style/base.css";
 import "./style/shell.css";
 import "./style/parts.css";
 import "./style/screens.css";
+import "./style/actions.css";
 import "./style/jobs.css";
 import "./style/schedules.css";
 import "./style/services.css";

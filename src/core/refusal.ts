@@ -16,12 +16,14 @@ export interface Refusal {
   readonly job?: number;
   /** With `start_failed`: the kind of the version's failure. */
   readonly failure?: string;
+  /** With `conflict` from a retry from a step: the steps that succeeded after it. */
+  readonly laterSteps?: readonly string[];
 }
 
 export function refuse(
   code: ErrorCode,
   message: string,
-  more: Pick<Refusal, "hint" | "retryAfter" | "leader" | "job" | "failure"> = {},
+  more: Pick<Refusal, "hint" | "retryAfter" | "leader" | "job" | "failure" | "laterSteps"> = {},
 ): Refusal {
   return { ok: false, code, message, ...more };
 }

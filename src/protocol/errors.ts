@@ -393,6 +393,8 @@ export interface ErrorDetails {
   readonly failure?: string;
   /** With `not_found` for a caller-assigned id: what is missing from the archive. The job may still exist. */
   readonly partial?: string;
+  /** With `conflict` from a retry with `from`: the steps that succeeded later, which `later` must decide about. */
+  readonly laterSteps?: readonly string[];
   /** If a call about a named job got no response: the caller-assigned id, which makes the enqueue safe to retry. */
   readonly id?: string;
   /** If an enqueue with `reuseId` got no response: its `callKey`, which the retry needs too. */
@@ -506,6 +508,7 @@ export interface Problem {
   readonly thrown?: Thrown;
   readonly failure?: string;
   readonly partial?: string;
+  readonly laterSteps?: readonly string[];
 }
 
 export function toProblem(error: SkeinError): Problem {
@@ -529,6 +532,7 @@ export function toProblem(error: SkeinError): Problem {
     ...(error.details.waits && { waits: true }),
     ...(error.details.failure !== undefined && { failure: error.details.failure }),
     ...(error.details.partial !== undefined && { partial: error.details.partial }),
+    ...(error.details.laterSteps && { laterSteps: error.details.laterSteps }),
   };
 }
 
@@ -549,6 +553,7 @@ export function fromProblem(problem: Partial<Problem>, retryAfter?: number): Ske
     ...(problem.waits === true && { waits: true }),
     ...(typeof problem.failure === "string" && { failure: problem.failure }),
     ...(typeof problem.partial === "string" && { partial: problem.partial }),
+    ...(Array.isArray(problem.laterSteps) && { laterSteps: problem.laterSteps }),
   });
 }
 

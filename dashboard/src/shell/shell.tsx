@@ -12,6 +12,7 @@ import { isPaused, setPaused, subscribePaused } from "../api/pause.ts";
 import { useMasters, useOverview, useStatusAt } from "../api/queries.ts";
 import { isLoggedOut, subscribeLogin, whyLoggedOut } from "../api/logged-out.ts";
 import { logOut } from "../api/session.ts";
+import { ActionProvider } from "../screens/actions/action-dialog.tsx";
 import { LoginNeeded } from "../screens/login.tsx";
 import { Icon, type IconName } from "../ui/icons.tsx";
 import { useNow } from "../ui/parts.tsx";
@@ -45,7 +46,9 @@ export function Shell() {
   return (
     <CliProvider>
       <MomentProvider>
-        <Frame />
+        <ActionProvider>
+          <Frame />
+        </ActionProvider>
       </MomentProvider>
     </CliProvider>
   );

@@ -16,7 +16,7 @@ export function Dialog(props: {
     if (open && !dialog?.open) {
       dialog?.showModal();
       // By default the browser would focus the Close button.
-      dialog?.querySelector<HTMLElement>("input:not([type=checkbox])")?.focus();
+      dialog?.querySelector<HTMLElement>("input:not([type=checkbox]), textarea, select")?.focus();
     }
     if (!open && dialog?.open) dialog.close();
   }, [open]);
@@ -24,9 +24,13 @@ export function Dialog(props: {
     <dialog
       ref={ref}
       aria-label={title}
-      onClose={onClose}
+      onClose={() => {
+        // The event fires late, when the dialog may have been opened again.
+        if (!ref.current?.open) onClose();
+      }}
       onMouseDown={(event) => {
-        if (event.target === ref.current) onClose();
+        // The second click of a double click on the opening button lands on the backdrop.
+        if (event.target === ref.current && event.detail < 2) onClose();
       }}
     >
       {open ? (

@@ -92,6 +92,7 @@ function checkLater(
   if (later === undefined) {
     return refuse("conflict", `These steps succeeded after ${shown}: ${quoted(names)}.`, {
       hint: "Add `--later keep` to reuse their values, or `--later repeat` to run them again with new keys.",
+      laterSteps: names,
     });
   }
   const outer = names.find((name) => withNested(all, name).has(from));

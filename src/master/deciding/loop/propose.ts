@@ -48,5 +48,6 @@ export function toError(refusal: Refusal): SkeinError {
     ...(refusal.retryAfter === undefined ? {} : { retryAfter: refusal.retryAfter }),
     ...(refusal.leader === undefined ? {} : { leader: refusal.leader }),
     ...(refusal.failure === undefined ? {} : { failure: refusal.failure }),
+    ...(refusal.laterSteps === undefined ? {} : { laterSteps: refusal.laterSteps }),
   });
 }

@@ -1,0 +1,104 @@
+// The frame that the forms of all actions share: the equivalent command, errors, buttons and the outcome.
+
+import { useEffect, useRef, type MouseEvent, type ReactNode } from "react";
+import { commandLine } from "../../../../src/protocol/command-line.ts";
+import { SkeinError } from "../../../../src/protocol/errors.ts";
+import { Command, messageOf } from "../../ui/parts.tsx";
+import { CloseButton, JobButton } from "./action-dialog.tsx";
+import { isUnknown, type Sending } from "./sending.ts";
+
+export function ActionForm(props: {
+  readonly verb: string;
+  /** Undefined while the fields are invalid or incomplete. Nothing can be sent then. */
+  readonly request: { readonly command: string; readonly send: () => void } | undefined;
+  readonly sending: Pick<Sending<unknown>, "isBusy" | "isInDoubt" | "error">;
+  /** What the user needs to know after a try that got no response. */
+  readonly doubt: ReactNode;
+  readonly children: ReactNode;
+}) {
+  const { verb, request, sending, doubt, children } = props;
+  const { isBusy, isInDoubt, error } = sending;
+  return (
+    <form
+      className="action-form"
+      onClickCapture={ignoreSecondClick}
+      onSubmit={(event) => {
+        event.preventDefault();
+        request?.send();
+      }}
+      onKeyDown={(event) => {
+        if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) request?.send();
+      }}
+    >
+      {children}
+      {request ? (
+        <div className="field">
+          <span className="note">The equivalent command</span>
+          <Command text={request.command} />
+        </div>
+      ) : null}
+      {error === undefined || isBusy ? null : <Failure error={error} />}
+      {isInDoubt ? <p className="doubt">{doubt}</p> : null}
+      <footer>
+        <CloseButton>Go back</CloseButton>
+        {/* A disabled button would lose the focus. */}
+        <button type="submit" className="primary" aria-disabled={isBusy || !request}>
+          {isBusy ? "Sending …" : verb}
+        </button>
+      </footer>
+    </form>
+  );
+}
+
+function Failure({ error }: { readonly error: unknown }) {
+  const hint = error instanceof SkeinError && !isUnknown(error) ? error.hint : "";
+  return (
+    <p className="trouble" role="alert">
+      <b>{isUnknown(error) ? "The outcome is unknown." : "The request was refused."}</b>{" "}
+      {messageOf(error)} {hint}
+    </p>
+  );
+}
+
+/** It replaces the form, and takes over the focus. */
+export function Outcome(props: {
+  readonly tone: "ok" | "warn";
+  readonly headline: string;
+  readonly job: string;
+  readonly children: ReactNode;
+}) {
+  const { tone, headline, job, children } = props;
+  const ref = useRef<HTMLDivElement>(null);
+  useEffect(() => ref.current?.focus(), []);
+  return (
+    <div className="action-form" onClickCapture={ignoreSecondClick}>
+      <div className="outcome" role="status" tabIndex={-1} ref={ref}>
+        <b className={`tone-${tone}`}>{headline}</b>
+        {children}
+      </div>
+      <footer>
+        <JobButton job={job}>Open the job</JobButton>
+        <CloseButton>Done</CloseButton>
+      </footer>
+    </div>
+  );
+}
+
+/** The second click of a double click lands on whatever the first one has put under the pointer. */
+function ignoreSecondClick(event: MouseEvent): void {
+  const isOnButton = event.target instanceof Element && event.target.closest("button, a");
+  if (event.detail < 2 || !isOnButton) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+/** The CLI would take an operand such as -5 for an option, unless it follows "--". */
+export function commandOf(
+  name: string,
+  operands: readonly string[],
+  options: readonly string[] = [],
+): string {
+  const isAmbiguous = operands.some((word) => word.startsWith("-"));
+  const words = isAmbiguous ? [...options, "--", ...operands] : [...operands, ...options];
+  return commandLine(["skein", ...name.split(" "), ...words]);
+}

@@ -1,0 +1,234 @@
+// Enqueues a job by its task's name. Every request has a caller's id, so a repeat creates no second job (I1).
+
+import { useQuery } from "@tanstack/react-query";
+import { useEffect, useMemo, useState } from "react";
+import type { Client, JobView } from "../../../../src/client/index.ts";
+import { pathOf } from "../../../../src/client/paths.ts";
+import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
+import { limits } from "../../../../src/protocol/limits.ts";
+import { isEndState } from "../../../../src/protocol/model.ts";
+import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
+import { useAccess } from "../../api/access.ts";
+import { client } from "../../api/client.ts";
+import { useApps, useTask } from "../../api/queries.ts";
+import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { shownState, State } from "../../ui/states.tsx";
+import { ActionButton } from "./action-dialog.tsx";
+import { ActionForm, commandOf, Outcome } from "./action-form.tsx";
+import { checkJson } from "./json-check.ts";
+import { isViewOf, JsonField, textOfView } from "./json-field.tsx";
+import { forgetKey, keyFor, useSending } from "./sending.ts";
+
+const title = "Enqueue a job";
+
+/** Without `task`, the dialog offers the tasks of all apps. */
+export function EnqueueTask({ task }: { readonly task?: string }) {
+  if (!useAccess().maySubmit) return null;
+  return task === undefined ? (
+    <ActionButton title={title} look="regular" form={<AnyTaskForm />}>
+      Enqueue
+    </ActionButton>
+  ) : (
+    <ActionButton title={title} label={`Enqueue ${task}`} form={<EnqueueForm tasks={[task]} />}>
+      Enqueue
+    </ActionButton>
+  );
+}
+
+/** The form begins with the job's input. Only Skein enqueues an undo. */
+export function EnqueueAgain({ job }: { readonly job: JobView }) {
+  const { maySubmit } = useAccess();
+  if (!maySubmit || job.app === undefined || job.tasks !== 1 || job.undoOf) return null;
+  return (
+    <ActionButton title={title} look="regular" form={<SameInputForm job={job} />}>
+      Enqueue again
+    </ActionButton>
+  );
+}
+
+function AnyTaskForm() {
+  const { data, error } = useApps();
+  if (error && !data) return <Trouble error={error} what="The tasks" />;
+  if (!data) return <Loading what="the tasks" />;
+  const offered = data.items.flatMap(({ tasks }) => tasks.filter((task) => task.offered));
+  if (offered.length > 0) return <EnqueueForm tasks={offered.map(({ name }) => name).sort()} />;
+  return (
+    <Empty why="No worker has loaded an app, so there is no task to enqueue. Start one:">
+      <Command text="skein worker --app jobs.js" />
+    </Empty>
+  );
+}
+
+function SameInputForm({ job }: { readonly job: JobView }) {
+  const { data, error } = useTask(job.id, 0);
+  if (error && !data) return <Trouble error={error} what="The job’s input" />;
+  if (!data) return <Loading what="the job’s input" />;
+  return <EnqueueForm tasks={[job.task]} input={textOfView(data.input ?? null)} />;
+}
+
+function EnqueueForm(props: { readonly tasks: readonly string[]; readonly input?: string }) {
+  const { tasks, input = "" } = props;
+  const [task, setTask] = useState(tasks.length === 1 ? (tasks[0] ?? "") : "");
+  const [text, setText] = useState(input);
+  const [typedId, setTypedId] = useState("");
+  const checked = useMemo(() => checkJson(text, limits.enqueueInputBytesMax), [text]);
+  const sending = useSending<Enqueued>();
+  if (sending.outcome) return <EnqueueOutcome {...sending.outcome} />;
+  const isOwnId = typedId === "";
+  const id = isOwnId ? keyFor(`enqueue ${task}`) : typedId;
+  // Another task or id would create a second job beside the one that may exist.
+  const isFixed = sending.isBusy || sending.isInDoubt;
+  const requestOf = (json: string | undefined) => ({
+    command: commandOf(
+      "enqueue",
+      json === undefined ? [task] : [task, json],
+      isOwnId && !sending.isInDoubt ? [] : ["--id", id],
+    ),
+    send: () => sending.send(() => enqueue({ task, id, isOwnId, json: json ?? "null" })),
+  });
+  return (
+    <ActionForm
+      verb="Enqueue"
+      request={checked.kind === "valid" && task !== "" ? requestOf(checked.json) : undefined}
+      sending={sending}
+      doubt={`A job with the id “${id}” may exist. It is safe to enqueue again, because that id creates only one job. If the job exists, it keeps the input that it has.`}
+    >
+      {tasks.length === 1 ? (
+        <p>
+          The new job runs <b>{task}</b> with that task’s default options.
+        </p>
+      ) : (
+        <TaskChoice tasks={tasks} task={task} isFixed={isFixed} onChoose={setTask} />
+      )}
+      <JsonField
+        label="Input (JSON)"
+        help="If you leave it empty, the input is null."
+        text={text}
+        checked={checked}
+        onChange={setText}
+      />
+      <label className="field">
+        Caller’s id (optional)
+        <input
+          value={typedId}
+          readOnly={isFixed}
+          spellCheck={false}
+          placeholder="The same id never creates a second job"
+          onChange={(event) => setTypedId(event.target.value)}
+        />
+      </label>
+    </ActionForm>
+  );
+}
+
+function TaskChoice(props: {
+  readonly tasks: readonly string[];
+  readonly task: string;
+  readonly isFixed: boolean;
+  readonly onChoose: (task: string) => void;
+}) {
+  const { tasks, task, isFixed, onChoose } = props;
+  return (
+    <label className="field">
+      Task
+      <select value={task} disabled={isFixed} onChange={(event) => onChoose(event.target.value)}>
+        <option value="">Choose a task</option>
+        {tasks.map((name) => (
+          <option key={name}>{name}</option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+interface Wanted {
+  readonly task: string;
+  readonly id: string;
+  /** The page has generated the id, so only an earlier try can have created a job with it. */
+  readonly isOwnId: boolean;
+  readonly json: string;
+}
+
+interface Enqueued extends Wanted {
+  readonly job: EnqueuedView;
+  /** For a job that existed: its input. It is undefined if that cannot be read. */
+  readonly kept?: unknown;
+}
+
+async function enqueue(wanted: Wanted): Promise<Enqueued> {
+  const { task, id, json } = wanted;
+  // The client's own method would round a long integer. The response is trusted, as it is there.
+  const { items } = (await client.request({
+    method: "POST",
+    path: pathOf("enqueue"),
+    body: `{"jobs":[{"task":${JSON.stringify(task)},"id":${JSON.stringify(id)},"input":${json}}]}`,
+  })) as Awaited<ReturnType<Client["enqueue"]>>;
+  const [job = { problem: {} }] = items;
+  // The route's schema leaves the problem untyped.
+  if ("problem" in job) throw fromProblem(job.problem as Partial<Problem>);
+  if (job.created) return { ...wanted, job };
+  // The outcome is known, so a failed read must not fail the request.
+  const existing = await client.task(job.jobId, 0).catch(() => undefined);
+  return { ...wanted, job, kept: existing?.input };
+}
+
+function EnqueueOutcome({ task, id, isOwnId, json, job, kept }: Enqueued) {
+  useEffect(() => (isOwnId ? forgetKey(`enqueue ${task}`) : undefined), [isOwnId, task]);
+  const isSame = isViewOf(kept, json);
+  if (job.created || (isOwnId && isSame)) {
+    return (
+      <Outcome tone="ok" headline="The job was enqueued." job={job.jobId}>
+        <Progress job={job.jobId} />
+      </Outcome>
+    );
+  }
+  const headline = isOwnId ? "An earlier try has created the job." : "This job already exists.";
+  return (
+    <Outcome tone="warn" headline={headline} job={job.jobId}>
+      <p>
+        <b>{task}</b> has a job with the id “{id}”, so no second job was created.{" "}
+        {kept === undefined ? "Its input may differ from the one you just sent." : null}
+        {isSame ? "It has the same input." : null}
+      </p>
+      {kept === undefined || isSame ? null : (
+        <>
+          <p>The input that you just sent was not used. The job has this one:</p>
+          <pre tabIndex={0}>{textOfView(kept)}</pre>
+        </>
+      )}
+      <Progress job={job.jobId} />
+    </Outcome>
+  );
+}
+
+const followMs = 1_000;
+
+/** Only a worker has the task's schema, so a rejected input shows in the job and not in the response. */
+function Progress({ job }: { readonly job: string }) {
+  const { data: task } = useQuery({
+    queryKey: ["task", job, 0],
+    queryFn: ({ signal }) => client.task(job, 0, { signal }),
+    refetchInterval: ({ state }) => !(state.data && isEndState(state.data.state)) && followMs,
+  });
+  if (!task) return null;
+  const latest = task.attempts.at(-1);
+  const reason = task.reason ?? latest?.reason;
+  // A slot has written the error. A suspension ends an attempt, but nothing has gone wrong.
+  const error = (task.error ?? (reason === "suspended" ? null : latest?.error)) as
+    | { readonly message?: string }
+    | null
+    | undefined;
+  return (
+    <>
+      <p className="row">
+        Its state: <State state={shownState(task)} />
+      </p>
+      {error ? (
+        <p className="tone-bad">
+          {reason === "bad_input" ? "The task’s schema rejected the input: " : ""}
+          {error.message}
+        </p>
+      ) : null}
+    </>
+  );
+}

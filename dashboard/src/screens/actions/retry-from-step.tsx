@@ -1,0 +1,249 @@
+// Retries a job from one of its steps, as `skein job retry --from` does (Q15). Only the master knows which steps
+// succeeded after that one, so the form asks about them once the master has named them.
+
+import { useEffect, useState } from "react";
+import type { JobView } from "../../../../src/client/index.ts";
+import { pathOf } from "../../../../src/client/paths.ts";
+import type { UndoView } from "../../../../src/protocol/apps/step-views.ts";
+import { SkeinError } from "../../../../src/protocol/errors.ts";
+import { plural, shortId } from "../../../../src/protocol/text.ts";
+import { useAccess } from "../../api/access.ts";
+import { client } from "../../api/client.ts";
+import { useSteps, useTasks } from "../../api/queries.ts";
+import { Name } from "../../ui/parts.tsx";
+import { ActionButton } from "./action-dialog.tsx";
+import { ActionForm, commandOf, Outcome } from "./action-form.tsx";
+import { useJobForAction } from "./job-for-action.ts";
+import { forgetKey, keyFor, useSending } from "./sending.ts";
+
+const title = "Retry from a step";
+
+/** A job of several tasks has only `RetryFromAnyStep`, because `step` may belong to one that has succeeded. */
+export function RetryFromStep({ job: id, step }: { readonly job: string; readonly step: string }) {
+  const { maySubmit, mayChange } = useAccess();
+  const job = useJobForAction(id, maySubmit);
+  if (!job || !mayChange(job) || job.tasks !== 1 || !hasOneTaskToRetry(job)) return null;
+  return (
+    <ActionButton
+      title={title}
+      label={`Retry from here: ${step}`}
+      form={<RetryForm job={job} steps={[step]} first={step} />}
+    >
+      Retry from here
+    </ActionButton>
+  );
+}
+
+export function RetryFromAnyStep({ job }: { readonly job: JobView }) {
+  const isOffered = useAccess().mayChange(job) && hasOneTaskToRetry(job) && !job.undos;
+  const found = useTasks(job.id, "state:failed,cancelled", isOffered && job.tasks > 1);
+  const task = job.tasks === 1 ? 0 : found.data?.pages[0]?.items[0]?.task;
+  return isOffered && task !== undefined ? <StepsOfTask job={job} task={task} /> : null;
+}
+
+function hasOneTaskToRetry({ ended, retriedBy, kind, gang, counts }: JobView): boolean {
+  if (ended === null || retriedBy !== undefined || kind !== "function" || gang) return false;
+  return counts.failed + counts.cancelled === 1;
+}
+
+function StepsOfTask({ job, task }: { readonly job: JobView; readonly task: number }) {
+  const items = useSteps(job.id, task).data?.items ?? [];
+  const first = items.findLast(({ state }) => state !== "done") ?? items.at(-1);
+  if (!first) return null;
+  const steps = [...new Set(items.map(({ name }) => name))];
+  return (
+    <ActionButton
+      title={title}
+      look="regular"
+      form={<RetryForm job={job} steps={steps} first={first.name} />}
+    >
+      Retry from a step
+    </ActionButton>
+  );
+}
+
+type Later = "keep" | "repeat";
+type Mode = { readonly fromStart: true } | { readonly from: string; readonly later?: Later };
+
+function RetryForm(props: {
+  readonly job: JobView;
+  readonly steps: readonly string[];
+  readonly first: string;
+}) {
+  const { steps, first } = props;
+  // An undo may finish while the dialog is open.
+  const job = useJobForAction(props.job.id, true) ?? props.job;
+  const [from, setFrom] = useState(first);
+  const [asked, setAsked] = useState<{ readonly steps: readonly string[]; readonly later?: Later }>();
+  const sending = useSending<Retried>();
+  if (sending.outcome) return <RetryOutcome {...sending.outcome} />;
+  const undo = job.undos?.items[0];
+  const mode: Mode = undo ? { fromStart: true } : { from, ...(asked?.later && { later: asked.later }) };
+  const send = () =>
+    retry(job, mode).catch((error: unknown) => {
+      const later = laterStepsIn(error);
+      if (later) setAsked({ steps: later });
+      throw error;
+    });
+  const request = {
+    command: commandOf("job retry", [job.id], optionsOf(mode)),
+    send: () => sending.send(send),
+  };
+  const isComplete = undo ? undo.state === "succeeded" : !asked || asked.later !== undefined;
+  return (
+    <ActionForm
+      verb={undo ? "Retry from the start" : "Retry"}
+      request={isComplete ? request : undefined}
+      sending={laterStepsIn(sending.error) ? { ...sending, error: undefined } : sending}
+      doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
+    >
+      {undo ? <Undone undo={undo} /> : null}
+      {/* Another choice would create a second retry beside the one that may exist. */}
+      <fieldset hidden={undo !== undefined} disabled={sending.isBusy || sending.isInDoubt}>
+        <StepChoice
+          steps={steps}
+          from={from}
+          onChoose={(step) => {
+            setFrom(step);
+            setAsked(undefined);
+          }}
+        />
+        {asked ? <LaterChoice {...asked} onChoose={(later) => setAsked({ ...asked, later })} /> : null}
+      </fieldset>
+    </ActionForm>
+  );
+}
+
+const laterStepsIn = (error: unknown) =>
+  error instanceof SkeinError ? error.details.laterSteps : undefined;
+
+function optionsOf(mode: Mode): string[] {
+  if ("fromStart" in mode) return ["--from-start"];
+  return ["--from", mode.from, ...(mode.later ? ["--later", mode.later] : [])];
+}
+
+function Undone({ undo: { state } }: { readonly undo: UndoView }) {
+  if (state === "succeeded") {
+    return (
+      <p>
+        This job was undone, so its finished steps are no longer valid. It can be retried only from
+        the start, which runs all steps again with new keys.
+      </p>
+    );
+  }
+  const why =
+    state === "failed" || state === "cancelled"
+      ? "did not succeed. Retry the undo first"
+      : "has not finished. Wait for it";
+  return <p>This job cannot be retried, because its undo {why}, and then retry from the start.</p>;
+}
+
+function StepChoice(props: {
+  readonly steps: readonly string[];
+  readonly from: string;
+  readonly onChoose: (step: string) => void;
+}) {
+  const { steps, from, onChoose } = props;
+  return (
+    <>
+      {steps.length > 1 ? (
+        <label className="field">
+          Step
+          <select value={from} onChange={(event) => onChoose(event.target.value)}>
+            {steps.map((name) => (
+              <option key={name} value={name}>
+                {name}
+              </option>
+            ))}
+          </select>
+        </label>
+      ) : null}
+      <p>
+        A new job runs <b>“{from}”</b> again. It reuses the steps that finished before it, and keeps
+        the events that have arrived.
+      </p>
+    </>
+  );
+}
+
+const laterWords = {
+  keep: "Keep them: the new job reuses their values.",
+  repeat: "Repeat them: they run again with new keys, so their effects happen again.",
+};
+
+function LaterChoice(props: {
+  readonly steps: readonly string[];
+  readonly later?: Later | undefined;
+  readonly onChoose: (later: Later) => void;
+}) {
+  const { steps, later, onChoose } = props;
+  const question = `Nothing was retried yet, because ${plural(steps.length, "later step")} succeeded:`;
+  return (
+    <div className="doubt later" role="radiogroup" aria-label="Later steps">
+      <b role="alert">{question}</b>
+      <ul className="row" tabIndex={0} aria-label="Steps that succeeded later">
+        {steps.map((name) => (
+          <li key={name} className="label">
+            <Name text={name} />
+          </li>
+        ))}
+      </ul>
+      {(["keep", "repeat"] as const).map((one) => (
+        <label key={one} className="check">
+          <input type="radio" name="later" checked={later === one} onChange={() => onChoose(one)} />
+          {laterWords[one]}
+        </label>
+      ))}
+    </div>
+  );
+}
+
+interface Retried {
+  readonly job: JobView;
+  readonly mode: Mode;
+  readonly subject: string;
+  /** The original had its only retry before this request, and the master has returned that one. */
+  readonly existed: boolean;
+}
+
+async function retry({ id }: JobView, mode: Mode): Promise<Retried> {
+  const { retriedBy } = await client.job(id);
+  const body = JSON.stringify(mode);
+  const subject = `retry ${id} ${body}`;
+  // The client's own method has a new key for each call. The response is trusted, as it is there.
+  const job = (await client.request({
+    method: "POST",
+    path: pathOf("retryJob", { job: id }),
+    body,
+    key: keyFor(subject),
+  })) as JobView;
+  return { job, mode, subject, existed: retriedBy !== undefined };
+}
+
+function RetryOutcome({ job, mode, subject, existed }: Retried) {
+  useEffect(() => forgetKey(subject), [subject]);
+  if (existed) {
+    return (
+      <Outcome tone="warn" headline="The job has already been retried." job={job.id}>
+        <p>
+          Its only retry is job <code>{shortId(job.id)}</code>, which an earlier request created.
+          This request changed nothing.
+        </p>
+      </Outcome>
+    );
+  }
+  const warnings = job.warnings ?? [];
+  return (
+    <Outcome tone="ok" headline="The retry was created." job={job.id}>
+      <p>
+        Job <code>{shortId(job.id)}</code> runs from {"from" in mode ? `“${mode.from}”` : "the start"}.
+      </p>
+      {job.state === "cancelled" ? <p className="tone-warn">It was cancelled: {job.reason}</p> : null}
+      {warnings.map((text) => (
+        <p key={text} className="tone-warn">
+          {text}
+        </p>
+      ))}
+    </Outcome>
+  );
+}
