@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Cli } from "../../src/cli/invocation/cli.ts";
 import { fakeIo, run, wordsOf } from "../../src/cli/fakes.fixture.ts";
 import { runCli, wholeProgram } from "../../src/cli/program.ts";
-import { openShop } from "../browser/apps.fixture.ts";
+import { openShop, suspendedOrder } from "../browser/apps.fixture.ts";
 import { chromiumFound, Dashboard } from "../browser/dashboard.fixture.ts";
 import { operationOf, operationsByCall } from "../operations.ts";
 import { until } from "../processes/process-cluster.ts";
@@ -59,12 +59,12 @@ const withoutCommand: Readonly<Record<string, string>> = {
 const withoutPage: Readonly<Record<string, string>> = {
   submit: "work comes from where its code is; the page shows the command",
   submitJobs: "the same",
-  enqueue: "the same",
   waitJobs: "it changes nothing, and the page follows events",
   namedResults: "the same",
   cancelNamedJob: "the page knows the job's own id, and uses that",
   retryNamedJob: "the same",
   changeNamedJob: "the same",
+  sendNamedEvent: "the same",
   part: "the same",
   close: "the same",
   putPayload: "the same",
@@ -88,8 +88,6 @@ const withoutPage: Readonly<Record<string, string>> = {
   waits: "tasks alone send it",
   save: "the same",
   attemptSteps: "the same",
-  sendEvent: "an event comes from the application; a person uses the command",
-  sendNamedEvent: "the same",
   poolBeat: "the command that adds and removes machines sends it",
   beginDrill: "a drill starts processes on the machine where it is typed",
   endDrill: "the same",
@@ -175,9 +173,11 @@ describe.skipIf(chromiumFound === undefined)(
       const { id: waits } = await dashboard.job("true", { tasks: 2, needs: gpu });
       const code = { kind: "command" as const, argv: ["true"] };
       const { versions } = await dashboard.client.setService("shop", { code, needs: gpu });
+      const order = await suspendedOrder(dashboard, "8");
       const page = await dashboard.page();
       const screens = [
         "/",
+        `/jobs/${order}`,
         `/jobs/${job}`,
         `/jobs/${waits}/0`,
         `/jobs/${waits}`,
@@ -349,14 +349,16 @@ async function operations(dashboard: Dashboard) {
   );
 }
 
-/** Lists the client methods that the sources under `path` call. */
+/** Lists the client methods that the sources under `path` call, or whose routes they request directly. */
 function callsIn(path: string): readonly string[] {
   const folder = fileURLToPath(new URL(path, import.meta.url));
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" });
   const texts = files
     .filter((file) => /\.tsx?$/.test(file))
     .map((file) => readFileSync(join(folder, file), "utf8"));
-  const calls = texts.flatMap((text) => [...text.matchAll(/\bclient\s*\.(\w+)\(/g)]);
+  const calls = texts.flatMap((text) => [
+    ...text.matchAll(/\b(?:client\s*\.|pathOf\(")(\w+)[("]/g),
+  ]);
   return [...new Set(calls.map(([, name = ""]) => name))];
 }
 

@@ -25,3 +25,10 @@ export async function openShop({ cluster, client }: Dashboard, customer: string)
   await client.job(charge, { waitMs: 60_000 });
   return { order, charge, remind };
 }
+
+/** Enqueues another order in an open shop, and returns its job once it waits for the payment. */
+export async function suspendedOrder({ client }: Dashboard, id: string): Promise<string> {
+  await client.enqueue({ jobs: [{ task: "order", id, input: { customer: "bo" } }] });
+  await until(async () => (await client.namedJob("order", id)).suspended !== undefined);
+  return (await client.namedJob("order", id)).id;
+}

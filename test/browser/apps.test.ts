@@ -1,9 +1,10 @@
-// The Apps screen, and the page of a named job.
+// The Apps screen, the page of a named job, and the actions on such jobs.
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { openShop } from "./apps.fixture.ts";
+import { openShop, suspendedOrder } from "./apps.fixture.ts";
 import {
   chromiumFound,
   Dashboard,
@@ -21,6 +22,39 @@ const customer = `<img src=x onerror=alert(1)> ana@example.com ${"w".repeat(70)}
 function isInArchive(): boolean {
   const file = join(dashboard.cluster.dir, "masters", "m1", "archive.db");
   return [file, `${file}-wal`].some((path) => readFileSync(path).includes("ana@example.com"));
+}
+
+async function pageAt(path: string): Promise<Page> {
+  const page = await dashboard.page();
+  await page.goto(dashboard.cluster.url + path);
+  return page;
+}
+
+const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+const inDialog = (page: Page, text: string) => page.getByRole("dialog").getByText(text).waitFor();
+const submit = (page: Page) => page.getByRole("dialog").locator("[type=submit]");
+const jobsOf = async (filter: string) => (await dashboard.client.jobs({ filter })).items;
+
+/** The master handles the next such request. The page gets an error that its client does not retry. */
+async function loseResponse(page: Page, url: string): Promise<void> {
+  const problem = { code: "outcome_unknown", detail: "The response was lost." };
+  await page.route(
+    url,
+    async (route) => {
+      await route.fetch();
+      await route.fulfill({ status: 503, json: problem, headers: { "retry-after": "60" } });
+    },
+    { times: 1 },
+  );
+}
+
+async function expectErrorResponses(...statuses: string[]): Promise<void> {
+  expect((await dashboard.complained()).map((text) => text.slice(0, 3))).toEqual(statuses);
+}
+
+async function failedJob(task: string, id: string): Promise<string> {
+  await dashboard.client.enqueue({ jobs: [{ task, id, input: { parcel: 1 } }] });
+  return (await dashboard.client.namedJob(task, id, { waitMs: 60_000 })).id;
 }
 
 describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", () => {
@@ -84,5 +118,137 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await expect.poll(isInArchive).toBe(false);
     const again = await client.enqueue({ jobs: [{ task: "charge", id: "7", delay: "1d" }] });
     expect(again.items).toMatchObject([{ created: true }]);
+  });
+
+  test("an order is found by its caller's id, and a double click sends it one exact event", async () => {
+    const job = await suspendedOrder(dashboard, "595");
+    const page = await dashboard.page({ dark: true, width: 390 });
+    const sent: (string | null)[] = [];
+    page.on("request", (one) => one.url().endsWith("/events/paid") && sent.push(one.postData()));
+    await page.keyboard.press("/");
+    await page.getByRole("dialog").getByRole("combobox").fill("order-595");
+    await page.getByRole("option", { name: /order 595.*caller’s id/ }).click();
+    await button(page, "Send “paid”").first().dblclick();
+    await page.getByLabel("Value (JSON)").fill('{"cents": 1,}');
+    await inDialog(page, "Line 1, column 12");
+    await page.getByLabel("Value (JSON)").press("Control+Enter");
+    await page.getByLabel("Value (JSON)").fill(`["it's", 9007199254740993]`);
+    await inDialog(page, `skein job send ${job} paid '["it'\\''s",9007199254740993]'`);
+    expect([await violations(page), await scrollsSideways(page)]).toEqual([[], false]);
+    await submit(page).dblclick();
+    await dashboard.ended(job);
+    // The outcome outlasts the button.
+    await button(page, "Send “paid”").first().waitFor({ state: "detached" });
+    await inDialog(page, "The event was delivered.");
+    expect(sent).toEqual([`{"value":["it's",9007199254740993],"task":0}`]);
+    const { result } = await dashboard.client.task(job, 0);
+    expect(result).toMatchObject(["it's", { of: "9007199254740993" }]);
+  });
+
+  test("an event that is edited after a lost response is reported as unused, and one for a cancelled job as late", async () => {
+    const page = await pageAt(`/jobs/${await suspendedOrder(dashboard, "a")}`);
+    await loseResponse(page, "**/events/paid");
+    await button(page, "Send “paid”").first().click();
+    await page.getByLabel("Value (JSON)").fill('"<img src=x>"');
+    await submit(page).click();
+    await inDialog(page, "The event may have arrived.");
+    await page.getByLabel("Value (JSON)").fill("2");
+    await submit(page).click();
+    await inDialog(page, "was not used");
+    await inDialog(page, '"<img src=x>"');
+    await expectErrorResponses("503");
+
+    const other = await suspendedOrder(dashboard, "b");
+    await page.goto(`${dashboard.cluster.url}/jobs/${other}`);
+    await button(page, "Send “paid”").first().click();
+    await dashboard.client.cancelJob(other);
+    await submit(page).click();
+    await inDialog(page, "The event came too late.");
+  });
+
+  test("an enqueue creates one job despite a lost response and a reopened dialog, and says what became of it", async () => {
+    const page = await pageAt("/jobs");
+    const fillIn = async (input: string) => {
+      await page.getByRole("button", { name: /^Enqueue$/ }).click();
+      await page.getByRole("dialog").getByRole("combobox").selectOption("ship");
+      await page.getByLabel("Input (JSON)").fill(input);
+    };
+    await loseResponse(page, "**/v1/enqueue");
+    await fillIn("[9007199254740993]");
+    await submit(page).click();
+    await inDialog(page, "The outcome is unknown.");
+    await button(page, "Go back").click();
+    await fillIn("2");
+    await page.getByLabel("Caller’s id (optional)").press("Enter");
+    await page.keyboard.press("Enter");
+    await inDialog(page, "An earlier try has created the job.");
+    await inDialog(page, "The task rejected its input");
+    expect(await violations(page)).toEqual([]);
+    expect(await jobsOf("task:ship")).toHaveLength(1);
+    await expectErrorResponses("503");
+
+    await page.getByRole("link", { name: "Open the job" }).click();
+    await button(page, "Enqueue again").click();
+    expect(await page.getByLabel("Input (JSON)").inputValue()).toBe("[\n  9007199254740993\n]");
+    await page.getByLabel("Input (JSON)").fill("-5");
+    await inDialog(page, "skein enqueue -- ship -5");
+    await submit(page).dblclick();
+    await inDialog(page, "The job was enqueued.");
+    expect(await jobsOf("task:ship")).toHaveLength(2);
+  });
+
+  test("a retry from a step asks about the later steps, and creates one job despite a lost response", async () => {
+    const job = await failedJob("ship", "s1");
+    const page = await pageAt(`/jobs/${job}`);
+    await button(page, "Retry from a step").click();
+    await page.getByRole("dialog").getByRole("combobox").selectOption("print label");
+    await submit(page).click();
+    await page.getByRole("radiogroup").getByText("<b>notify</b>").waitFor();
+    await page.getByRole("radio", { name: "Keep them" }).check();
+    await inDialog(page, `skein job retry ${job} --from 'print label' --later keep`);
+    expect(await violations(page)).toEqual([]);
+    await loseResponse(page, "**/retry");
+    await submit(page).click();
+    await inDialog(page, "The retry may exist.");
+    await submit(page).click();
+    await inDialog(page, "The job has already been retried.");
+    await expectErrorResponses("409", "503");
+
+    expect(await jobsOf("task:ship callerId:s1")).toHaveLength(2);
+    const retry = await dashboard.client.namedJob("ship", "s1", { waitMs: 60_000 });
+    const before = (await dashboard.client.steps(job)).items;
+    const after = (await dashboard.client.steps(retry.id)).items;
+    const repeated = before.filter(({ value }) => !after.some((one) => one.value === value));
+    expect(repeated.map(({ name }) => name)).toEqual(["print label"]);
+  });
+
+  test("a job that was undone is retried only from the start", async () => {
+    const job = await failedJob("trip", "t1");
+    const page = await pageAt(`/jobs/${job}`);
+    await button(page, "Retry from a step").click();
+    await inDialog(page, `skein job retry ${job} --from-start`);
+    await submit(page).click();
+    await inDialog(page, "runs from the start");
+    expect(await jobsOf("task:trip")).toHaveLength(2);
+  });
+
+  test("a viewer sees no button for an action, and a submitter sends an event to any named job", async () => {
+    const [order, failed] = [await suspendedOrder(dashboard, "v"), await failedJob("ship", "v")];
+    const viewer = await dashboard.pageOf(await dashboard.token("vic", "viewer"));
+    for (const [path, text] of [
+      [`/jobs/${order}`, "skein job send"],
+      [`/jobs/${failed}`, "<b>notify</b>"],
+      ["/jobs", "ship"],
+    ] as const) {
+      await viewer.goto(dashboard.cluster.url + path);
+      await viewer.getByTitle("Logged in as").waitFor();
+      await viewer.getByRole("main").getByText(text).first().waitFor();
+      expect(await viewer.getByRole("button", { name: /^(Send|Enqueue|Retry)/ }).count()).toBe(0);
+    }
+    const submitter = await dashboard.pageOf(await dashboard.token("sue", "submitter"));
+    await submitter.goto(`${dashboard.cluster.url}/jobs/${order}`);
+    await button(submitter, "Send “paid”").first().click();
+    await submit(submitter).click();
+    await inDialog(submitter, "The event was delivered.");
   });
 });

@@ -20,3 +20,32 @@ export const charge = defineTask({
 });
 
 export const remind = defineTask({ name: "remind", queue: "mail", run: () => "sent" });
+
+export const ship = defineTask({
+  name: "ship",
+  retry: { attempts: 1 },
+  input: {
+    "~standard": {
+      version: 1,
+      vendor: "shop",
+      validate: (value) =>
+        value?.parcel ? { value } : { issues: [{ message: "needs a parcel" }] },
+    },
+  },
+  run: async (_, ctx) => {
+    await ctx.step("pack", () => crypto.randomUUID());
+    await ctx.step("print label", () => crypto.randomUUID());
+    await ctx.step("<b>notify</b>", () => crypto.randomUUID());
+    throw new Error("The courier did not come");
+  },
+});
+
+export const trip = defineTask({
+  name: "trip",
+  retry: { attempts: 1 },
+  run: async (_, ctx) => {
+    await ctx.step("book", () => "room 4");
+    throw new Error("The flight is full");
+  },
+  undo: () => "released",
+});

@@ -1,19 +1,23 @@
 // The search dialog. An id jumps to its job or task, and a word finds screens, services, jobs, workers and queues.
-// The value of a label finds its jobs, however old they are.
+// A caller's id or the value of a label finds its jobs, however old they are.
 
+import { useQuery } from "@tanstack/react-query";
 import { useRouter } from "@tanstack/react-router";
 import { useEffect, useState } from "react";
+import type { JobView } from "../../../src/client/index.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import { anyLabel, isTerm } from "../../../src/protocol/filter-fields.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { servicesQueue } from "../../../src/protocol/model/services.ts";
 import { labelText, plural, shortId } from "../../../src/protocol/text.ts";
 import { client } from "../api/client.ts";
-import { useMoment } from "../api/moment.ts";
+import { useIsPast, useMoment } from "../api/moment.ts";
 import { useQueues, useWorkers } from "../api/queries.ts";
 import { useRead } from "../api/reads.ts";
 import { useServices } from "../api/services.ts";
 import { Dialog } from "../ui/dialog.tsx";
+import { shownState, wordOf } from "../ui/states.tsx";
+import { callerFilters, givenId } from "./caller-search.ts";
 
 interface Hit {
   readonly to: string;
@@ -79,11 +83,11 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       <input
         type="search"
         role="combobox"
-        aria-label="Job or task id, name, or label value"
+        aria-label="Job or task id, caller’s id, name, or label value"
         aria-expanded="true"
         aria-controls="hits"
         aria-activedescendant={hits[at] ? `hit-${at}` : undefined}
-        placeholder="4f2a91c0, 4f2a91c0/17, a label’s value, a service, a worker …"
+        placeholder="4f2a91c0, 4f2a91c0/17, a caller’s id, a label’s value, a worker …"
         value={text}
         onChange={(event) => {
           setText(event.target.value);
@@ -105,8 +109,8 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       </ul>
       {hits.length === 0 ? (
         <p className="dim">
-          Nothing has this name, and no label has exactly this value. An id needs at least 4 hex
-          digits.
+          Nothing has this name, and no caller’s id or label has exactly this value. Skein’s own ids
+          need at least 4 hex digits.
         </p>
       ) : null}
     </div>
@@ -121,7 +125,9 @@ function useHits(text: string): Hit[] {
     key: ["jobs to search"],
     ask: (options) => client.jobs({ limit: 200 }, options),
   });
-  const labelled = useLabelled(text);
+  const isSettled = useSettled(text);
+  const labelled = useLabelled(text, isSettled);
+  const called = useCalled(text, isSettled);
   const id = idPattern.exec(text);
   const task = id?.[2];
   const jump: Hit[] = id
@@ -141,7 +147,7 @@ function useHits(text: string): Hit[] {
     ...(jobs.data?.items ?? []).map((job) => ({
       to: `/jobs/${job.id}`,
       kind: job.queue === servicesQueue ? "service version" : `job, ${job.state}`,
-      text: `${jobTitle(job)} ${shortId(job.id)}`,
+      text: jobText(job),
     })),
     ...workers.map((one) => ({
       to: `/workers/${one.id}`,
@@ -156,30 +162,80 @@ function useHits(text: string): Hit[] {
   ];
   const wanted = text.toLowerCase();
   const named = all.filter((hit) => hit.text.toLowerCase().includes(wanted));
+  return ranked(text, { jump, named, labelled, called });
+}
+
+interface Found {
+  readonly jump: readonly Hit[];
+  readonly named: readonly Hit[];
+  /** It is undefined until the master has answered. */
+  readonly labelled: readonly Hit[] | undefined;
+  readonly called: readonly Hit[];
+}
+
+function ranked(text: string, { jump, named, labelled, called }: Found): Hit[] {
+  const others = named.filter((hit) => !called.some(({ to }) => to === hit.to));
   // Enter may come before the answer, and then leads to the list.
-  if (!labelled) return [...jump, ...named, listOf(text, "jobs with this label value")];
+  if (!labelled) return [...called, ...jump, ...others, listOf(text, "jobs with this label value")];
   // A short number, such as that of an order, only looks like an id.
   const first = text.length < 8 ? [...labelled, ...jump] : [...jump, ...labelled];
-  // A screen, worker or queue keeps its place when the answer comes.
-  return jump.length > 0
-    ? [...first, ...named]
-    : [...named.slice(0, hitsMax - labelled.length), ...labelled];
+  if (jump.length > 0) return [...called, ...first, ...others];
+  // A screen, worker or queue keeps its place when the labels come.
+  return [...[...called, ...others].slice(0, hitsMax - labelled.length), ...labelled];
+}
+
+function jobText(job: JobView): string {
+  return [jobTitle(job), givenId(job), shortId(job.id)].filter(Boolean).join(" ");
 }
 
 const labelledMax = 5;
 const typingMs = 150;
 
-/** The jobs that have a label with this value. It is undefined until the master has answered. */
-function useLabelled(text: string): Hit[] | undefined {
+/** Whether the user has paused after typing this text. */
+function useSettled(text: string): boolean {
   const [settled, setSettled] = useState("");
   useEffect(() => {
     const timer = setTimeout(() => setSettled(text), typingMs);
     return () => clearTimeout(timer);
   }, [text]);
+  return settled === text;
+}
+
+/** The jobs that have this caller's id, whatever their task. */
+function useCalled(text: string, isSettled: boolean): Hit[] {
+  const apps = useQuery({
+    queryKey: ["apps to search"],
+    queryFn: ({ signal }) => client.apps({ signal }),
+    enabled: !useIsPast(),
+  });
+  const tasks = apps.data?.items.flatMap((app) => app.tasks.map(({ name }) => name)) ?? [];
+  const filters = callerFilters(text, tasks);
+  const { data = [] } = useRead({
+    key: ["jobs by caller", filters],
+    enabled: text !== "" && isSettled,
+    ask: (options) =>
+      Promise.all(filters.map((filter) => client.jobs({ filter, limit: labelledMax }, options))),
+  });
+  const [exact] = data;
+  const hits = data
+    .flatMap(({ items }) => items)
+    .slice(0, labelledMax)
+    .map((job) => ({
+      to: `/jobs/${job.id}`,
+      kind: `job with this caller’s id, ${wordOf(shownState(job))}`,
+      text: jobText(job),
+    }));
+  if (!exact || exact.total <= labelledMax) return hits;
+  const kind = `${plural(exact.total, "job")} with this caller’s id`;
+  return [listOf(text, kind, "callerId"), ...hits];
+}
+
+/** The jobs that have a label with this value. It is undefined until the master has answered. */
+function useLabelled(text: string, isSettled: boolean): Hit[] | undefined {
   const mayBeValue = text !== "" && text.length <= limits.labelCharsMax;
   const { data } = useRead({
     key: ["jobs by value", text],
-    enabled: mayBeValue && settled === text,
+    enabled: mayBeValue && isSettled,
     ask: (options) => client.jobs({ filter: isTerm(anyLabel, text), limit: labelledMax }, options),
   });
   if (!mayBeValue) return [];
@@ -198,6 +254,6 @@ function useLabelled(text: string): Hit[] | undefined {
     : hits;
 }
 
-function listOf(value: string, kind: string): Hit {
-  return { to: `/jobs?filter=${encodeURIComponent(isTerm(anyLabel, value))}`, kind, text: value };
+function listOf(value: string, kind: string, field = anyLabel): Hit {
+  return { to: `/jobs?filter=${encodeURIComponent(isTerm(field, value))}`, kind, text: value };
 }

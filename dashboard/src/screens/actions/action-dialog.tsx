@@ -64,7 +64,13 @@ export function CloseButton({ children }: { readonly children: ReactNode }) {
 }
 
 /** It also closes the dialog if the page behind it shows that job already. */
-export function JobButton({ job, children }: { readonly job: string; readonly children: ReactNode }) {
+export function JobButton({
+  job,
+  children,
+}: {
+  readonly job: string;
+  readonly children: ReactNode;
+}) {
   const show = useContext(ActionContext);
   return (
     <Link className="button" to="/jobs/$job" params={{ job }} onClick={() => show(undefined)}>

@@ -1,7 +1,6 @@
 // The frame that the forms of all actions share: the equivalent command, errors, buttons and the outcome.
 
 import { useEffect, useRef, type MouseEvent, type ReactNode } from "react";
-import { commandLine } from "../../../../src/protocol/command-line.ts";
 import { SkeinError } from "../../../../src/protocol/errors.ts";
 import { Command, messageOf } from "../../ui/parts.tsx";
 import { CloseButton, JobButton } from "./action-dialog.tsx";
@@ -90,15 +89,4 @@ function ignoreSecondClick(event: MouseEvent): void {
   if (event.detail < 2 || !isOnButton) return;
   event.preventDefault();
   event.stopPropagation();
-}
-
-/** The CLI would take an operand such as -5 for an option, unless it follows "--". */
-export function commandOf(
-  name: string,
-  operands: readonly string[],
-  options: readonly string[] = [],
-): string {
-  const isAmbiguous = operands.some((word) => word.startsWith("-"));
-  const words = isAmbiguous ? [...options, "--", ...operands] : [...operands, ...options];
-  return commandLine(["skein", ...name.split(" "), ...words]);
 }

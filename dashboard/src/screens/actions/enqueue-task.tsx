@@ -7,6 +7,7 @@ import { pathOf } from "../../../../src/client/paths.ts";
 import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { isEndState } from "../../../../src/protocol/model.ts";
+import { hookInputStart } from "../../../../src/protocol/model/hooks.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
@@ -14,7 +15,8 @@ import { useApps, useTask } from "../../api/queries.ts";
 import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
 import { ActionButton } from "./action-dialog.tsx";
-import { ActionForm, commandOf, Outcome } from "./action-form.tsx";
+import { ActionForm, Outcome } from "./action-form.tsx";
+import { commandOf } from "./commands.ts";
 import { checkJson } from "./json-check.ts";
 import { isViewOf, JsonField, textOfView } from "./json-field.tsx";
 import { forgetKey, keyFor, useSending } from "./sending.ts";
@@ -63,6 +65,9 @@ function SameInputForm({ job }: { readonly job: JobView }) {
   const { data, error } = useTask(job.id, 0);
   if (error && !data) return <Trouble error={error} what="The job’s input" />;
   if (!data) return <Loading what="the job’s input" />;
+  // A hook's input only refers to the hook's event, which another job cannot read.
+  const isOfHook = JSON.stringify(data.input ?? null).startsWith(hookInputStart);
+  if (isOfHook) return <EnqueueForm tasks={[job.task]} />;
   return <EnqueueForm tasks={[job.task]} input={textOfView(data.input ?? null)} />;
 }
 
@@ -225,7 +230,7 @@ function Progress({ job }: { readonly job: string }) {
       </p>
       {error ? (
         <p className="tone-bad">
-          {reason === "bad_input" ? "The task’s schema rejected the input: " : ""}
+          {reason === "bad_input" ? "The task rejected its input: " : ""}
           {error.message}
         </p>
       ) : null}

@@ -12,7 +12,8 @@ import { client } from "../../api/client.ts";
 import { useSteps, useTasks } from "../../api/queries.ts";
 import { Name } from "../../ui/parts.tsx";
 import { ActionButton } from "./action-dialog.tsx";
-import { ActionForm, commandOf, Outcome } from "./action-form.tsx";
+import { ActionForm, Outcome } from "./action-form.tsx";
+import { commandOf } from "./commands.ts";
 import { useJobForAction } from "./job-for-action.ts";
 import { forgetKey, keyFor, useSending } from "./sending.ts";
 
@@ -35,7 +36,7 @@ export function RetryFromStep({ job: id, step }: { readonly job: string; readonl
 }
 
 export function RetryFromAnyStep({ job }: { readonly job: JobView }) {
-  const isOffered = useAccess().mayChange(job) && hasOneTaskToRetry(job) && !job.undos;
+  const isOffered = useAccess().mayChange(job) && hasOneTaskToRetry(job);
   const found = useTasks(job.id, "state:failed,cancelled", isOffered && job.tasks > 1);
   const task = job.tasks === 1 ? 0 : found.data?.pages[0]?.items[0]?.task;
   return isOffered && task !== undefined ? <StepsOfTask job={job} task={task} /> : null;
@@ -74,11 +75,16 @@ function RetryForm(props: {
   // An undo may finish while the dialog is open.
   const job = useJobForAction(props.job.id, true) ?? props.job;
   const [from, setFrom] = useState(first);
-  const [asked, setAsked] = useState<{ readonly steps: readonly string[]; readonly later?: Later }>();
+  const [asked, setAsked] = useState<{
+    readonly steps: readonly string[];
+    readonly later?: Later;
+  }>();
   const sending = useSending<Retried>();
   if (sending.outcome) return <RetryOutcome {...sending.outcome} />;
   const undo = job.undos?.items[0];
-  const mode: Mode = undo ? { fromStart: true } : { from, ...(asked?.later && { later: asked.later }) };
+  const mode: Mode = undo
+    ? { fromStart: true }
+    : { from, ...(asked?.later && { later: asked.later }) };
   const send = () =>
     retry(job, mode).catch((error: unknown) => {
       const later = laterStepsIn(error);
@@ -108,7 +114,9 @@ function RetryForm(props: {
             setAsked(undefined);
           }}
         />
-        {asked ? <LaterChoice {...asked} onChoose={(later) => setAsked({ ...asked, later })} /> : null}
+        {asked ? (
+          <LaterChoice {...asked} onChoose={(later) => setAsked({ ...asked, later })} />
+        ) : null}
       </fieldset>
     </ActionForm>
   );
@@ -236,9 +244,12 @@ function RetryOutcome({ job, mode, subject, existed }: Retried) {
   return (
     <Outcome tone="ok" headline="The retry was created." job={job.id}>
       <p>
-        Job <code>{shortId(job.id)}</code> runs from {"from" in mode ? `“${mode.from}”` : "the start"}.
+        Job <code>{shortId(job.id)}</code> runs from{" "}
+        {"from" in mode ? `“${mode.from}”` : "the start"}.
       </p>
-      {job.state === "cancelled" ? <p className="tone-warn">It was cancelled: {job.reason}</p> : null}
+      {job.state === "cancelled" ? (
+        <p className="tone-warn">It was cancelled: {job.reason}</p>
+      ) : null}
       {warnings.map((text) => (
         <p key={text} className="tone-warn">
           {text}

@@ -1,4 +1,4 @@
-// The buttons of a job: run now, retry, cancel and delete.
+// The buttons of a job: run now, retry, enqueue again, cancel and delete.
 
 import { useQueryClient } from "@tanstack/react-query";
 import { useNavigate } from "@tanstack/react-router";
@@ -8,6 +8,8 @@ import { count, plural } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { EnqueueAgain } from "../actions/enqueue-task.tsx";
+import { RetryFromAnyStep } from "../actions/retry-from-step.tsx";
 
 export function Actions({ job, now }: { readonly job: JobView; readonly now: number }) {
   const { isBusy, trouble, attempt } = useAttempt();
@@ -50,6 +52,8 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
           {undo ? " from the start" : ""}
         </button>
       ) : null}
+      <RetryFromAnyStep job={job} />
+      <EnqueueAgain job={job} />
       {job.ended === null ? (
         <Confirmed verb="Cancel" what={plural(left, "task")} act={cancel}>
           {plural(left, "task")} of {count(job.tasks)} have not finished. Running tasks are stopped,

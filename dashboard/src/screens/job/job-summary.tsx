@@ -8,6 +8,7 @@ import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
 import { shownCounts } from "../../ui/states.tsx";
+import { AwaitedEvents } from "../actions/send-event.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
@@ -122,6 +123,7 @@ export function Reason({ job, task }: { readonly job: string; readonly task: num
   return (
     <>
       <p className="sentence small">{why.verdict}</p>
+      <AwaitedEvents job={job} task={task} />
       {saysMore(why) ? <Why why={why} /> : null}
     </>
   );

@@ -18,6 +18,7 @@ import { useCli } from "../../ui/cli.tsx";
 import { exactTime, percent, rate } from "../../ui/format.ts";
 import { Ago, Command, Fact, Id, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { shownState, State, StateBar, StateLegend } from "../../ui/states.tsx";
+import { actionCommands } from "../actions/commands.ts";
 import { Actions } from "./job-actions.tsx";
 import { Children } from "./job-children.tsx";
 import { Graph } from "./job-graph.tsx";
@@ -82,6 +83,7 @@ export function Job() {
     ...(job.data?.children
       ? [{ does: "Its children", command: `skein job list --filter parent:${id}` }]
       : []),
+    ...actionCommands(job.data),
     { does: "Cancel it", command: `skein job cancel ${id}` },
     ...(job.data?.app ? [{ does: "Run it now", command: `skein job change ${id} --at now` }] : []),
     { does: "Delete it", command: `skein job delete ${id}` },

@@ -17,6 +17,7 @@ import { useJobCounts } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Command, Empty, Loaded, Loading, Refused, Trouble } from "../../ui/parts.tsx";
 import { Table } from "../../ui/table.tsx";
+import { EnqueueTask } from "../actions/enqueue-task.tsx";
 import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
 import { jobColumns, teamColumns } from "./job-columns.tsx";
@@ -55,6 +56,8 @@ export function Jobs() {
             and {plural(folded, "child", "children")}
           </Link>
         ) : null}
+        <span className="grow" />
+        <EnqueueTask />
       </div>
       {leftOut === undefined ? null : <p className="note">{leftOut}</p>}
       <JobFilter filter={filter} setFilter={setFilter} counts={counts} />

@@ -235,6 +235,11 @@ const problemSchema: Json = {
     leader: { type: "string", description: "For not_leading: the leader's address" },
     job: { type: "string", description: "For key_reused: the job that the key belongs to" },
     bundle: { type: "string", description: "For key_reused: the hash of that job's bundle" },
+    laterSteps: {
+      type: "array",
+      items: { type: "string" },
+      description: "For conflict in a retry from a step: the steps that succeeded after it",
+    },
     files: {
       type: "array",
       items: { type: "object" },

@@ -157,6 +157,11 @@ describe("a retry from a step", () => {
     expect((await viewOf(world, id)).retriedBy).toBeUndefined();
   });
 
+  test("names the later steps in a field of its refusal", async () => {
+    const { json } = await tryRetry(await caught(), { from: "ship it" });
+    expect(json["laterSteps"]).toEqual(["notify"]);
+  });
+
   test("is refused for a job that has not ended, and for several tasks", async () => {
     const id = await submit([0, 1]);
     expect((await tryRetry(id, { from: "a" })).json["detail"]).toContain("has not finished");
