@@ -115,8 +115,10 @@ describe.skipIf(chromiumFound === undefined)(
     let asked: Set<string>;
     let env: Readonly<Record<string, string>>;
     let close: () => void;
+    let shop: Awaited<ReturnType<typeof openShop>>;
     beforeAll(async () => {
       dashboard = await Dashboard.open();
+      shop = await openShop(dashboard, "ana");
       asked = new Set();
       const listening = await listen(dashboard.cluster.url, asked);
       close = listening.close;
@@ -143,7 +145,7 @@ describe.skipIf(chromiumFound === undefined)(
       await dashboard.ended(job);
       const { id: waits } = await dashboard.job("true", { tasks: 2, needs: gpu });
       const byCommand = new Set<string>();
-      const { order, remind } = await openShop(dashboard, "ana");
+      const { order, remind } = shop;
       for (const line of [...commandsOfApps(order, remind), ...commandsFor(job, waits)]) {
         for (const operation of await operationsOf(line)) byCommand.add(operation);
       }

@@ -182,7 +182,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await page.getByLabel("Caller’s id (optional)").press("Enter");
     await page.keyboard.press("Enter");
     await inDialog(page, "An earlier try has created the job.");
-    await inDialog(page, "The task rejected its input");
+    await inDialog(page, "does not match the task's schema");
     expect(await violations(page)).toEqual([]);
     expect(await jobsOf("task:ship")).toHaveLength(1);
     await expectErrorResponses("503");

@@ -220,7 +220,7 @@ function Progress({ job }: { readonly job: string }) {
   const reason = task.reason ?? latest?.reason;
   // A slot has written the error. A suspension ends an attempt, but nothing has gone wrong.
   const error = (task.error ?? (reason === "suspended" ? null : latest?.error)) as
-    | { readonly message?: string }
+    | { readonly name?: string; readonly message?: string }
     | null
     | undefined;
   return (
@@ -230,8 +230,7 @@ function Progress({ job }: { readonly job: string }) {
       </p>
       {error ? (
         <p className="tone-bad">
-          {reason === "bad_input" ? "The task rejected its input: " : ""}
-          {error.message}
+          {error.name}: {error.message}
         </p>
       ) : null}
     </>

@@ -95,7 +95,10 @@ function RetryForm(props: {
     command: commandOf("job retry", [job.id], optionsOf(mode)),
     send: () => sending.send(send),
   };
-  const isComplete = undo ? undo.state === "succeeded" : !asked || asked.later !== undefined;
+  const isUndecided = asked !== undefined && asked.later === undefined;
+  const isComplete = undo ? undo.state === "succeeded" : !isUndecided;
+  // Another choice would create a second retry beside the one that may exist.
+  const isFixed = sending.isBusy || (sending.isInDoubt && !isUndecided);
   return (
     <ActionForm
       verb={undo ? "Retry from the start" : "Retry"}
@@ -104,8 +107,7 @@ function RetryForm(props: {
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
       {undo ? <Undone undo={undo} /> : null}
-      {/* Another choice would create a second retry beside the one that may exist. */}
-      <fieldset hidden={undo !== undefined} disabled={sending.isBusy || sending.isInDoubt}>
+      <fieldset hidden={undo !== undefined} disabled={isFixed}>
         <StepChoice
           steps={steps}
           from={from}
@@ -185,7 +187,7 @@ function LaterChoice(props: {
   readonly onChoose: (later: Later) => void;
 }) {
   const { steps, later, onChoose } = props;
-  const question = `Nothing was retried yet, because ${plural(steps.length, "later step")} succeeded:`;
+  const question = `The retry needs a decision, because ${plural(steps.length, "later step")} succeeded:`;
   return (
     <div className="doubt later" role="radiogroup" aria-label="Later steps">
       <b role="alert">{question}</b>
