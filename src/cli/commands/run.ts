@@ -188,7 +188,7 @@ async function awaitTask(
 ): Promise<Outcome<CommandResult>> {
   // A task lends its processor while it waits for an outcome, and the child may need it to start.
   const [, early] = await Promise.all([
-    followTask(client, { job: handle.id, task: 0 }, cli, signal),
+    followTask(client, { job: handle.id, task: 0 }, cli, signal, { hidesBuilds: true }),
     client.hasPass ? handle.outcome({ signal }) : undefined,
   ]);
   return early ?? handle.outcome({ signal });

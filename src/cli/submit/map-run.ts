@@ -9,7 +9,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { followAttempt, writeRecord } from "../task-output/follow-task.ts";
+import { followAttemptBriefly, writeRecord } from "../task-output/follow-task.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
@@ -186,7 +186,7 @@ export class MapRun {
     if (isWhole)
       return () => writeRecord({ stream: "stdout", bytes: Buffer.from(stdout) }, this.#cli);
     return () =>
-      followAttempt(
+      followAttemptBriefly(
         this.#skein.client,
         { job: this.#job?.id ?? "", task },
         attempt,

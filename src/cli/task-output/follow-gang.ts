@@ -5,7 +5,7 @@ import { delay } from "../../lib/abort.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
-import { followAttempt, sayWhy, type TaskAddress, writeRecord } from "./follow-task.ts";
+import { followAttemptBriefly, sayWhy, type TaskAddress, writeRecord } from "./follow-task.ts";
 import { RankLines } from "./rank-lines.ts";
 import { askingNotice } from "./say-asking.ts";
 
@@ -61,7 +61,7 @@ async function followMember(
     stdout: new RankLines(member.task, size),
     stderr: new RankLines(member.task, size),
   };
-  await followAttempt(client, member, round, cli, signal, ({ stream, bytes }) =>
+  await followAttemptBriefly(client, member, round, cli, signal, ({ stream, bytes }) =>
     writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli, { byLine: true }),
   );
   for (const stream of ["stdout", "stderr"] as const) {

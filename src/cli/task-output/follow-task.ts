@@ -8,6 +8,7 @@ import { hasNoLog } from "../../protocol/summary-text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
+import { BuildOutput } from "./build-output.ts";
 import { sayTaskAsks } from "./say-asking.ts";
 import { writeOutput } from "../invocation/write-output.ts";
 
@@ -31,13 +32,15 @@ const missingMs = 50;
 export const whyAfterMs = 1_000;
 const whyEveryMs = 2_000;
 
-/** Writes stdout to stdout and stderr to stderr. */
+/** Writes stdout to stdout and stderr to stderr. With `hidesBuilds`, an installer's output appears only if it fails. */
 export async function followTask(
   client: Client,
   { job, task }: TaskAddress,
   cli: Cli,
   signal: AbortSignal,
+  { hidesBuilds = false } = {},
 ): Promise<void> {
+  const follow = hidesBuilds ? followAttemptBriefly : followAttempt;
   let shown = 0;
   let askedAfter: number | undefined;
   let lookMs = lookMsFirst;
@@ -47,7 +50,7 @@ export async function followTask(
     const next = view.attempts.find((one) => one.attempt > shown && one.state !== "given_back");
     if (next) {
       cli.progress("");
-      await followAttempt(client, { job, task }, next.attempt, cli, signal);
+      await follow(client, { job, task }, next.attempt, cli, signal);
       shown = next.attempt;
       lookMs = lookMsFirst;
       continue;
@@ -67,8 +70,22 @@ export async function followTask(
   }
 }
 
+/** Like `followAttempt`, but reduces the build of an environment to a line of progress. */
+export async function followAttemptBriefly(
+  client: Client,
+  address: TaskAddress,
+  attempt: number,
+  cli: Cli,
+  signal: AbortSignal,
+  write = (record: OutputRecord) => writeRecord(record, cli),
+): Promise<void> {
+  const builds = new BuildOutput(cli, write);
+  await followAttempt(client, address, attempt, cli, signal, (record) => builds.push(record));
+  await builds.end();
+}
+
 /** Streams one attempt's output until the attempt ends. */
-export async function followAttempt(
+async function followAttempt(
   client: Client,
   { job, task }: TaskAddress,
   attempt: number,

@@ -3,6 +3,7 @@
 import { delimiter } from "node:path";
 import type { CancelTimer } from "../../lib/clock.ts";
 import { isNoSpace, saysNoSpace } from "../../lib/files/no-space.ts";
+import { buildMarks } from "../../protocol/compute/build-marks.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { Labels } from "../../protocol/model.ts";
 import { duration, shortId } from "../../protocol/text.ts";
@@ -38,6 +39,8 @@ interface Build extends BuildOrder {
   readonly release: () => void;
   running?: Promise<void>;
   cancelAbandon?: CancelTimer;
+  /** The waiter whose log ends with an unfinished line of this build. */
+  midLine?: Waiter | undefined;
 }
 
 const buildsMax = 2;
@@ -73,12 +76,16 @@ export class Builds {
     const [first] = build.waiters;
     const log = first && `skein logs ${shortId(first.given.job.id)}/${first.given.task}`;
     const where = log ? ` The output is in \`${log}\`.` : "";
-    waiter.print(note(`This worker is preparing the layer "${order.layer.name}".${where}`));
+    const { name } = order.layer;
+    waiter.print(Buffer.from(`${buildMarks.begin}Preparing the layer "${name}".${where}\n`));
     build.cancelAbandon?.();
     build.waiters.add(waiter);
     this.#startNext();
     return () => {
-      if (!build.waiters.delete(waiter) || build.waiters.size > 0) return;
+      if (!build.waiters.has(waiter)) return;
+      markEnd(build, waiter, `The attempt no longer waits for the layer "${name}".`);
+      build.waiters.delete(waiter);
+      if (build.waiters.size > 0) return;
       if (!build.running) return this.#end(build, undefined);
       build.cancelAbandon = clock.after(abandonMs, () => build.ending.abort(abandoned));
     };
@@ -119,6 +126,8 @@ export class Builds {
     }
     cancelTimeout();
     if (failure) log.warn("failed to prepare a layer", { folder, reason: failure.why.message });
+    else
+      for (const one of build.waiters) markEnd(build, one, `The layer "${layer.name}" is ready.`);
     // An attempt that has joined an abandoned build at its end finds no layer, and asks again.
     if (!failure || ending.signal.reason === abandoned) return this.#end(build, undefined);
     const full = failure.isFull ? ", and the worker's disk is full" : "";
@@ -187,8 +196,15 @@ export class Builds {
   }
 }
 
-function print({ waiters: [first] }: Build, bytes: Uint8Array): void {
+function print(build: Build, bytes: Uint8Array): void {
+  const [first] = build.waiters;
   first?.print(bytes);
+  if (bytes.length > 0) build.midLine = bytes.at(-1) === 0x0a ? undefined : first;
+}
+
+function markEnd(build: Build, waiter: Waiter, sentence: string): void {
+  if (build.midLine === waiter) waiter.print(Buffer.from("\n"));
+  waiter.print(Buffer.from(`${buildMarks.end}${sentence}\n`));
 }
 
 function note(text: string): Uint8Array {

@@ -57,7 +57,9 @@ test("a build gets its files and the masked secret but no pass, and slots get no
     command,
   );
   expect(stdout).toBe("a\nb\n");
-  expect(stderr).toContain("key ***, pass none");
+  expect(stderr).toBe('Preparing the layer "prepare".\n');
+  const [job] = JSON.parse((await skein("job", "list", "--json")).stdout).items;
+  expect((await skein("logs", job.id)).stderr).toContain("key ***, pass none");
 });
 
 test("a worker that is killed in a build leaves no process and no half layer", async () => {
