@@ -48,6 +48,18 @@ describe("a command line that is not understood", () => {
     expect({ code, requests: cluster.requests }).toEqual({ code: 2, requests: [] });
   });
 
+  test.each([
+    ["backup list", "Did you mean backup FILE?"],
+    ["invite list", "Did you mean token list?"],
+    ["master get m1", "Did you mean master list?"],
+    ["master --port 7000 stop", "--port cannot come before 'stop'"],
+  ])("as `%s` does nothing, and names the way", async (line, hint) => {
+    await using cluster = await fakeCluster({});
+    const { code, stderr } = await cluster.run(line);
+    expect(stderr).toContain(hint);
+    expect({ code, requests: cluster.requests }).toEqual({ code: 2, requests: [] });
+  });
+
   test.each(["logs", "why"])("of %s with a schedule's name points to its runs", async (verb) => {
     const unknown = () => problem("unknown_service", "Nothing here answers to that.");
     await using cluster = await fakeCluster({
@@ -77,6 +89,13 @@ describe("a command line that is not understood", () => {
     expect({ code, stdout }).toEqual({ code: 2, stdout: "" });
     expect(stderr).toContain("Usage: skein queue");
   });
+});
+
+test.each(["worker", "incident"])("options between %s and its subcommand apply", async (noun) => {
+  await using cluster = await fakeCluster({ [`GET /v1/${noun}s`]: () => page([]) });
+  const env = { SKEIN_TOKEN: "secret" };
+  const { stdout } = await run(`${noun} --url ${cluster.url} --json list`, { env });
+  expect(JSON.parse(stdout)).toMatchObject({ items: [] });
 });
 
 test("job retry does not claim to retry a job whose dependency has cancelled it again", async () => {

@@ -6,7 +6,7 @@ import { Cli, type CliFlags } from "./invocation/cli.ts";
 import { describeError, exitCodeOf, Quit, usageError } from "./text/errors.ts";
 import { exitCodes } from "./process/exit-codes.ts";
 import type { Io } from "./process/io.ts";
-import { described, showOptions, subcommand } from "./invocation/options.ts";
+import { described, passOptionsDown, showOptions, subcommand } from "./invocation/options.ts";
 
 type Define = (command: Command, cli: Cli) => void;
 
@@ -252,6 +252,7 @@ export async function runCli(argv: readonly string[], io: Io): Promise<number> {
       program.outputHelp();
       return exitCodes.ok;
     }
+    checkVerb(argv);
     await program.parseAsync(argv, { from: "user" }).catch((error: unknown) => {
       if (!(error instanceof CommanderError)) throw error;
       throw brokenToken(error, argv) ?? fromCommander(error, calledOf(program, argv));
@@ -331,7 +332,7 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
   for (const [heading, entries] of Object.entries(tree)) {
     for (const { name, summary, load } of entries) {
       const command = program.command(name).summary(summary).helpGroup(heading);
-      command.helpCommand(false);
+      command.helpCommand(false).hook("preSubcommand", passOptionsDown);
       if (wanted.has(name)) (await load())(command, cli);
     }
   }
@@ -409,6 +410,11 @@ const suggestions: Readonly<Record<string, string>> = {
   top: "watch",
   wait: "job get JOB --wait",
   workers: "worker list",
+  "backup list": "backup FILE",
+  "events list": "events",
+  "explain list": "explain",
+  "gateway list": "service list",
+  "invite list": "token list",
   "job show": "job get",
   "job wait": "job get JOB --wait",
   "map --array": "--input 1..100",
@@ -416,6 +422,7 @@ const suggestions: Readonly<Record<string, string>> = {
   "map --device": "--needs gpu=1",
   "map --mem": "--needs memory=8GiB",
   "map --time": "--timeout",
+  "master get": "master list",
   "run --array": "skein map --input 1..100",
   "run --dependency": "--after JOB or --after-end JOB",
   "run --device": "--needs gpu=1",
@@ -424,7 +431,15 @@ const suggestions: Readonly<Record<string, string>> = {
   "run --time": "--timeout",
   "schedule set --tz": "--timezone",
   "schedule show": "schedule get",
+  "secrets list": "token list",
+  "token get": "token list",
 };
+
+/** A command without subcommands would take such a verb as its argument, and write a backup named "list". */
+function checkVerb([noun, verb = ""]: readonly string[]): void {
+  const meant = verb.startsWith("-") ? undefined : suggestions[`${noun} ${verb}`];
+  if (meant) throw usageError(`Unknown command '${verb}'.`, `Did you mean ${meant}?`);
+}
 
 const invalid =
   /^(?:option '(?:-\w, )?(--\S+).*' argument|command-argument value) '(.*)' is invalid(?: for argument '(.*)')?\. (.*)$/s;

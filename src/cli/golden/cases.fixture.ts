@@ -313,6 +313,8 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("incident 4711 --since 2h"),
     line("incident --since soon"),
   ],
+  "incident list": [line("incident list"), line("incident list --since 2h", { real: true })],
+  "incident get": [line("incident get 4711"), line("incident get 7", { real: true })],
   events: [
     line("events"),
     line("events --worker w3 --limit 1"),

@@ -113,6 +113,25 @@ export function subcommand(parent: Command, word: string): Command | undefined {
   return parent.commands.find((one) => one.name() === word || one.aliases().includes(word));
 }
 
+/**
+ * A command such as `master` has both options and subcommands. Commander accepts its options before a subcommand, as in
+ * `master --data DIR stop`, but the subcommand would ignore them and act on another cluster.
+ */
+export function passOptionsDown(parent: Command, child: Command): void {
+  for (const option of parent.options) {
+    const name = option.attributeName();
+    if (parent.getOptionValueSource(name) !== "cli") continue;
+    const command = `skein ${parent.name()} ${child.name()}`;
+    if (!child.options.some(({ flags }) => flags === option.flags)) {
+      throw usageError(
+        `${option.long} cannot come before '${child.name()}'.`,
+        `\`${command} --help\` shows its options.`,
+      );
+    }
+    child.setOptionValueWithSource(name, parent.getOptionValue(name), "cli");
+  }
+}
+
 /** Parses a comma-separated list of these words. */
 export function someOf(...words: readonly string[]): (text: string) => readonly string[] {
   return (text) => {

@@ -1,4 +1,4 @@
-// skein incident [ID]: lists the incidents, or prints the report on one of them or on a span.
+// skein incident [list|get] [ID]: lists the incidents, or prints the report on one of them or on a span.
 
 import type { Command } from "commander";
 import { byTime } from "../../../protocol/past/by-time.ts";
@@ -27,51 +27,77 @@ const namesWidth = "Evidence  ".length;
 
 export function defineIncident(incident: Command, cli: Cli): void {
   described(incident, "List the last week's incidents, or report on one incident or time range.", [
-    "skein incident",
-    "skein incident 4711",
+    "skein incident list",
+    "skein incident get 4711",
     "skein incident --since 2h",
     'skein incident --since "yesterday 22:00" --until 06:00',
-    "skein incident --list --since 30d",
   ]);
   clusterOptions(
-    jsonOption(incident)
-      .argument("[id]", "an incident from the list")
-      .option("--since <time>", "start of the time range: 14:03, 2h (ago) or an event id")
-      .option("--until <time>", "end of the time range (default: now)")
-      .option("--list", "list the incidents in the time range instead of a report"),
-  ).action(async (id: string | undefined, options: IncidentOptions) => {
-    const { signal } = cli.io;
-    const span = {
-      ...(options.since !== undefined && {
-        since: parseMoment(options.since, "--since", cli.io.now()),
-      }),
-      ...(options.until !== undefined && {
-        until: parseMoment(options.until, "--until", cli.io.now()),
-      }),
-    };
-    const hasSpan = Object.keys(span).length > 0;
+    spanOptions(jsonOption(incident).argument("[id]", "an incident from the list")).option(
+      "--list",
+      "same as `skein incident list`",
+    ),
+  ).action((id: string | undefined, options: IncidentOptions) => {
+    const hasSpan = options.since !== undefined || options.until !== undefined;
     if (id !== undefined && (hasSpan || options.list)) {
       throw usageError(
         "An incident id cannot be combined with a time range.",
         "Specify either its id, or --since, --until and --list.",
       );
     }
-    const client = await cli.client(options);
-    if (id !== undefined || (hasSpan && !options.list)) {
-      const report = await client.report(id === undefined ? span : { incident: id }, { signal });
-      return options.json ? cli.json(report) : void cli.print(reportPage(report, cli));
-    }
-    const list = await client.incidents(span, { signal });
-    if (options.json) return cli.json(list);
-    const [newest] = list.items;
-    if (newest) cli.print(listPage(list.items, cli));
-    if (list.partial !== undefined) cli.say(local(list.partial, cli.io.now()));
-    cli.say(
-      newest
-        ? `Full report: skein incident ${newest.id}`
-        : `No incidents ${hasSpan ? "in that time range" : "in the last week"}.`,
-    );
+    const isReport = id !== undefined || (hasSpan && !options.list);
+    return isReport ? showReport(id, options, cli) : showList(options, cli);
   });
+  defineList(incident.command("list"), cli);
+  defineGet(incident.command("get"), cli);
+}
+
+function defineList(list: Command, cli: Cli): void {
+  described(list, "List the incidents of the last week, or of a time range.", [
+    "skein incident list",
+    "skein incident list --since 30d",
+  ]);
+  clusterOptions(spanOptions(jsonOption(list))).action((options: IncidentOptions) =>
+    showList(options, cli),
+  );
+}
+
+function defineGet(get: Command, cli: Cli): void {
+  described(get, "Report on an incident.", ["skein incident get 4711"]);
+  clusterOptions(jsonOption(get).argument("<id>", "an incident from the list")).action(
+    (id: string, options: IncidentOptions) => showReport(id, options, cli),
+  );
+}
+
+function spanOptions(command: Command): Command {
+  return command
+    .option("--since <time>", "start of the time range: 14:03, 2h (ago) or an event id")
+    .option("--until <time>", "end of the time range (default: now)");
+}
+
+function spanOf({ since, until }: IncidentOptions, { io }: Cli) {
+  return {
+    ...(since !== undefined && { since: parseMoment(since, "--since", io.now()) }),
+    ...(until !== undefined && { until: parseMoment(until, "--until", io.now()) }),
+  };
+}
+
+async function showReport(id: string | undefined, options: IncidentOptions, cli: Cli) {
+  const subject = id === undefined ? spanOf(options, cli) : { incident: id };
+  const report = await (await cli.client(options)).report(subject, { signal: cli.io.signal });
+  if (options.json) cli.json(report);
+  else cli.print(reportPage(report, cli));
+}
+
+async function showList(options: IncidentOptions, cli: Cli): Promise<void> {
+  const span = spanOf(options, cli);
+  const list = await (await cli.client(options)).incidents(span, { signal: cli.io.signal });
+  if (options.json) return cli.json(list);
+  const [newest] = list.items;
+  if (newest) cli.print(listPage(list.items, cli));
+  if (list.partial !== undefined) cli.say(local(list.partial, cli.io.now()));
+  const when = Object.keys(span).length > 0 ? "in that time range" : "in the last week";
+  cli.say(newest ? `Full report: skein incident ${newest.id}` : `No incidents ${when}.`);
 }
 
 function local(sentence: string, today: number): string {
