@@ -20,6 +20,7 @@ import {
 } from "../protocol/model.ts";
 import type { Devices, Takes } from "../protocol/model/workers.ts";
 import { checkApp, type WorkerApp } from "./apps/app-options.ts";
+import type { AppFailure } from "./slots/common/app-launch.ts";
 import type { DataOptions } from "./data/worker-data.ts";
 import type { PrepareOptions } from "./environments/environments.ts";
 import { originOf } from "./sessions/sessions.ts";
@@ -55,6 +56,8 @@ export interface WorkerOptions extends DataOptions, PrepareOptions {
   readonly app?: WorkerApp | undefined;
   /** Called when the worker has loaded its app again, after a change or a failure. */
   readonly onReload?: ((app: { name: string; version: string }) => void) | undefined;
+  /** Receives the failed attempts of the app, which are otherwise logged as warnings. */
+  readonly onAppFailure?: ((failure: AppFailure) => void) | undefined;
   /** Runs every slot in bubblewrap. */
   readonly sandbox?: SandboxOptions | undefined;
   /** The time by which logs and bundles expire (T4). Without it, none expire on the worker's first day. */

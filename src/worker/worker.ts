@@ -328,6 +328,7 @@ class WorkerProcess implements Life {
       drainMs: app.first.launch.graceMs ?? 0,
       onAiling: () => this.#sayAiling(),
       onReload: ({ app: name, version }) => this.#o.onReload?.({ name, version }),
+      onFailure: this.#o.onAppFailure,
       onProcessExit: () => this.agent.appProcessExited(),
       hasLeader: () => this.agent.leader !== undefined,
       onVersion: () => this.#link.renew("its app has a new version"),

@@ -4,6 +4,7 @@ import { writeSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { resolve } from "node:path";
 import { Option, type Command } from "commander";
+import { systemClock } from "../../lib/clock.ts";
 import { readJoinedMaster } from "../../lib/joined-master.ts";
 import { isPostgresUrl, readJournalUrl, shownUrl } from "../../lib/journal-file.ts";
 import { parseToken } from "../../protocol/access/token.ts";
@@ -12,7 +13,7 @@ import { gatewayPort } from "../../protocol/services/calls.ts";
 import { defaultDataDir, secretVariable, type Environment } from "../../sdk/locate.ts";
 import { mastersInProject } from "../connection/project.ts";
 import { appOptions, appWords, type AppFlags } from "../daemon/app-flags.ts";
-import { appOutput } from "../daemon/app-output.ts";
+import { AppConsole, appOutputModes, type AppConsoleOptions } from "../daemon/app-console.ts";
 import { ChildFailed, type Child, type Exit } from "../daemon/children.ts";
 import { deviceOption, deviceWords, type DeviceFlag } from "../daemon/device-flag.ts";
 import type { Cli } from "../invocation/cli.ts";
@@ -35,6 +36,7 @@ import {
   collected,
   described,
   jsonOption,
+  oneOf,
   showOptions,
   wholeNumber,
 } from "../invocation/options.ts";
@@ -49,7 +51,7 @@ import {
 } from "../daemon/sandbox-flag.ts";
 import { storeOptions, storeWords, type StoreFlags } from "../daemon/store-flags.ts";
 import { failuresMax, Supervisor, type Service } from "../daemon/supervisor.ts";
-import { joinedText, lossText } from "../daemon/up-texts.ts";
+import { firstJob, joinedText, lossText } from "../daemon/up-texts.ts";
 import { idOfHost, offer } from "../daemon/worker-offer.ts";
 import { homePath } from "../text/render.ts";
 import { secretFiles } from "../../sdk/secret-names.ts";
@@ -68,6 +70,7 @@ interface UpOptions
     DeviceFlag,
     PrepareFlags {
   readonly logLevel: string;
+  readonly appOutput?: AppConsoleOptions["mode"];
   readonly allowHost?: readonly string[];
   readonly data?: string;
   readonly journal?: string | undefined;
@@ -125,6 +128,11 @@ export function defineUp(up: Command, cli: Cli): void {
     .option(
       "--grace <time>",
       "how long tasks may keep running after Ctrl-C (SKEIN_GRACE, default: 10s)",
+    )
+    .option(
+      "--app-output <mode>",
+      "the app's output and errors: labeled, raw or none (default: labeled on a terminal)",
+      oneOf(...appOutputModes),
     )
     .option("--allow-host <name>", "a Host header to accept; may be repeated", collected)
     .option("--no-restart", "do not restart processes that die; print the restart command instead")
@@ -193,6 +201,7 @@ class Up {
   readonly #options: UpOptions;
   readonly #dataDir: string;
   readonly #cluster: LaptopCluster;
+  readonly #appConsole: AppConsole | undefined;
   readonly #ending = new AbortController();
   readonly #supervisor: Supervisor;
 
@@ -205,6 +214,9 @@ class Up {
     // Two machines may have one host name, but their masters cannot. The first machine's master is m1.
     const host = joinedId === undefined || joinedId === "m1" ? idOfHost() : joinedId;
     const hasApp = options.app !== undefined || options.workerWords?.includes("--app");
+    const { appOutput: mode, json } = options;
+    const shown = { mode, json, clock: systemClock, client: () => this.#cluster.client };
+    this.#appConsole = hasApp ? new AppConsole(cli, shown) : undefined;
     this.#cluster = new LaptopCluster({
       dataDir: this.#dataDir,
       port: options.port,
@@ -226,9 +238,7 @@ class Up {
       gatewayPort: options.gatewayPort ?? (options.port === 0 ? 0 : undefined),
       logLevel: options.logLevel,
       env: envForMasters(cli.io.env, this.#dataDir, options),
-      onOutput: hasApp
-        ? appOutput(cli.io, { json: options.json, warn: (text) => cli.say(text) })
-        : undefined,
+      appConsole: this.#appConsole,
       onLine: (child, line) => {
         // During shutdown, warnings about lost connections are noise, but an app's clean-up may also fail.
         const isOfApp = hasApp && child.startsWith("worker");
@@ -257,6 +267,7 @@ class Up {
       if (error instanceof ChildFailed) throw new Quit(error.exit.code || exitCodes.failed);
       throw error;
     } finally {
+      await this.#appConsole?.flush();
       if (this.#options.removeData) await this.#removeData();
     }
   }
@@ -299,7 +310,7 @@ class Up {
     }
     if (shutOut) this.#cli.say(`${symbols.warn} ${shutOutText(shutOut, "up")}`);
     if (this.#options.listen !== undefined && !this.#options.json) await this.#tellHowToJoin();
-    this.#tellReady();
+    await this.#tellReady(ready[0]?.app?.name);
     void this.#keepGateway();
   }
 
@@ -369,10 +380,10 @@ class Up {
     }
   }
 
-  #tellReady(): void {
+  async #tellReady(app: string | undefined): Promise<void> {
     const cluster = this.#cluster;
     if (!this.#options.json) {
-      const first = this.#options.app ? "skein enqueue TASK JSON" : "skein run -- echo hi";
+      const first = await firstJob(cluster.client, app);
       return this.#note(`First job:  ${first}     Dashboard:  skein ui     Stop:  Ctrl-C`);
     }
     const masters = cluster.masters.map(({ id, url, address, child }) => ({
@@ -453,6 +464,7 @@ class Up {
     });
     await Promise.race([this.#endGently(), force]);
     if (forced) throw new Quit(exitCodes.interrupted);
+    await this.#appConsole?.flush();
     this.#note("Stopped. `skein up` resumes where it left off.");
   }
 

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { Cli } from "../invocation/cli.ts";
 import type { Io } from "../process/io.ts";
 import { appOutput } from "./app-output.ts";
 
@@ -10,9 +11,10 @@ function world({ json = false, hasRoom = true }) {
     write: (bytes: Uint8Array) => (written.push(`${name} ${bytes.length}`), hasRoom),
     drained: () => new Promise<void>((resolve) => (drain = resolve)),
   });
-  // The output uses only the two streams.
-  const io = { stdout: sink("stdout"), stderr: sink("stderr") } as unknown as Io;
-  const write = appOutput(io, { json, warn: (text) => warnings.push(text) });
+  // The output uses only the environment and the two streams.
+  const io = { env: {}, stdout: sink("stdout"), stderr: sink("stderr") } as unknown as Io;
+  const cli = new Cli(io, { noColor: true, ascii: false, debug: false });
+  const write = appOutput(cli, { json, warn: (text) => warnings.push(text) });
   return { write, written, warnings, drain: () => drain() };
 }
 

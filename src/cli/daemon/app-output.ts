@@ -1,8 +1,9 @@
-// Writes the output of an app to that of `skein worker` or `skein up`, unchanged.
+// Writes the output of an app to that of `skein worker` or `skein up`. Only a terminal does not get it unchanged.
 
 import { sizeText } from "../../protocol/text.ts";
-import type { OnAppOutput } from "../../worker/slots/common/app-launch.ts";
-import type { Io, Sink } from "../process/io.ts";
+import type { AppAttempt, AppFailure, OnAppOutput } from "../../worker/slots/common/app-launch.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { writeOutput } from "../invocation/write-output.ts";
 
 /** A reader that is this far behind loses output. Waiting for it would stall jobs, and buffering has no end. */
 const backlogBytesMax = 16 * 1_048_576;
@@ -13,9 +14,9 @@ interface OutputOptions {
   readonly warn: (text: string) => void;
 }
 
-export function appOutput(io: Io, { json, warn }: OutputOptions): OnAppOutput {
-  const stderr = bounded(io.stderr, warn);
-  const stdout = json ? stderr : boundedStdout(io, warn);
+export function appOutput(cli: Cli, { json, warn }: OutputOptions): OnAppOutput {
+  const stderr = bounded(cli, "stderr", warn);
+  const stdout = json ? stderr : bounded(cli, "stdout", warn);
   return (stream, lines) => (stream === "stdout" ? stdout : stderr)(lines);
 }
 
@@ -23,22 +24,27 @@ export function appOutput(io: Io, { json, warn }: OutputOptions): OnAppOutput {
 export interface RelayedOutput {
   readonly stream: "stdout" | "stderr";
   readonly base64: string;
+  readonly attempt?: AppAttempt | undefined;
 }
 
-export function relayedOutput(io: Io, warn: OutputOptions["warn"]): OnAppOutput {
-  const write = boundedStdout(io, warn);
-  return (stream, lines) => {
-    const output: RelayedOutput = { stream, base64: Buffer.from(lines).toString("base64") };
-    write(Buffer.from(`${JSON.stringify({ output })}\n`));
+/** Output and failures share one stream, which keeps them in order. */
+export function appRelay(cli: Cli, warn: OutputOptions["warn"]) {
+  const write = bounded(cli, "stdout", warn);
+  const send = (line: object) => write(Buffer.from(`${JSON.stringify(line)}\n`));
+  const onOutput: OnAppOutput = (stream, lines, attempt) => {
+    const base64 = Buffer.from(lines).toString("base64");
+    send({ output: { stream, base64, attempt } satisfies RelayedOutput });
   };
+  return { onOutput, onFailure: (failure: AppFailure) => send({ failure }) };
 }
 
-function boundedStdout(io: Io, warn: OutputOptions["warn"]): (bytes: Uint8Array) => void {
-  io.outliveStdout?.(({ message }) => warn(`cannot write the app's output: ${message}`));
-  return bounded(io.stdout, warn);
-}
-
-function bounded(sink: Sink, warn: OutputOptions["warn"]): (bytes: Uint8Array) => void {
+function bounded(
+  cli: Cli,
+  stream: "stdout" | "stderr",
+  warn: OutputOptions["warn"],
+): (bytes: Uint8Array) => void {
+  if (stream === "stdout")
+    cli.io.outliveStdout?.(({ message }) => warn(`cannot write the app's output: ${message}`));
   let backlog = 0;
   let dropped = 0;
   const caughtUp = () => {
@@ -48,8 +54,8 @@ function bounded(sink: Sink, warn: OutputOptions["warn"]): (bytes: Uint8Array) =
   };
   return (bytes) => {
     if (backlog > backlogBytesMax) return void (dropped += bytes.length);
-    if (sink.write(bytes)) return;
-    if (backlog === 0) sink.drained().then(caughtUp, caughtUp);
+    if (writeOutput(cli, stream, bytes, { byLine: true })) return;
+    if (backlog === 0) cli.io[stream].drained().then(caughtUp, caughtUp);
     backlog += bytes.length;
   };
 }

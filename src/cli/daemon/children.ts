@@ -10,8 +10,9 @@ import { fileURLToPath } from "node:url";
 import type { Unfinished } from "../../master/master.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { defer } from "../../sdk/deferred.ts";
-import type { OnAppOutput } from "../../worker/slots/common/app-launch.ts";
+import type { AppFailure } from "../../worker/slots/common/app-launch.ts";
 import type { Io } from "../process/io.ts";
+import type { AppConsole } from "./app-console.ts";
 import type { RelayedOutput } from "./app-output.ts";
 import { withSmallFootprint } from "./footprint.ts";
 
@@ -22,6 +23,8 @@ export interface Ready {
   readonly unfinished?: Unfinished;
   /** Set in the lines that carry the output of a worker's app. */
   readonly output?: RelayedOutput;
+  /** Set in the lines that report a failed attempt of that app. */
+  readonly failure?: AppFailure;
   readonly url?: string;
   /** Where other machines reach a master that listens for them. */
   readonly address?: string;
@@ -64,7 +67,7 @@ export interface DaemonChildOptions {
   readonly env: Io["env"];
   /** Receives each line of the child's stderr. */
   readonly onLine: (line: string) => void;
-  readonly onOutput?: OnAppOutput | undefined;
+  readonly appConsole?: AppConsole | undefined;
 }
 
 /** A child exited before it was ready. Its error output went to `onLine`. */
@@ -78,7 +81,7 @@ export class ChildFailed extends Error {
   }
 }
 
-export function startChild({ name, args, env, onLine, onOutput }: DaemonChildOptions): Child {
+export function startChild({ name, args, env, onLine, appConsole }: DaemonChildOptions): Child {
   // The child's command line selects the cluster, so the environment must not.
   const { SKEIN_URL: _url, SKEIN_DATA: _data, ...rest } = env;
   const launch = withSmallFootprint(args[0], { execArgv: process.execArgv, env: rest });
@@ -106,7 +109,11 @@ export function startChild({ name, args, env, onLine, onOutput }: DaemonChildOpt
   reports.on("line", (line) => {
     const said = parseLine(line);
     if (said?.ready) ready.resolve(said);
-    if (said?.output) onOutput?.(said.output.stream, Buffer.from(said.output.base64, "base64"));
+    if (said?.output) {
+      const { stream, base64, attempt } = said.output;
+      appConsole?.output(stream, Buffer.from(base64, "base64"), attempt);
+    }
+    if (said?.failure) appConsole?.failure(said.failure);
     hasLeft ||= said?.left === true;
     unfinished ??= said?.unfinished;
   });

@@ -5,7 +5,7 @@ import { readSavedText } from "../../lib/files/saved-text.ts";
 import { createClient, type Client } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { usable } from "../../lib/capacity.ts";
-import type { OnAppOutput } from "../../worker/slots/common/app-launch.ts";
+import type { AppConsole } from "./app-console.ts";
 import { startChild, type Child, type Ready } from "./children.ts";
 import type { Io } from "../process/io.ts";
 import { httpTransport } from "../connection/http-transport.ts";
@@ -37,8 +37,8 @@ export interface LaptopClusterOptions {
   readonly env: Io["env"];
   /** Receives each line that a child prints on stderr. */
   readonly onLine: (child: string, line: string) => void;
-  /** Receives the output of the workers' app. */
-  readonly onOutput?: OnAppOutput | undefined;
+  /** Receives the output and the failures of the workers' app. */
+  readonly appConsole?: AppConsole | undefined;
 }
 
 export interface MasterService extends Service {
@@ -84,6 +84,11 @@ export class LaptopCluster {
 
   get token(): string {
     return this.#token;
+  }
+
+  /** Undefined until the masters are ready. */
+  get client(): Client | undefined {
+    return this.#client;
   }
 
   get services(): readonly Service[] {
@@ -142,7 +147,7 @@ export class LaptopCluster {
         "--id",
         id,
         ...share,
-        ...(this.#options.onOutput ? ["--relay-output"] : []),
+        ...(this.#options.appConsole ? ["--relay-output"] : []),
         ...(this.#options.workerWords ?? []),
       ];
       this.workers.push(new Worker(id, () => this.#start(`worker ${id}`, args)));
@@ -298,7 +303,7 @@ export class LaptopCluster {
   }
 
   #start(name: string, args: readonly string[]): Child {
-    const { env: all, logLevel, onLine, onOutput } = this.#options;
+    const { env: all, logLevel, onLine, appConsole } = this.#options;
     const env = args[0] === "master" ? { ...all, SKEIN_PROXY_PORT: "" } : withoutSecrets(all);
     const log = ["--log-level", logLevel, "--log-format", "text"];
     return startChild({
@@ -306,7 +311,7 @@ export class LaptopCluster {
       args: [...args, ...log],
       env,
       onLine: (line) => onLine(name, line),
-      onOutput,
+      appConsole,
     });
   }
 }

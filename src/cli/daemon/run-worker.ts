@@ -19,7 +19,7 @@ import { collected, pairs } from "../invocation/options.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { usageError } from "../text/errors.ts";
 import { appOf, appOptions, type AppFlags } from "./app-flags.ts";
-import { appOutput, relayedOutput } from "./app-output.ts";
+import { appOutput, appRelay } from "./app-output.ts";
 import { listenForShutdown, logOptions, logsAsText, makeLog, ownedOption } from "./daemon.ts";
 import type { LogFlags } from "./daemon.ts";
 import { deviceOption, devicesOf, type DeviceFlag } from "./device-flag.ts";
@@ -192,12 +192,15 @@ async function openHealthPort({ healthPort: port, listen }: WorkerFlags, isReady
 
 function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
   const app = appOf(options);
+  const { json, relayOutput } = options;
+  const relay = relayOutput ? appRelay(cli, log.warn) : undefined;
   return {
     amounts: amountsOf(options),
     devices: devicesOf(options),
     labels: options.label ?? {},
     sandbox: sandboxOf(options, cli.io.env),
-    app: app && { ...app, onOutput: outputOf(options, cli, log) },
+    app: app && { ...app, onOutput: relay?.onOutput ?? appOutput(cli, { json, warn: log.warn }) },
+    onAppFailure: relay?.onFailure,
     // `skein up` shows only warnings of its workers' logs.
     onReload: (loaded) =>
       logsAsText(options, cli)
@@ -211,10 +214,6 @@ function settingsOf(options: WorkerFlags, cli: Cli, log: Log) {
     slotsMax: options.slotsMax,
     takes: takesOf(options),
   } satisfies Partial<WorkerOptions>;
-}
-
-function outputOf({ json, relayOutput }: WorkerFlags, { io }: Cli, { warn }: Log) {
-  return relayOutput ? relayedOutput(io, warn) : appOutput(io, { json, warn });
 }
 
 /** Throws what a worker with these options would throw at its start, without starting one. */

@@ -1,6 +1,8 @@
-// What `skein up` reports about its masters.
+// What `skein up` reports about its masters, and what it suggests next.
 
+import type { Client } from "../../client/index.ts";
 import type { JoinedMaster } from "../../lib/joined-master.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { plural } from "../../protocol/text.ts";
 import type { Service } from "./supervisor.ts";
 
@@ -22,6 +24,18 @@ export function lossText(masters: readonly Service[]): string | undefined {
   if (lost.length === 0) return undefined;
   const are = last.jobs + last.schedules === 1 ? "is" : "are";
   return `${ended}, and ${lost.join(" and ")} ${are} lost. ${advice}`;
+}
+
+/** Suggests a command that can be pasted. `app` is the name of the app that the workers have loaded. */
+export async function firstJob(
+  client: Pick<Client, "apps"> | undefined,
+  app: string | undefined,
+): Promise<string> {
+  if (app === undefined) return "skein run -- echo hi";
+  // A suggestion is not worth a failed start.
+  const apps = await client?.apps({ retryMs: 0 }).catch(() => undefined);
+  const task = apps?.items.find(({ name }) => name === app)?.tasks.find(({ offered }) => offered);
+  return task ? `skein enqueue ${shellWord(task.name)} '{}'` : "skein enqueue TASK JSON";
 }
 
 export function joinedText(

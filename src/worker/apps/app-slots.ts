@@ -22,7 +22,7 @@ import { trialJob } from "../health.ts";
 import type { AppOffer, Executor, Slot, SlotHandlers, SlotOutcome } from "../slots/executor.ts";
 import { PausingClock } from "../slots/parent/pausing-clock.ts";
 import { deadSlot } from "../slots/parent/process-executor.ts";
-import type { AppLaunch } from "../slots/common/app-launch.ts";
+import { appAttemptOf, type AppFailure, type AppLaunch } from "../slots/common/app-launch.ts";
 import type { AppLoader, FailedApp, LoadedApp } from "./app-loader.ts";
 import { failingSlot } from "./failing-slot.ts";
 import { offeredNames } from "./task-policy.ts";
@@ -42,6 +42,8 @@ export interface AppSlotsOptions {
   readonly onVersion: () => void;
   /** Called when the worker takes work again, with the same version or a new one. */
   readonly onReload: (manifest: Manifest) => void;
+  /** Replaces the warning about each failed attempt. */
+  readonly onFailure?: ((failure: AppFailure) => void) | undefined;
   readonly onProcessExit?: () => void;
   readonly hasLeader?: () => boolean;
 }
@@ -109,7 +111,7 @@ export class AppSlots implements Executor, AppOffer {
       if (this.#slots.size === 0) this.#wake?.();
     };
     const onOutcomes: SlotHandlers["onOutcomes"] = (outcomes) => {
-      for (const outcome of outcomes) logFailure(this.#o.log, outcome);
+      for (const outcome of outcomes) this.#tellFailure(outcome);
       handlers.onOutcomes(outcomes);
     };
     const own = { ...handlers, onExit, onOutcomes };
@@ -118,6 +120,16 @@ export class AppSlots implements Executor, AppOffer {
       tooSmall === undefined ? this.#startChecked(job, id, own) : failingSlot(id, own, tooSmall);
     this.#slots.add(slot);
     return slot;
+  }
+
+  /** A team watches the output of its app's workers for errors, as it does with its servers. */
+  #tellFailure({ given, code, value }: SlotOutcome): void {
+    const reason = endReason(code & ~storedBit);
+    if (!reason.charged && reason !== endReasons.slotDied) return;
+    const error = errorText(Buffer.from(value).toString("utf8"));
+    const failure = { ...appAttemptOf(given), reason: reason.name, error };
+    if (this.#o.onFailure) this.#o.onFailure(failure);
+    else logFailure(this.#o.log, failure);
   }
 
   /** Call this when a leader has accepted the manifest. Only now can the enqueues of the top level take effect. */
@@ -284,13 +296,9 @@ export class AppSlots implements Executor, AppOffer {
   }
 }
 
-/** A team watches the output of its app's workers for errors, as it does with its servers. */
-function logFailure(log: Log, { given, code, value }: SlotOutcome): void {
-  const reason = endReason(code & ~storedBit);
-  if (!reason.charged && reason !== endReasons.slotDied) return;
-  const { job, attempt } = given;
-  const fields = { task: job.task, job: job.id, attempt, reason: reason.name };
-  log.warn("attempt failed", { ...fields, error: errorText(Buffer.from(value).toString("utf8")) });
+function logFailure(log: Log, { name, job, callerId, attempt, reason, error }: AppFailure): void {
+  const caller = callerId === undefined ? {} : { callerId };
+  log.warn("attempt failed", { task: name, job, ...caller, attempt, reason, error });
 }
 
 function errorText(json: string): string {

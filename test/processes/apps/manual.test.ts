@@ -28,7 +28,7 @@ test("the first job of the manual runs in its own process, from the command line
   expect(hosted).toEqual({ code: 0, stdout: "Hello, Ada!\n", stderr: "" });
 
   const up = await terminal.up(start.replace("skein up ", ""));
-  expect(up.text.stderr).toContain("First job:  skein enqueue");
+  expect(up.text.stderr).toContain("First job:  skein enqueue greet '{}'");
   expect((await terminal.ok(enqueue)).stdout).toBe('"Hello, Ada!"\n');
   await terminal.ok(token);
   expect((await terminal.ok(join(root, "node_modules/.bin/") + web)).stdout).toBe(

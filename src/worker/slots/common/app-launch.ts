@@ -2,6 +2,7 @@
 // module before it says `ready`, so a module that cannot be loaded fails no attempt.
 
 import { createHash } from "node:crypto";
+import type { SlotAttempt } from "../executor.ts";
 
 /** This variable holds the JSON of an `AppOrder`. */
 export const appEnvName = "SKEIN_SLOT_APP";
@@ -27,8 +28,33 @@ export interface AppVariables {
   readonly nodeFlags: readonly string[];
 }
 
-/** Receives what the app's processes print, in complete lines. */
-export type OnAppOutput = (stream: "stdout" | "stderr", lines: Uint8Array) => void;
+/** Receives what the app's processes print, in complete lines, with the attempt that printed it if that is known. */
+export type OnAppOutput = (
+  stream: "stdout" | "stderr",
+  lines: Uint8Array,
+  attempt?: AppAttempt,
+) => void;
+
+export interface AppAttempt {
+  readonly job: string;
+  readonly task: number;
+  readonly attempt: number;
+  /** The name of the task. */
+  readonly name: string;
+  readonly callerId: string | undefined;
+}
+
+export interface AppFailure extends AppAttempt {
+  /** The name of the end reason. */
+  readonly reason: string;
+  /** The error's name, message and stack. */
+  readonly error: string;
+}
+
+export function appAttemptOf({ job, task, attempt }: SlotAttempt): AppAttempt {
+  const callerId = job.callerId && job.callerId !== job.id ? job.callerId : undefined;
+  return { job: job.id, task, attempt, name: job.task, callerId };
+}
 
 export interface AppOrder {
   /** The real path of the module. */

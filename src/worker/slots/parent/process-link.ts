@@ -51,6 +51,7 @@ export class ProcessLink implements SlotLink {
       onMessages: (messages) => this.#onMessages(messages),
       onRaw: (stream, bytes) => this.#print(0, stream, bytes),
       onPrinted: (seq, stream, bytes) => this.#print(seq, stream, bytes),
+      attemptOf: (seq) => slot.open.get(seq)?.given,
       onExit: (exit) => void this.#onExit(exit),
     });
     this.services = this.#process.services;

@@ -69,6 +69,7 @@ export class ProcessSlot implements Slot {
       onMessages: (messages) => this.#onMessages(messages),
       onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
       onPrinted: (seq, stream, bytes) => this.#print(this.#queue.find(seq), stream, bytes),
+      attemptOf: (seq) => this.#queue.find(seq)?.given,
       onRow: (row) => this.#onRow(row),
       onUncacheable: handlers.onUncacheable,
       onInterrupted: handlers.onInterrupted,

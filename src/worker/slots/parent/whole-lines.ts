@@ -28,7 +28,7 @@ export class WholeLines {
     this.#begunBytes += bytes.length - end;
   }
 
-  /** Call this when the process has exited. It ends an unfinished line. */
+  /** Ends an unfinished line. */
   end(): void {
     if (this.#begunBytes > 0) this.push(newline);
   }
