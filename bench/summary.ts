@@ -23,6 +23,7 @@ const suites = [
   "cloud",
   "first-version",
   "goals",
+  "app-pages",
 ] as const;
 type Suite = (typeof suites)[number];
 
@@ -47,6 +48,7 @@ export function withFigures(page: string): string {
     waiting: table(["Skein", lastRelease], waitingLines(results)),
     tasks: table(["Skein", lastRelease], taskLines(results)),
     failover: table(["Skein", lastRelease], failoverLines(results)),
+    pages: table(["first load", "later loads"], pageLines(results)),
     capacity: table(["one leader"], capacityLines(results)),
   };
   return Object.entries(sections).reduce((text, [name, one]) => withSection(text, name, one), page);
@@ -171,6 +173,14 @@ function capacityLines({ rates, value }: Results): Line[] {
     ["memory for a million suspended flows", value("waiting", /^1,000,000 suspended.*memory at/)],
     ["rate with 1,000 simulated workers ÷ with 10", value("goals", /simulated workers/)],
   ];
+}
+
+function pageLines({ matching }: Results): Line[] {
+  const later = matching("app-pages", /: later loads$/);
+  return matching("app-pages", /: first load$/).map((first, i): Line => {
+    const median = later[i];
+    return [first.what.replace(/: first load$/, ""), textOf(first), median && textOf(median)];
+  });
 }
 
 function table(columns: readonly string[], lines: readonly Line[], title = "what"): string {

@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { chromium, type Page as Tab } from "playwright-core";
+import { chromium, type Browser, type Page as Tab } from "playwright-core";
+import type { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { median } from "../statistics.ts";
 import type { World } from "./world.ts";
 
@@ -33,7 +34,8 @@ export type Page = { readonly skipped: string } | Measurements;
 
 const program = "/usr/bin/chromium";
 const built = fileURLToPath(new URL("../../dist/dashboard/", import.meta.url));
-const loads = 5;
+export const viewport = { width: 1_280, height: 900 };
+export const loads = 5;
 const movingMs = 5_000;
 /** The timeout for loading all rows or bars. */
 const loadingMs = 180_000;
@@ -47,11 +49,10 @@ export async function browse(world: World, log: (line: string) => void): Promise
     return { skipped };
   }
   log("  measuring the page …");
-  const args = ["--no-sandbox", "--disable-background-networking"];
-  const browser = await chromium.launch({ executablePath: program, args });
+  const browser = await launch();
   try {
-    const tab = await browser.newPage({ viewport: { width: 1_280, height: 900 } });
-    await logIn(tab, world);
+    const tab = await browser.newPage({ viewport });
+    await logIn(tab, world.cluster);
     const { url } = world.cluster;
     const paints = [
       { what: "Overview", ms: await firstPaint(tab, `${url}/`) },
@@ -64,12 +65,17 @@ export async function browse(world: World, log: (line: string) => void): Promise
   }
 }
 
-function whyNot(): string | undefined {
+export function launch(): Promise<Browser> {
+  const args = ["--no-sandbox", "--disable-background-networking"];
+  return chromium.launch({ executablePath: program, args });
+}
+
+export function whyNot(): string | undefined {
   if (!existsSync(built)) return "dist/dashboard is missing: there is no dashboard in this build";
   return existsSync(program) ? undefined : `${program} was not found`;
 }
 
-async function logIn(tab: Tab, { cluster }: World): Promise<void> {
+export async function logIn(tab: Tab, cluster: ProcessCluster): Promise<void> {
   const answer = await fetch(`${cluster.url}/v1/login-codes`, {
     method: "POST",
     headers: { authorization: `Bearer ${cluster.token}`, "content-type": "application/json" },

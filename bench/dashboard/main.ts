@@ -8,12 +8,15 @@
  * A full-size run writes bench/results/dashboard.json and its section of the README there. Any other run writes
  * bench/results/dashboard-part.json.
  *
+ * `npm run bench -- dashboard --app [--quick]` measures the pages of an application instead (app-pages.ts).
+ *
  * Not measured: a network, several masters, logs, or concurrent requests.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { writeSection } from "../document.ts";
 import { randomFrom } from "../random.ts";
+import { runAppPages } from "./app-pages.ts";
 import { askAll } from "./asking.ts";
 import { browse } from "./browser.ts";
 import { formatReport, makeReport } from "./report.ts";
@@ -27,6 +30,7 @@ const log = (line: string): void => console.error(line);
 const viewSeconds = 15;
 
 export async function runDashboard(args: readonly string[]): Promise<void> {
+  if (args.includes("--app")) return runAppPages(args.filter((one) => one !== "--app"));
   const { values } = parseArgs({
     args: [...args],
     options: {
