@@ -20,7 +20,29 @@ export const left: Readonly<Partial<Record<string, string>>> = {
   payload: "a file of any size, sent unchanged",
   outcomes: "a stream that lasts as long as its job",
   results: "a stream that lasts as long as its job",
+  ...leftFor(
+    "`--app` measures its page",
+    "apps appActivity steps jobCounts jobErrors queueActivity",
+  ),
+  ...leftFor(
+    "only tasks, producers and other processes call it",
+    "undoWork saved hookWork namedJob namedResult smallPayloads demand",
+  ),
+  ...leftFor(
+    "simulated workers store and measure nothing",
+    "taskImage jobUse payloadCopies blobs names kept nameInfo",
+  ),
+  ...leftFor(
+    "this cluster has none of these",
+    "services service serviceWhy gateways schedules schedule hooks hook tokens",
+  ),
+  ...leftFor("it reads the history, as in `npm run bench -- past`", "incidents report"),
+  whoami: "it does not depend on the cluster's size",
 };
+
+function leftFor(reason: string, names: string): Record<string, string> {
+  return Object.fromEntries(names.split(" ").map((name) => [name, reason]));
+}
 
 /** Encodes a filter such as `state:failed` as a query parameter. */
 function filtered(name: string, value: string): string {
