@@ -55,7 +55,7 @@ async function sessionOf(browser: Browser, cluster: ProcessCluster) {
 }
 
 function pagesOf({ old, flow }: Filled): TimedPage[] {
-  const figures = [[".task-table tbody tr", shop.brokenTask]] as const;
+  const figures = [[".task-table tbody tr", "task-"]] as const;
   const overview = { path: "/", shows: figures };
   const app = { path: `/apps/${shop.app}`, shows: figures };
   const list = (what: string, filter: string, text: string): TimedPage => ({

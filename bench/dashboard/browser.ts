@@ -67,7 +67,8 @@ export async function browse(world: World, log: (line: string) => void): Promise
 
 export function launch(): Promise<Browser> {
   const args = ["--no-sandbox", "--disable-background-networking"];
-  return chromium.launch({ executablePath: program, args });
+  // Playwright's own handler would close the browser, and leave the benchmark running.
+  return chromium.launch({ executablePath: program, args, handleSIGTERM: false });
 }
 
 export function whyNot(): string | undefined {

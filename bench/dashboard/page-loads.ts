@@ -22,7 +22,7 @@ const boundMs = 15_000;
  * Runs before the page's script. A request counts as open until its response begins, so that the event stream holds
  * up nothing. Content counts only while none is open, because a page fills in its figures and charts last.
  */
-const watcher = `
+const watcher = `{
   let open = 0;
   const refused = [];
   const send = fetch;
@@ -30,7 +30,7 @@ const watcher = `
     open++;
     try {
       const response = await send(...args);
-      if (!response.ok) refused.push(response.status + " " + response.url);
+      if (response.status >= 500) refused.push(response.status + " " + response.url);
       return response;
     } finally {
       open--;
@@ -55,7 +55,7 @@ const watcher = `
     }
     return performance.now() - globalThis.inputAt;
   };
-`;
+}`;
 
 /** Returns the milliseconds of the first load, which has an empty cache, and then those of the later ones. */
 export async function timeLoads(

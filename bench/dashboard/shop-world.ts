@@ -6,7 +6,6 @@ import { createProducer, type JobToEnqueue, type Producer } from "skein/producer
 import type { Closer } from "../../src/lib/closer.ts";
 import { limits } from "../../src/protocol/limits.ts";
 import { until, type ProcessCluster } from "../../test/processes/process-cluster.ts";
-import { suspendedOf } from "../apps/steps.ts";
 import { startProgram } from "../program.ts";
 import { figure } from "../rows.ts";
 import type { ShopProgram } from "./shop-program.ts";
@@ -30,13 +29,13 @@ const requestsInFlight = 3;
 /** The callers pause above this backlog, which would only cost the master memory. */
 const backlogMax = 10_000;
 const lookMs = 100;
-const boundMs = 300_000;
+const boundMs = 120_000;
 const oldNumber = 595;
 
 export async function fill(open: Closer, cluster: ProcessCluster, size: ShopSize): Promise<Filled> {
   const { url, token } = cluster;
   const client = createClient({ masters: [url], token });
-  const jobs = createProducer({ url, token, callTimeout: "5m" });
+  const jobs = createProducer({ url, token, callTimeout: "1m" });
   const app = open.use(startProgram<ShopProgram>(program));
   let fillMs = 0;
   for (const [half, version] of ["v1", "v2"].entries()) {
@@ -48,11 +47,11 @@ export async function fill(open: Closer, cluster: ProcessCluster, size: ShopSize
   }
   const flow = await jobs.enqueue(shop.flowTask, null, { id: "catalog" });
   await jobs.enqueueMany(Array.from({ length: size.waiting }, (_, n) => waitingJobs(n)).flat());
-  await jobs.job(shop.flowTask, flow.id).result({ timeout: "5m" });
-  await eventually(async () => (await suspendedOf({ cluster })) === size.waiting);
-  // Lists come from the archive, which may be behind.
-  const unfinished = { filter: "state:unfinished", limit: 1 };
-  await eventually(async () => (await client.jobs(unfinished)).total === 3 * size.waiting);
+  await jobs.job(shop.flowTask, flow.id).result({ timeout: boundMs });
+  for (const state of ["suspended", "delayed", "ready"]) {
+    const query = { filter: `state:${state}`, limit: 1 };
+    await eventually(async () => (await client.jobs(query)).total === size.waiting);
+  }
   const callerId = callerIdOf(oldNumber);
   const { id } = await jobs.job(taskOf(oldNumber), callerId).view();
   const jobsPerSecond = (1_000 * size.ended) / fillMs;
