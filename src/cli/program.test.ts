@@ -49,10 +49,8 @@ describe("a command line that is not understood", () => {
   });
 
   test.each([
-    ["backup list", "Did you mean backup FILE?"],
-    ["invite list", "Did you mean token list?"],
+    ["events list", "Did you mean events?"],
     ["master get m1", "Did you mean master list?"],
-    ["master --port 7000 stop", "--port cannot come before 'stop'"],
   ])("as `%s` does nothing, and names the way", async (line, hint) => {
     await using cluster = await fakeCluster({});
     const { code, stderr } = await cluster.run(line);
@@ -96,6 +94,13 @@ test.each(["worker", "incident"])("options between %s and its subcommand apply",
   const env = { SKEIN_TOKEN: "secret" };
   const { stdout } = await run(`${noun} --url ${cluster.url} --json list`, { env });
   expect(JSON.parse(stdout)).toMatchObject({ items: [] });
+});
+
+test("an option that the subcommand lacks is reported, and the subcommand still runs", async () => {
+  await using cluster = await fakeCluster({ "GET /v1/workers": () => page([]) });
+  const { code, stderr } = await cluster.run("worker --cpus 2 list");
+  expect(stderr).toContain("--cpus has no effect on `skein worker list`.");
+  expect(code).toBe(0);
 });
 
 test("job retry does not claim to retry a job whose dependency has cancelled it again", async () => {

@@ -332,7 +332,8 @@ async function buildProgram(wanted: ReadonlySet<string>, cli: Cli): Promise<Comm
   for (const [heading, entries] of Object.entries(tree)) {
     for (const { name, summary, load } of entries) {
       const command = program.command(name).summary(summary).helpGroup(heading);
-      command.helpCommand(false).hook("preSubcommand", passOptionsDown);
+      command.helpCommand(false);
+      command.hook("preSubcommand", (_, child) => passOptionsDown(command, child, cli));
       if (wanted.has(name)) (await load())(command, cli);
     }
   }
@@ -410,11 +411,9 @@ const suggestions: Readonly<Record<string, string>> = {
   top: "watch",
   wait: "job get JOB --wait",
   workers: "worker list",
-  "backup list": "backup FILE",
   "events list": "events",
   "explain list": "explain",
   "gateway list": "service list",
-  "invite list": "token list",
   "job show": "job get",
   "job wait": "job get JOB --wait",
   "map --array": "--input 1..100",
@@ -435,7 +434,7 @@ const suggestions: Readonly<Record<string, string>> = {
   "token get": "token list",
 };
 
-/** A command without subcommands would take such a verb as its argument, and write a backup named "list". */
+/** A command without subcommands would only complain about its arguments. */
 function checkVerb([noun, verb = ""]: readonly string[]): void {
   const meant = verb.startsWith("-") ? undefined : suggestions[`${noun} ${verb}`];
   if (meant) throw usageError(`Unknown command '${verb}'.`, `Did you mean ${meant}?`);

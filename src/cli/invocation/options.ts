@@ -2,6 +2,7 @@
 
 import { InvalidArgumentError, Option, type Command } from "commander";
 import { usageError } from "../text/errors.ts";
+import type { Cli } from "./cli.ts";
 
 const placeGroup = "Cluster options:";
 const showGroup = "Global options:";
@@ -117,18 +118,16 @@ export function subcommand(parent: Command, word: string): Command | undefined {
  * A command such as `master` has both options and subcommands. Commander accepts its options before a subcommand, as in
  * `master --data DIR stop`, but the subcommand would ignore them and act on another cluster.
  */
-export function passOptionsDown(parent: Command, child: Command): void {
+export function passOptionsDown(parent: Command, child: Command, cli: Pick<Cli, "say">): void {
   for (const option of parent.options) {
     const name = option.attributeName();
     if (parent.getOptionValueSource(name) !== "cli") continue;
-    const command = `skein ${parent.name()} ${child.name()}`;
-    if (!child.options.some(({ flags }) => flags === option.flags)) {
-      throw usageError(
-        `${option.long} cannot come before '${child.name()}'.`,
-        `\`${command} --help\` shows its options.`,
-      );
+    if (child.options.some(({ flags }) => flags === option.flags)) {
+      child.setOptionValueWithSource(name, parent.getOptionValue(name), "cli");
+    } else {
+      // Released versions accept such a command line, so it is not an error.
+      cli.say(`${option.long} has no effect on \`skein ${parent.name()} ${child.name()}\`.`);
     }
-    child.setOptionValueWithSource(name, parent.getOptionValue(name), "cli");
   }
 }
 
