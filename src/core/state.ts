@@ -221,11 +221,20 @@ export interface Kind {
   jobs: number;
   /** Derived: its unfinished jobs by phase, with the children apart (see jobs/phases.ts). */
   readonly phases: number[];
+  /** Derived: the tallies of its queue and, if its jobs are named, of its task. */
+  readonly tallies: readonly Tally[];
   /** Derived: the total run time of its latest `runCount` attempts. It is only a hint for placement. */
   runMicros: number;
   runCount: number;
   /** Derived: a task of this kind has slept, so its run time says nothing about its slot. */
   sleeps: boolean;
+}
+
+/** The unfinished jobs and tasks of several kinds, by phase (see jobs/phases.ts). */
+export interface Tally {
+  kinds: number;
+  readonly jobs: number[];
+  readonly tasks: number[];
 }
 
 export interface Kinds {
@@ -238,6 +247,9 @@ export interface Kinds {
   readonly unnumbered: Map<string, Kind>;
   /** Derived: task name → the spec for which the leader last found a numbered kind, and that kind's number. */
   readonly lately: Map<string, { readonly spec: JobSettings; readonly number: number }>;
+  /** Derived: the tallies by queue, and those of named jobs by task name. */
+  readonly byQueue: Map<string, Tally>;
+  readonly byTask: Map<string, Tally>;
 }
 
 /** Its read-only collections may be shared with other jobs. Change them through lean.ts. */
@@ -708,6 +720,8 @@ export function createState(journalId: string): State {
       byKey: new Map(),
       unnumbered: new Map(),
       lately: new Map(),
+      byQueue: new Map(),
+      byTask: new Map(),
     },
     ...createJobs(journalId),
     nextJob: 1,

@@ -75,7 +75,7 @@ export function wake(state: State, job: Job, first: number, count: number): numb
 export function startAsking(state: State, job: Job, task: number, reason: number): void {
   const before = stateOf(job.tasks, task);
   if (before >= taskState.assigned) broken(`task ${job.id}/${task} cannot be held`);
-  if (!isAsking(job, task)) flowOf(job).asking++;
+  if (!isAsking(job, task)) countAsking(job, 1);
   setReason(state, job, task, reason);
   move(job, task, before, taskState.backoff);
   if (before === taskState.ready)
@@ -84,9 +84,15 @@ export function startAsking(state: State, job: Job, task: number, reason: number
 
 /** A task that asks becomes ready. */
 export function stopAsking(state: State, job: Job, task: number): void {
-  flowOf(job).asking--;
+  countAsking(job, -1);
   setReason(state, job, task, 0);
   wake(state, job, task, 1);
+}
+
+function countAsking(job: Job, change: 1 | -1): void {
+  countPhase(job, -1);
+  flowOf(job).asking += change;
+  countPhase(job, 1);
 }
 
 function setReason(state: State, job: Job, task: number, reason: number): void {
@@ -280,7 +286,7 @@ export function endTask(
 function leaveFlow(state: State, job: Job, task: number): void {
   const flow = flowOf(job);
   stopWaiting(state, job, task);
-  if (isAsking(job, task)) flow.asking--;
+  if (isAsking(job, task)) countAsking(job, -1);
   const family = flow.families.get(task);
   if (family) state.orphans.add(family);
 }

@@ -23,8 +23,12 @@ const labels = { kind: "labels" } as const;
 const words = (...all: readonly string[]) => ({ kind: "word", words: all }) as const;
 const flag = words("true", "false");
 
-/** `unfinished` is open, waiting or running. */
-const jobStateWords = [...jobStates, "unfinished"] as const;
+/** The phases that `state:` accepts. `running` and `open` were released as states, which include more jobs. */
+export const phaseWords = jobPhases.filter((phase) => phase !== "running" && phase !== "open");
+
+/** `unfinished` is any state but the three final ones. */
+export const jobStateWords = [...new Set([...jobPhases, ...jobStates, "unfinished"])];
+export const taskStateWords = [...new Set([...shownTaskStates, ...phaseWords])];
 
 export const filterFields = {
   jobs: {
@@ -54,7 +58,7 @@ export const filterFields = {
     /** The group of a failed job's first failure, as `GET /v1/jobs:errors` names it. */
     error: text,
   },
-  tasks: { state: words(...shownTaskStates), worker: text, reason: text, asks: flag },
+  tasks: { state: words(...taskStateWords), worker: text, reason: text, asks: flag },
   attempts: { state: words(...attemptStates), worker: text, reason: text },
   workers: { state: words(...workerStates), label: labels, pool: text },
   queues: { state: words("paused", "open") },

@@ -485,8 +485,10 @@ export const jobStates = ["open", "waiting", "running", ...endStates] as const;
 export type JobState = (typeof jobStates)[number];
 
 /**
- * What an unfinished job is doing now. A job's `state` stays "running" between its attempts, and its phase does not.
- * A delayed job waits for its time, a backoff, another job, more inputs or a manual retry.
+ * What an unfinished job or task is doing now, which is the state that people see (docs/states.md). A job's `state`
+ * stays "running" between its attempts, and its phase does not. Only a job can be `open`.
  */
-export const jobPhases = ["ready", "delayed", "running", "suspended"] as const;
+// oxfmt-ignore
+export const jobPhases = ["ready", "running", "delayed", "retrying", "suspended", "held", "blocked", "open"] as const;
 export type JobPhase = (typeof jobPhases)[number];
+export type PhaseCounts = Record<JobPhase, number>;

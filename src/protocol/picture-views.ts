@@ -3,8 +3,10 @@
 
 import { z } from "zod";
 import { workerStates } from "./model/workers.ts";
+import { workSchema } from "./summary-views.ts";
 import { counts } from "./views.ts";
 import { placeCountsSchema } from "./apps/place-views.ts";
+import { jobPhases } from "./model.ts";
 
 // ── the cluster ──────────────────────────────────────────────────────────────────────────
 
@@ -22,6 +24,7 @@ export const overviewSchema = z.object({
   rates: z.object({ succeeded: z.number(), failed: z.number() }),
   tasks: z.object({ waiting: z.int(), assigned: z.int() }),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
+  phases: workSchema,
   /** The number of services. Absent if there are none. */
   services: z.int().optional(),
   cpu: z.object({ used: z.number(), total: z.number() }),
@@ -49,18 +52,31 @@ export const overviewSchema = z.object({
     z.object({
       id: z.string(),
       task: z.string(),
+      callerId: z.string().optional(),
       /** For a command: its truncated command line. */
       command: z.string().optional(),
       queue: z.string(),
       tasks: z.int(),
       counts,
+      /** As in a job. */
+      asks: z.object({ tasks: z.int() }).optional(),
+      asleep: z.int().optional(),
+      suspended: z.object({ tasks: z.int() }).optional(),
       started: z.string().nullable(),
       /** Estimated from the rate so far. Null until there is one. */
       etaMs: z.number().nullable(),
     }),
   ),
   /** The five newest jobs with failures. */
-  failing: z.array(z.object({ id: z.string(), task: z.string(), failed: z.int(), tasks: z.int() })),
+  failing: z.array(
+    z.object({
+      id: z.string(),
+      task: z.string(),
+      callerId: z.string().optional(),
+      failed: z.int(),
+      tasks: z.int(),
+    }),
+  ),
   attention: z.array(
     z.object({ level, text: z.string(), hint: z.string().nullable(), link: z.string().nullable() }),
   ),
@@ -82,6 +98,10 @@ export const seriesSchema = z.object({
   /** The remaining columns are sampled at each point. */
   waiting: z.array(z.int()),
   assigned: z.array(z.int()),
+  /** Parts of `waiting`. Only the ready tasks are a backlog. Masters up to 0.7.0 omit these. */
+  ready: z.array(z.int()).optional(),
+  delayed: z.array(z.int()).optional(),
+  suspended: z.array(z.int()).optional(),
   used: z.array(z.number()),
   total: z.array(z.number()),
   oldestWaitMs: z.array(z.int()),
@@ -136,6 +156,8 @@ export const gridSchema = z.object({
   states: z.string(),
   /** The cells with a held task, if there are any. `states` counts such a task as `backoff`. */
   asking: z.array(z.int()).optional(),
+  /** The same for suspended tasks. */
+  suspended: z.array(z.int()).optional(),
 });
 export type GridView = z.infer<typeof gridSchema>;
 
@@ -168,6 +190,7 @@ export const jobGraphSchema = z.object({
       /** The job that submitted this one as a child. It may be missing from `nodes`. */
       parent: z.string().optional(),
       asks: z.literal(true).optional(),
+      phase: z.enum(jobPhases).optional(),
     }),
   ),
   /** `to` waits for `from`. */

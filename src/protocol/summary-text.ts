@@ -11,9 +11,15 @@ export function isSingle(job: Pick<JobView, "tasks" | "open" | "gang">): boolean
   return job.tasks === 1 && !job.open && job.gang === undefined;
 }
 
-/** The input of a job of one task, from a list with previews. */
+/** The id that a job was enqueued with. The API repeats the job's own id if the caller gave none. */
+export function callerIdOf({ id, callerId }: Pick<JobView, "id" | "callerId">): string | undefined {
+  return callerId === id ? undefined : callerId;
+}
+
+/** The input of a job of one task, from a list with previews. A hook's job shows what triggered it instead. */
 export function inputOf(job: JobView): string | undefined {
-  const { inputText, kind } = job;
+  const { inputText, kind, trigger } = job;
+  if (trigger !== undefined) return trigger;
   if (inputText === undefined || !isSingle(job)) return undefined;
   return (kind === "command" ? placeholderText(inputText) : undefined) ?? inputText;
 }

@@ -1,6 +1,7 @@
 // The API's response schemas that sum up many jobs: their counts, their errors, and the activity of their queues.
 
 import { z } from "zod";
+import { jobPhases } from "./model.ts";
 
 /** Why a task of a job failed. */
 export const jobFailureSchema = z.object({
@@ -17,13 +18,16 @@ export type JobFailure = z.infer<typeof jobFailureSchema>;
 
 const ended = { succeeded: z.int(), failed: z.int(), cancelled: z.int() };
 
+const phaseCounts = z.record(z.enum(jobPhases), z.int());
+
+/** The unfinished jobs and tasks by their phase. Masters up to 0.7.0 omit it. */
+export const workSchema = z.object({ jobs: phaseCounts, tasks: phaseCounts }).optional();
+
 export const jobCountsSchema = z.object({
   total: z.int(),
   states: z.object({ open: z.int(), waiting: z.int(), running: z.int(), ...ended }),
   /** With `phases=true`: the unfinished jobs by their phase. */
-  phases: z
-    .object({ ready: z.int(), delayed: z.int(), running: z.int(), suspended: z.int() })
-    .optional(),
+  phases: phaseCounts.optional(),
 });
 export type JobCountsView = z.infer<typeof jobCountsSchema>;
 
@@ -64,6 +68,8 @@ export const queueActivitySchema = z.object({
       cancelled: column,
       /** The unfinished jobs at the end of each step, including delayed and running ones. */
       backlog: column,
+      /** The most tasks that were ready in each step. It is null for the time before the responding master started. */
+      ready: z.array(z.int().nullable()).optional(),
     }),
   ),
   /** The reason that queues are missing, or null. */

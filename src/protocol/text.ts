@@ -19,6 +19,17 @@ function both(large: number, unit: string, small: number, smaller: string): stri
   return small === 0 ? `${large}${unit}` : `${large}${unit} ${small}${smaller}`;
 }
 
+/** Writes a setting or a measured time. A short one stays exact: "150 ms", "1.5 s", "90 s", "2h". */
+export function timeSpan(ms: number): string {
+  if (ms < 999.5) return `${Math.round(ms)} ms`;
+  return ms <= 120_000 ? `${Math.round(ms) / 1_000} s` : duration(ms);
+}
+
+/** Writes a countdown, which is rounded up to seconds: "5 s", "1h 58m". */
+export function timeLeft(ms: number): string {
+  return ms > 0 ? timeSpan(Math.ceil(ms / 1_000) * 1_000) : "0 s";
+}
+
 /** Like `duration`, for an outage. It is never less than "0.1 s", because it is not measured more exactly. */
 export function took(ms: number): string {
   return duration(Math.max(100, ms));

@@ -8,7 +8,7 @@ import { archiveGapsSchema } from "./masters/master-views.ts";
 import { attemptStates, jobPhases, jobStates, shownTaskStates } from "./model.ts";
 import { workerStates } from "./model/workers.ts";
 import { serviceStates } from "./services/service-views.ts";
-import { jobFailureSchema } from "./summary-views.ts";
+import { jobFailureSchema, workSchema } from "./summary-views.ts";
 import { undoSchema, waitSchema } from "./apps/step-views.ts";
 import { takesSchema } from "./job-spec.ts";
 import { databaseSchema, storeSchema } from "./data/store-views.ts";
@@ -121,6 +121,8 @@ export const jobSchema = z.object({
   gang: z.object({ size: z.int(), round: z.int() }).optional(),
   /** In a list with `preview`: the start of the first input as JSON. Absent for null and for a stored value. */
   inputText: z.string().optional(),
+  /** In a list with `preview`, for the job of a hook: what triggered it. */
+  trigger: z.string().optional(),
   /** In a list with `preview`: the first task that failed, or else the first failed attempt of an unfinished job. */
   error: jobFailureSchema.optional(),
   /** In a list with `values`, for a single-task job. `error` is that of its outcome, or else of its latest failed attempt. */
@@ -172,6 +174,8 @@ export const taskSchema = z.object({
   task: z.int(),
   name: z.string(),
   state: z.enum(shownTaskStates),
+  /** What a task that is `waiting` or in `backoff` is doing. */
+  phase: z.enum(jobPhases).optional(),
   reason: z.string().nullable(),
   attempt: z.int(),
   /** The worker that is running the task or that produced its outcome. */
@@ -209,6 +213,8 @@ export type TaskDetailView = z.infer<typeof taskDetailSchema>;
 export const whySchema = z.object({
   task: z.string(),
   state: z.string(),
+  /** The same as the task's. */
+  phase: z.enum(jobPhases).optional(),
   /** For a command: the shell-quoted command line. */
   command: z.string().optional(),
   /** One sentence. */
@@ -314,6 +320,7 @@ export const queueSchema = z.object({
   waiting: z.int(),
   assigned: z.int(),
   jobs: z.int(),
+  phases: workSchema,
 });
 export type QueueView = z.infer<typeof queueSchema>;
 
@@ -391,6 +398,7 @@ export const statusSchema = z.object({
   places: placeCountsSchema.optional(),
   jobs: z.object({ unfinished: z.int(), finished: z.int() }),
   tasks: counts,
+  phases: workSchema,
   /** The number of services in each state. Absent if there are none. `jobs` and `tasks` exclude services. */
   services: z.partialRecord(z.enum(serviceStates), z.int()).optional(),
   /** The held tasks, with the ids of at most 5 of their jobs. `tasks` includes them under `backoff`. */

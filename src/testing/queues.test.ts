@@ -8,6 +8,7 @@ import { newToken, parseToken } from "../protocol/access/token.ts";
 import { connect, defineTask } from "../sdk/index.ts";
 import { createWorker } from "../worker/hosted/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
+import { shownState } from "../protocol/shown-states.ts";
 
 let cluster: TestCluster;
 let jobs: Producer;
@@ -25,7 +26,11 @@ const zeros = {
   ready: 0,
   delayed: 0,
   running: 0,
+  retrying: 0,
   suspended: 0,
+  held: 0,
+  blocked: 0,
+  open: 0,
   succeeded: 0,
   failed: 0,
   cancelled: 0,
@@ -77,14 +82,14 @@ test("each job is counted and listed under its state, with its values", async ()
     { queue, task: "busy", id: "running" },
   ]);
   await jobs.job("echo", "cancelled").cancel();
-  const counts = { delayed: 1, running: 1, suspended: 1, succeeded: 1, failed: 1, cancelled: 1 };
+  const counts = { retrying: 1, running: 1, suspended: 1, succeeded: 1, failed: 1, cancelled: 1 };
   await reaches(mail, counts);
   await mail.set({ paused: true });
   await jobs.enqueue("echo", [1], { queue, id: "ready" });
-  expect(await mail.counts()).toEqual({ ...counts, ready: 1 });
+  expect(await mail.counts()).toEqual({ ...zeros, ...counts, ready: 1 });
   const expected = {
     ready: { id: "ready", input: [1] },
-    delayed: { id: "backoff", error: { message: "later" } },
+    retrying: { id: "backoff", error: { message: "later" } },
     running: { id: "running", progress: { percent: 40, message: "halfway" } },
     suspended: { id: "suspended" },
     succeeded: { id: "done", input: { to: "ada" }, result: { to: "ada" } },
@@ -100,6 +105,56 @@ test("each job is counted and listed under its state, with its values", async ()
     { id: "backoff" },
   ]);
   await jobs.job("busy", "running").cancel();
+});
+
+test("jobs and tasks are counted, filtered and cancelled by the state that people see", async () => {
+  const { client } = cluster.skein;
+  const queue = "states";
+  const { jobId: first } = await jobs.enqueue("echo", 1, { queue, id: "delayed", delay: "1h" });
+  await jobs.enqueueMany([
+    { queue, task: "echo", id: "blocked", after: [first] },
+    { queue, task: "approve", id: "a suspended" },
+    { queue, task: "refuse", id: "retrying", input: "", retry: { attempts: 2, backoff: "2h" } },
+    { queue, task: "refuse", id: "held", input: "", retry: { attempts: 1 }, onFailure: "hold" },
+  ]);
+  const counts = { delayed: 1, blocked: 1, suspended: 1, retrying: 1, held: 1 };
+  await reaches(jobs.queue(queue), counts);
+  await jobs.queue(queue).set({ paused: true });
+  await jobs.enqueue("echo", 1, { queue, id: "a ready" });
+  const all = { ...counts, ready: 1, running: 0, open: 0 };
+  expect(await client.queue(queue)).toMatchObject({
+    waiting: 6,
+    phases: { jobs: all, tasks: all },
+  });
+  const find = async (filter: string) => {
+    const { items, total } = await client.jobs({ filter: `queue:${queue} ${filter}` });
+    expect(total).toBe(items.length);
+    return items;
+  };
+  for (const state of [...Object.keys(counts), "ready"]) {
+    const found = await find(`state:${state}`);
+    expect(found.map(shownState)).toEqual([state]);
+    const id = found[0]?.id ?? "";
+    expect((await client.tasks(id, { filter: `state:${state}` })).items.map(shownState)).toEqual([
+      state,
+    ]);
+    expect((await client.tasks(id, { filter: `!state:${state}` })).total).toBe(0);
+    const why = await client.why(id, 0);
+    expect(shownState(why)).toBe(state);
+    if (state === "retrying") expect(why.verdict).toMatch(/retried in (2h|1h 59m)\./);
+  }
+  const shown = async (filter: string) => (await find(filter)).map(shownState).toSorted();
+  // The released values keep their meaning, also beside a new one.
+  expect(await shown("state:waiting")).toEqual(["blocked", "delayed", "ready", "suspended"]);
+  expect(await shown("state:running,ready")).toEqual(["held", "ready", "retrying"]);
+  const { running } = await client.overview();
+  expect(running.filter((job) => job.queue === queue)).toEqual([]);
+  const cancelled = await client.cancelJobs({ filter: `queue:${queue} state:suspended,held` });
+  expect(cancelled).toMatchObject({ matched: 2, done: 2 });
+  await expect
+    .poll(() => shown("state:cancelled,ready"))
+    .toEqual(["cancelled", "cancelled", "ready"]);
+  expect(await shown("!state:ready,delayed,cancelled")).toEqual(["blocked", "retrying"]);
 });
 
 test("a page ends at 100 jobs or 4 MiB, and a result that is too large is marked", async () => {

@@ -66,6 +66,11 @@ export function withValues(filter: string, name: string, values: readonly string
   return [...others.map(({ text }) => text), ...added].join(" ");
 }
 
+/** A filter on jobs without its choice of a state. */
+export function withoutState(filter: string): string {
+  return withValues(withValues(filter, "state", []), "phase", []);
+}
+
 export function toggled(filter: string, name: string, value: string): string {
   const values = valuesOf(filter, name);
   const next = values.includes(value) ? values.filter((one) => one !== value) : [...values, value];

@@ -1,7 +1,7 @@
 // Leaves children out of the list of jobs, since one flow could fill it.
 
 import { client } from "./client.ts";
-import { termsOf, withValues } from "./filter.ts";
+import { termsOf, withoutState } from "./filter.ts";
 import { useRead } from "./reads.ts";
 
 /** A filter with one of these fields also finds children. */
@@ -22,7 +22,7 @@ export function useFolding(filter: string): Folding {
     enabled: folds,
     ask: (options) => client.jobs({ filter: `${filter} child:true`, limit: 1 }, options),
   });
-  const scope = `${withValues(filter, "state", [])}${folds ? " child:false" : ""}`.trim();
+  const scope = `${withoutState(filter)}${folds ? " child:false" : ""}`.trim();
   if (folds && isPending && errorUpdateCount === 0) return { shown: undefined, folded: 0, scope };
   // The list itself reports an error. An older master refuses the term, and has no children.
   const folded = folds ? (data?.total ?? 0) : 0;

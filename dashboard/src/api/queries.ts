@@ -136,10 +136,11 @@ export const useGrid = (job: string, live: boolean) =>
     queryKey: ["grid", job],
     queryFn: async ({ signal }) => {
       const packed = await client.grid(job, { cells: 20_000 }, { signal });
-      const asking = new Set(packed.asking);
+      const [held, suspended] = [new Set(packed.asking), new Set(packed.suspended)];
       const states = Array.from(atob(packed.states), (char, cell) => {
         const state = pictureStates[char.charCodeAt(0)] ?? "unknown";
-        return state === "backoff" && asking.has(cell) ? "asking" : state;
+        if (state !== "backoff") return state;
+        return held.has(cell) ? "held" : suspended.has(cell) ? "suspended" : state;
       });
       return { ...packed, states };
     },

@@ -13,7 +13,7 @@ export function useJobCounts(filter: string, enabled: boolean) {
   return useQuery({
     queryKey: ["job counts", filter],
     enabled: !useIsPast() && enabled,
-    queryFn: ({ signal }) => client.jobCounts({ filter }, { signal }),
+    queryFn: ({ signal }) => client.jobCounts({ filter, phases: "true" }, { signal }),
     placeholderData: keepPreviousData,
     refetchInterval: fallbackMs,
   });

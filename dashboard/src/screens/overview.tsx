@@ -7,7 +7,7 @@ import { useAccess } from "../api/access.ts";
 import { useOverview, useSeries, useStatus } from "../api/queries.ts";
 import type { Span } from "../api/summaries.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
-import type { OverviewView, SeriesView } from "../../../src/client/index.ts";
+import type { JobView, OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
 import { percent, rate } from "../ui/format.ts";
 import { headlineOf } from "../ui/headline.ts";
@@ -18,6 +18,9 @@ import { StateBar } from "../ui/states.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
+import { stateTerm } from "../../../src/protocol/shown-states.ts";
+import { callerIdOf } from "../../../src/protocol/summary-text.ts";
+import { JobsByState } from "./jobs/jobs-by-state.tsx";
 
 export function Overview() {
   const overview = useOverview();
@@ -26,7 +29,7 @@ export function Overview() {
   useCli([
     { does: "Cluster summary", command: "skein status" },
     { does: "Live view", command: "skein watch" },
-    { does: "Running jobs", command: "skein job list --state running" },
+    { does: "Running jobs", command: "skein job list --filter phase:running" },
     { does: "Workers", command: "skein worker list" },
   ]);
   if (overview.error && !overview.data)
@@ -55,11 +58,12 @@ export function Overview() {
       <p className="dim">{status.data?.survives}</p>
       <OngoingIncident />
       <Sparks view={data} span={span} />
+      <JobsByState phases={data.phases} />
       <div className="columns">
         <Card
           title="Running jobs"
           note={
-            <Link to="/jobs" search={{ filter: "state:running" }}>
+            <Link to="/jobs" search={{ filter: stateTerm("running") }}>
               all
             </Link>
           }
@@ -99,10 +103,9 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
   const series = data ?? nothing;
   const { from, stepMs } = series;
   const { used, total } = view.cpu;
-  const queued = view.tasks.waiting;
+  const ready = view.phases?.tasks.ready ?? view.tasks.waiting;
   const failing = view.rates.failed / Math.max(view.rates.failed + view.rates.succeeded, 1e-9);
   const common = { from, stepMs };
-  const wait = queued === 0 ? undefined : `oldest waiting ${duration(view.oldestWaitMs)}`;
   return (
     <div className="sparks">
       <Spark
@@ -115,10 +118,10 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
       />
       <Spark
         {...common}
-        title="Waiting"
-        value={count(queued)}
-        {...(wait === undefined ? {} : { note: wait })}
-        points={series.waiting}
+        title="Ready"
+        value={count(ready)}
+        {...(ready > 0 && { note: `oldest waiting ${duration(view.oldestWaitMs)}` })}
+        points={series.ready ?? series.waiting}
         tone="idle"
         format={count}
       />
@@ -190,9 +193,9 @@ export function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
         return (
           <li key={job.id}>
             <Link to="/jobs/$job" params={{ job: job.id }}>
-              <Name text={jobTitle(job)} /> <code>{shortId(job.id)}</code>
+              <Name text={jobTitle(job)} /> <ShownId job={job} />
             </Link>
-            <StateBar counts={job.counts} />
+            <StateBar {...job} />
             <span className="num">
               {count(done)}/{count(job.tasks)}
             </span>
@@ -203,6 +206,16 @@ export function Running({ jobs }: { readonly jobs: OverviewView["running"] }) {
         );
       })}
     </ul>
+  );
+}
+
+/** People know a job by the id that they gave it. */
+function ShownId({ job }: { readonly job: Pick<JobView, "id" | "callerId"> }) {
+  const callerId = callerIdOf(job);
+  return (
+    <code className="shown-id">
+      {callerId === undefined ? shortId(job.id) : <Name text={callerId} />}
+    </code>
   );
 }
 
@@ -237,12 +250,12 @@ function AttentionList({ items }: { readonly items: OverviewView["attention"] })
 function Failing({ jobs }: { readonly jobs: OverviewView["failing"] }) {
   return (
     <ul className="groups failing">
-      {jobs.map(({ id, task, failed, tasks }) => (
+      {jobs.map(({ id, callerId, task, failed, tasks }) => (
         <li key={id}>
           <b className="num">{count(failed)} ✕</b>
           <span className="dim num">of {count(tasks)}</span>
           <Link to="/jobs/$job" params={{ job: id }}>
-            <Name text={task} /> <code>{shortId(id)}</code>
+            <Name text={task} /> <ShownId job={{ id, callerId }} />
           </Link>
         </li>
       ))}

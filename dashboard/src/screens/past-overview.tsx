@@ -9,12 +9,14 @@ import { Card, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Running } from "./overview.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap, tilesOf } from "./workers/heat-map.tsx";
+import { stateTerm } from "../../../src/protocol/shown-states.ts";
+import { JobsByState } from "./jobs/jobs-by-state.tsx";
 
 export function PastOverview() {
   const status = useStatus().data;
   useCli([
     { does: "Cluster summary", command: "skein status" },
-    { does: "Running jobs", command: "skein job list --state running" },
+    { does: "Running jobs", command: "skein job list --filter phase:running" },
     { does: "Workers", command: "skein worker list" },
   ]);
   if (!status) return <Loading what="the overview" />;
@@ -40,6 +42,7 @@ export function PastOverview() {
           <Fact name="Unfinished jobs">{count(jobs.unfinished)}</Fact>
         </dl>
       </Card>
+      <JobsByState phases={status.phases} />
       <RunningJobs />
       {status.services ? <ServicesCard /> : null}
       <Workers />
@@ -48,7 +51,7 @@ export function PastOverview() {
 }
 
 function RunningJobs() {
-  const filter = "state:running";
+  const filter = stateTerm("running");
   const { data, error } = useJobs(filter);
   const jobs = data?.pages[0]?.items.filter(({ queue }) => queue !== servicesQueue);
   const all = (

@@ -1,7 +1,15 @@
 // Shows each state as a word, a symbol and a color, so that no user depends on just one of them.
 
-import { endStates, isEndState, taskStates, type TaskCounts } from "../../../src/protocol/model.ts";
+import { endStates } from "../../../src/protocol/model.ts";
+import {
+  countsText,
+  shownCounts,
+  stateWord,
+  type ShownCounts,
+} from "../../../src/protocol/shown-states.ts";
 import { count } from "../../../src/protocol/text.ts";
+
+export { shownState } from "../../../src/protocol/shown-states.ts";
 
 type Tone = "ok" | "bad" | "lost" | "run" | "retry" | "idle" | "block" | "warn" | "off";
 
@@ -16,17 +24,19 @@ const looks: Readonly<Record<string, StateStyle>> = {
   cancelled: { tone: "off", sign: "⊘" },
   running: { tone: "run", sign: "▶" },
   assigned: { tone: "run", sign: "▷" },
-  backoff: { tone: "retry", sign: "↻" },
-  asking: { tone: "warn", sign: "?" },
-  asleep: { tone: "block", sign: "‖" },
+  retrying: { tone: "retry", sign: "↻" },
+  held: { tone: "warn", sign: "?" },
+  sleeping: { tone: "block", sign: "‖" },
   suspended: { tone: "block", sign: "‖" },
   done: { tone: "ok", sign: "✓" },
-  timed_out: { tone: "warn", sign: "⚠" },
+  "timed out": { tone: "warn", sign: "⚠" },
   ready: { tone: "idle", sign: "○" },
+  delayed: { tone: "block", sign: "◔" },
+  blocked: { tone: "block", sign: "◌" },
   waiting: { tone: "block", sign: "◌" },
   open: { tone: "block", sign: "…" },
   lost: { tone: "lost", sign: "⚠" },
-  given_back: { tone: "off", sign: "↩" },
+  "given back": { tone: "off", sign: "↩" },
   active: { tone: "ok", sign: "●" },
   suspect: { tone: "warn", sign: "?" },
   draining: { tone: "retry", sign: "↓" },
@@ -60,15 +70,7 @@ const serviceLooks: Readonly<Record<string, StateStyle>> = {
 };
 const other: StateStyle = { tone: "off", sign: "·" };
 
-export const lookOf = (state: string): StateStyle => looks[state] ?? other;
-
-const words: Readonly<Record<string, string>> = {
-  asking: "held",
-  backoff: "retrying",
-  given_back: "given back",
-  timed_out: "timed out",
-};
-export const wordOf = (state: string): string => words[state] ?? state;
+export const lookOf = (state: string): StateStyle => looks[stateWord(state)] ?? other;
 
 export function ServiceState({ state }: { readonly state: string }) {
   return <State state={state} look={serviceLooks[state]} />;
@@ -79,18 +81,6 @@ export function TaskState(props: { readonly state: string; readonly isReplica: b
   return <State state={props.isReplica && props.state === "waiting" ? "unused" : props.state} />;
 }
 
-/** The API keeps the usual state for what asks or sleeps, and that would hide what it waits for. */
-export function shownState(view: {
-  readonly state: string;
-  readonly asks?: unknown;
-  readonly asleep?: unknown;
-  readonly suspended?: unknown;
-}): string {
-  // A job with other tasks that run keeps its own state.
-  if (view.suspended && !view.asks && view.state !== "running") return "suspended";
-  return view.asks ? "asking" : view.asleep === true ? "asleep" : view.state;
-}
-
 export function State(props: { readonly state: string; readonly look?: StateStyle | undefined }) {
   const { state, look: { tone, sign } = lookOf(state) } = props;
   return (
@@ -98,61 +88,41 @@ export function State(props: { readonly state: string; readonly look?: StateStyl
       <span className="sign" aria-hidden="true">
         {sign}
       </span>
-      {wordOf(state)}
+      {stateWord(state)}
     </span>
   );
 }
 
-/** The order of a progress bar's segments, from done to pending. */
-const barOrder = [
-  ...endStates,
-  "asking" as const,
-  "asleep" as const,
-  ...taskStates.filter((state) => !isEndState(state)).toReversed(),
-];
+/** The order of a progress bar's segments, from done to pending. The other states follow. */
+const barOrder = [...endStates, "held", "sleeping", "running", "retrying", "ready"];
 
-const barWord = (key: string): string => (key === "assigned" ? "running" : wordOf(key));
-
-interface Counted {
-  readonly counts: TaskCounts;
-  readonly asks?: { readonly tasks: number } | undefined;
-  readonly asleep?: number | undefined;
+function segmentsOf(counts: ShownCounts): ShownCounts {
+  const placeOf = (state: string) =>
+    barOrder.includes(state) ? barOrder.indexOf(state) : barOrder.length;
+  return counts.toSorted(([a], [b]) => placeOf(a) - placeOf(b));
 }
 
-/** The counts, with the tasks that ask or sleep apart from the others of their state. */
-export function shownCounts({ counts, asks, asleep = 0 }: Counted) {
-  const asking = asks?.tasks ?? 0;
-  const [backoff, assigned] = [counts.backoff - asking, counts.assigned - asleep];
-  return { ...counts, backoff, assigned, asking, asleep };
-}
-
-function segmentsOf(counted: Counted) {
-  const counts = shownCounts(counted);
-  return barOrder.map((key) => ({ key, n: counts[key] })).filter(({ n }) => n > 0);
-}
-
-/** Shows task counts by state as one stacked bar. */
-export function StateBar(props: Counted & { readonly thick?: boolean }) {
-  const segments = segmentsOf(props);
-  const words = segments.map(({ key, n }) => `${count(n)} ${barWord(key)}`);
-  const text = words.length === 0 ? "no tasks yet" : words.join(", ");
+/** Shows a job's task counts by state as one stacked bar. */
+export function StateBar(props: Parameters<typeof shownCounts>[0] & { readonly thick?: boolean }) {
+  const segments = segmentsOf(shownCounts(props));
+  const text = countsText(segments) || "no tasks yet";
   return (
     <span className={props.thick ? "bar thick" : "bar"} role="img" aria-label={text} title={text}>
-      {segments.map(({ key, n }) => (
-        <span key={key} className={`seg seg-${key}`} style={{ flexGrow: n }} />
+      {segments.map(([state, n]) => (
+        <span key={state} className={`seg seg-${state}`} style={{ flexGrow: n }} />
       ))}
     </span>
   );
 }
 
 /** The bar's legend, with each state's count. */
-export function StateLegend(props: Counted) {
+export function StateLegend({ counts }: { readonly counts: ShownCounts }) {
   return (
     <ul className="legend">
-      {segmentsOf(props).map(({ key, n }) => (
-        <li key={key}>
-          <span className={`swatch seg-${key}`} aria-hidden="true" />
-          <b>{count(n)}</b> {barWord(key)}
+      {segmentsOf(counts).map(([state, n]) => (
+        <li key={state}>
+          <span className={`swatch seg-${state}`} aria-hidden="true" />
+          <b>{count(n)}</b> {state}
         </li>
       ))}
     </ul>

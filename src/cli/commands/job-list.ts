@@ -4,8 +4,7 @@ import type { Command } from "commander";
 import type { JobView, Page } from "../../client/index.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { SkeinError } from "../../protocol/errors.ts";
-import { anyLabel, isTerm } from "../../protocol/filter-fields.ts";
-import { jobStates } from "../../protocol/model.ts";
+import { anyLabel, isTerm, jobStateWords } from "../../protocol/filter-fields.ts";
 import { refusesParameter } from "../../protocol/old-messages.ts";
 import { plural } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -44,14 +43,14 @@ interface ListOptions extends ReadOptions, FilterOptions {
 
 export function defineList(list: Command, cli: Cli): void {
   described(list, "List jobs, newest first.", [
-    "skein job list --state running",
+    "skein job list --state ready,retrying",
     "skein job list A-1207",
     "skein job list --state failed --json | jq -r '.items[].id' > ids.txt",
     "skein job list --filter 'state:failed,cancelled !queue:night created>2h'",
   ]);
   jsonOption(list)
     .argument("[value]", "jobs that have a label with exactly this value")
-    .option("--state <state>", jobStates.join(", "), someOf(...jobStates));
+    .option("--state <state>", jobStateWords.join(", "), someOf(...jobStateWords));
   readOptions(
     narrowing(list)
       .option("--children", "also list child jobs")

@@ -25,6 +25,7 @@ import type { Suggestion } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
+import { shownState } from "../../protocol/shown-states.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly at?: string;
@@ -236,7 +237,7 @@ async function run(words: readonly string[], options: ClusterOptions & BulkOptio
     // A mistyped id must be an error, and only a whole id is safe to send twice.
     const job = await client.job(ref, { signal });
     if (dryRun) {
-      const what = `job ${shortId(job.id)} (${job.task}, ${job.state})`;
+      const what = `job ${shortId(job.id)} (${job.task}, ${shownState(job)})`;
       if (!json) cli.say(`Would delete ${what} with its children and retries.`);
       return job;
     }

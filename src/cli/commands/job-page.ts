@@ -23,6 +23,8 @@ import type { Suggestion } from "../text/wrap.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
+import { shownState } from "../../protocol/shown-states.ts";
+import { callerIdOf } from "../../protocol/summary-text.ts";
 
 /** `present` is undefined for a moment in the past. */
 export async function showJob(
@@ -111,8 +113,8 @@ function jobPage(
   return fieldList(
     [
       ["job", job.id],
-      ["caller's id", job.callerId === job.id ? undefined : job.callerId],
-      ["state", `${state(job.state, style)}${job.reason === null ? "" : `: ${job.reason}`}`],
+      ["caller's id", callerIdOf(job)],
+      ["state", `${state(shownState(job), style)}${job.reason === null ? "" : `: ${job.reason}`}`],
       ...failure,
       ["undo", undosText(job, cli), "verbatim"],
       [

@@ -25,6 +25,7 @@ import type { Suggestion } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
+import { shownState } from "../../protocol/shown-states.ts";
 
 const waitMsMax = 25_000;
 
@@ -71,7 +72,7 @@ function defineGet(get: Command, cli: Cli): void {
     if (wait === undefined) return;
     if (!hasEnded(job)) {
       cli.exitCode = exitCodes.timeout;
-      cli.say(`Timed out: job ${shortId(job.id)} is still ${job.state}.`);
+      cli.say(`Timed out: job ${shortId(job.id)} is still ${shownState(job)}.`);
     } else if (job.state !== "succeeded") cli.exitCode = exitCodes.failed;
   });
 }
@@ -92,7 +93,9 @@ async function waitForJob(
     const leftMs = Math.ceil(end - performance.now());
     if (leftMs <= 0) break;
     notice(await askingIn(client, job, signal));
-    cli.progress(`waiting: job ${shortId(job.id)} is ${job.state}, ${doneTasks(job)}/${job.tasks}`);
+    cli.progress(
+      `waiting: job ${shortId(job.id)} is ${shownState(job)}, ${doneTasks(job)}/${job.tasks}`,
+    );
     job = await client.job(job.id, { signal, waitMs: Math.min(waitMsMax, leftMs) });
   }
   cli.progress("");

@@ -22,10 +22,11 @@ import {
   wholeNumber,
 } from "../invocation/options.ts";
 import { queuePage } from "../text/queue-page.ts";
-import { table } from "../text/render.ts";
+import { table, type Column } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
+import { countsText, notReadyPhases, unfinishedTasks } from "../../protocol/shown-states.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage queues.", [
@@ -46,7 +47,7 @@ interface ListOptions extends ReadOptions, FilterOptions {
 }
 
 function defineList(list: Command, cli: Cli): void {
-  described(list, "List queues with their waiting and running tasks.", []);
+  described(list, "List queues with their unfinished tasks by state.", []);
   readOptions(
     filterOption(jsonOption(list))
       .option("--state <state>", "paused, open", someOf("paused", "open"))
@@ -78,8 +79,7 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
       { title: "QUEUE", cell: (queue) => queue.name, shrinks: true },
       { title: "STATE", cell: paused, shrinks: true },
       { title: "JOBS", cell: (queue) => count(queue.jobs), align: "right" },
-      { title: "WAITING", cell: (queue) => count(queue.waiting), align: "right" },
-      { title: "RUNNING", cell: (queue) => count(queue.assigned), align: "right" },
+      ...taskColumns(queues),
       { title: "WEIGHT", cell: (queue) => thousandths(queue.weight), align: "right" },
       { title: "MAX RUN", cell: (queue) => limit(queue.runningMax), align: "right" },
       { title: "MAX WAIT", cell: (queue) => limit(queue.queuedMax), align: "right" },
@@ -88,6 +88,18 @@ function queueTable(queues: readonly QueueView[], cli: Cli): string {
     queues,
     style,
   );
+}
+
+/** The ready and the running tasks, and a column for each other state that any queue has. */
+function taskColumns(queues: readonly QueueView[]): Column<QueueView>[] {
+  const tasksOf = (queue: QueueView) => new Map(unfinishedTasks(queue, queue.phases));
+  const always = [queues.every(({ phases }) => phases) ? "ready" : "waiting", "running"];
+  const used = notReadyPhases.filter((phase) => queues.some((queue) => tasksOf(queue).has(phase)));
+  return [...always, ...used].map((word) => ({
+    title: word.toUpperCase(),
+    cell: (queue) => count(tasksOf(queue).get(word) ?? 0),
+    align: "right",
+  }));
 }
 
 interface GetOptions extends ReadOptions {
@@ -258,7 +270,9 @@ async function change(
     const { items } = await take(Infinity, (part) => client.queues(part, { signal }));
     const queue = items.find((one) => one.name === name);
     if (options.json) return cli.json({ dryRun: true, change: body, queue: queue ?? null });
-    const known = queue ? `${count(queue.waiting)} tasks waiting` : "no such queue yet";
+    const known = queue
+      ? `tasks: ${countsText(unfinishedTasks(queue, queue.phases)) || "none"}`
+      : "no such queue yet";
     return cli.say(`Would change queue ${name}: ${what} (${known}).`);
   }
   const queue = await client.setQueue(name, body, { signal });

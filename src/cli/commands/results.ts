@@ -11,6 +11,7 @@ import { clusterOptions, described, wholeNumber } from "../invocation/options.ts
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
+import { shownState } from "../../protocol/shown-states.ts";
 
 interface ResultsOptions extends ClusterOptions {
   readonly follow?: boolean;
@@ -59,7 +60,7 @@ export function defineResults(results: Command, cli: Cli): void {
     }
     if (!hasEnded(job)) {
       const left = job.tasks - job.counts.succeeded - lostTasks(job);
-      const text = `Job ${short} is ${job.state}: ${plural(left, "result")} pending.`;
+      const text = `Job ${short} is ${shownState(job)}: ${plural(left, "result")} pending.`;
       cli.sayNext(text, ["all of them", `skein results ${short} -f${whole ? " --whole" : ""}`]);
     } else if (lostTasks(job) > 0) {
       cli.exitCode = exitCodes.failed;

@@ -7,9 +7,11 @@ import { fromLeader } from "../connection/connection.ts";
 import { ago, count, duration, listed, plural, sizeText } from "../../protocol/text.ts";
 import { readOptions, described, jsonOption, wholeNumber } from "../invocation/options.ts";
 import { fieldList } from "../text/render.ts";
-import { jobCountsText } from "../text/job-text.ts";
+import { jobCountsText, paintedCounts, unfinishedText } from "../text/job-text.ts";
 import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
+import { countsIn } from "../../protocol/shown-states.ts";
+import { endStates } from "../../protocol/model.ts";
 
 type Status = AnyView<"status">;
 
@@ -58,8 +60,11 @@ function statusPage(view: Status, cli: Cli): string {
         "places",
         places && `${count(places.used)} of ${count(places.total)} in use on hosted workers`,
       ],
-      ["jobs", `${count(jobs.unfinished)} unfinished, ${count(jobs.finished)} finished`],
-      ["tasks", jobCountsText({ counts: view.tasks, asks: view.asks }, style)],
+      [
+        "jobs",
+        `${unfinishedText(jobs.unfinished, view.phases, style)}, ${count(jobs.finished)} finished`,
+      ],
+      ["tasks", tasksText(view, cli)],
       ["services", servicesText(view)],
       ["leader", leaderText(view, cli)],
       ["masters", mastersText(view, cli)],
@@ -83,6 +88,12 @@ function statusPage(view: Status, cli: Cli): string {
     "\n",
   );
   return `${style.bold(verdict)}\n\n${page}\n${cli.steps(steps)}`;
+}
+
+function tasksText({ tasks, asks, phases }: Status, { out }: Cli): string {
+  if (!phases) return jobCountsText({ counts: tasks, asks }, out);
+  const ended = endStates.map((word) => [word, tasks[word]] as const).filter(([, n]) => n > 0);
+  return paintedCounts([...countsIn(phases.tasks), ...ended], out);
 }
 
 function storeFields({ database, store }: Status, cli: Cli) {

@@ -3,7 +3,6 @@
 import type { Command } from "commander";
 import type { AnyItem, AnyView, TaskDetailView } from "../../client/index.ts";
 import { devicesText } from "../../protocol/compute/devices.ts";
-import { shownTaskStates } from "../../protocol/model.ts";
 import { placeholderText } from "../../protocol/data/command-input.ts";
 import { visibleText } from "../../protocol/visible-text.ts";
 import type { Cli, ReadOptions } from "../invocation/cli.ts";
@@ -27,10 +26,12 @@ import { oneTask } from "../invocation/pick-task.ts";
 import { failureAdvice } from "../submit/unsent-files.ts";
 import { truncate, fieldList, state, table } from "../text/render.ts";
 import { describeTaskError, failureOf, fieldsText } from "../text/task-error.ts";
-import { answerSteps, hasEnded, shownState } from "../text/job-text.ts";
+import { answerSteps, hasEnded } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
 import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
+import { shownState } from "../../protocol/shown-states.ts";
+import { taskStateWords } from "../../protocol/filter-fields.ts";
 
 const valueCharsMax = 2_000;
 
@@ -59,7 +60,7 @@ function defineList(list: Command, cli: Cli): void {
     filterOption(
       jsonOption(list)
         .argument("<job>", "job id, or a prefix of it", jobArgument)
-        .option("--state <state>", shownTaskStates.join(", "), someOf(...shownTaskStates))
+        .option("--state <state>", taskStateWords.join(", "), someOf(...taskStateWords))
         .option("--worker <id>", "tasks that are assigned to this worker or finished on it"),
     ).option("--limit <n>", "maximum number to show", wholeNumber(1), 50),
   ).action(async (id: string, options: ListOptions) => {
@@ -284,7 +285,7 @@ function attemptTable(attempts: TaskDetailView["attempts"], cli: Cli): string {
   return table<TaskDetailView["attempts"][number]>(
     [
       { title: "ATTEMPT", cell: (one) => String(one.attempt), align: "right" },
-      { title: "STATE", cell: (one) => state(one.state, style) },
+      { title: "STATE", cell: (one) => state(shownState(one), style) },
       { title: "WORKER", cell: (one) => one.worker, shrinks: true },
       ...(attempts.some(({ version }) => version) ? [versions] : []),
       { title: "REASON", cell: (one) => one.reason ?? "", shrinks: true },

@@ -20,7 +20,7 @@ import { levelOption, ownedOption, listenForShutdown } from "../daemon/daemon.ts
 import type { ShutdownRequests } from "../daemon/daemon.ts";
 import { Quit } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { duration, plural } from "../../protocol/text.ts";
+import { duration, plural, timeSpan } from "../../protocol/text.ts";
 import { spaceOptions, spaceWords, type SpaceFlags } from "../daemon/space-flags.ts";
 import { graceMsOf, withGrace } from "../daemon/grace-flag.ts";
 import { LaptopCluster } from "../daemon/laptop-cluster.ts";
@@ -462,7 +462,7 @@ class Up {
       .flat()
       .join(" and ");
     const { symbols } = this.#cli.err;
-    const wait = `waiting up to ${this.#cluster.graceMs / 1_000} s, press Ctrl-C again to force`;
+    const wait = `waiting up to ${timeSpan(this.#cluster.graceMs)}, press Ctrl-C again to force`;
     this.#note(running !== "" ? `\n${running} running: ${wait}` : `\nStopping ${symbols.ellipsis}`);
     await this.#cluster.end();
   }

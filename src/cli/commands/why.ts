@@ -15,6 +15,7 @@ import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
 import { jobCountsText, retryStep } from "../text/job-text.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
+import { shownState } from "../../protocol/shown-states.ts";
 
 const workersShown = 6;
 const tasksShown = 10;
@@ -63,18 +64,18 @@ export function defineWhy(why: Command, cli: Cli): void {
             ? "its client is still sending inputs"
             : "it was submitted without inputs";
         return void cli.print(
-          `Job ${shortId(job.id)} is ${job.state} and has no tasks: ${more}.\n`,
+          `Job ${shortId(job.id)} is ${shownState(job)} and has no tasks: ${more}.\n`,
         );
       }
       number = telling.task.task;
       if (job.tasks > 1) {
         const { task, like } = telling;
-        const word = task.asks ? "held" : task.state;
+        const word = shownState(task);
         const [is, are] =
           word === "succeeded" || word === "failed" ? ["has", "have"] : ["is", "are"];
         const all = jobCountsText(job, cli.out);
         head =
-          `Job ${shortId(job.id)}, ${state(job.state, cli.out)}: ${all}.\n` +
+          `Job ${shortId(job.id)}, ${state(shownState(job), cli.out)}: ${all}.\n` +
           (like === 1
             ? `The task that ${is} ${word}:\n`
             : `The first of ${count(like)} that ${are} ${word}:\n`);
@@ -136,7 +137,7 @@ function whyPage(why: AnyView<"why">, advice: string, cli: Cli): string {
   const style = cli.out;
   const [job = "", task = ""] = why.task.split("/");
   const name = style.bold(`${shortId(job)}/${task}`);
-  const verdict = linesOf(`task ${name}, ${state(why.state, style)}: ${why.verdict}`, style);
+  const verdict = linesOf(`task ${name}, ${state(shownState(why), style)}: ${why.verdict}`, style);
   const command = why.command === undefined ? "" : `${truncate(why.command, style.width, style)}\n`;
   // Omit the reasons if they only repeat the verdict.
   const alone = why.reasons.every(({ text }) => why.verdict.includes(text));

@@ -25,7 +25,7 @@ import {
 } from "../../sdk/locate.ts";
 import { checkTokenIsWhole, parseMasters, type Located } from "../../sdk/locate.ts";
 import type { Io } from "../process/io.ts";
-import { duration } from "../../protocol/text.ts";
+import { duration, timeSpan } from "../../protocol/text.ts";
 import { showingSafely } from "../text/visible-view.ts";
 import { httpTransportBy } from "./http-transport.ts";
 
@@ -265,7 +265,7 @@ function reportingFailures(
       }
       if (!told && spentMs >= quietMs) {
         told = true;
-        say(`${host} is not responding (${why}); retrying for ${retryMs / 1_000} s.`);
+        say(`${host} is not responding (${why}); retrying for ${timeSpan(retryMs)}.`);
       }
       throw cause;
     }

@@ -22,6 +22,7 @@ import { JobFiles } from "./job-files.ts";
 import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 import { writeOutput } from "../invocation/write-output.ts";
+import { shownState } from "../../protocol/shown-states.ts";
 
 export interface GetOptions extends ClusterOptions {
   readonly follow?: boolean;
@@ -136,7 +137,7 @@ async function findResult(
       : `Wait for it with \`skein job get ${id} --wait\`.`;
     throw new SkeinError(
       "conflict",
-      `Task ${id}/${task} has no result: its state is ${view.state}.`,
+      `Task ${id}/${task} has no result: its state is ${shownState(view)}.`,
       { hint },
     );
   }

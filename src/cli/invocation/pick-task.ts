@@ -47,7 +47,9 @@ export async function mostRelevantTask(
     if (like === 0) continue;
     const page = await client.tasks(job.id, { filter: `state:${state}`, limit: 1 }, options);
     const [task] = page.items;
-    if (task) return { task, like };
+    // The state `backoff` covers both retrying and suspended tasks.
+    const suspended = state === "backoff" ? (job.suspended?.tasks ?? 0) : 0;
+    if (task) return { task, like: task.suspended ? suspended : like - suspended };
   }
   return undefined;
 }

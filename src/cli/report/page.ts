@@ -13,6 +13,7 @@ import { markup, Html, jsonData, named, visible } from "./html.ts";
 import { styleSheet } from "./style-sheet.ts";
 import { script } from "./script.ts";
 import { drawStream, tenth, type SvgPicture } from "./stream-picture.ts";
+import { shownState, stateWord, countsText, shownCounts } from "../../protocol/shown-states.ts";
 
 const slowestShown = 10;
 const workersShown = 50;
@@ -20,19 +21,13 @@ const groupsShown = 20;
 const messageMax = 4_000;
 
 /** The display names of the states. */
-const stateWords = pictureStates.map((state) =>
-  state === "given_back"
-    ? "returned before starting"
-    : state === "backoff"
-      ? "waiting to retry"
-      : state,
-);
+const stateWords = pictureStates.map(stateWord);
 
 export function reportPage(facts: Facts): string {
   const { job, stream, grid } = facts;
   const streamDrawn = drawStream(stream);
   const gridDrawn = drawGrid(grid);
-  const title = `${visible(job.task)} ${shortId(job.id)}: ${job.state}`;
+  const title = `${visible(job.task)} ${shortId(job.id)}: ${shownState(job)}`;
   const body = markup`${head(facts)} ${figures(facts)}
     <section>
       <h2>Task stream</h2>
@@ -83,7 +78,7 @@ function head({ job, errors: groups }: Facts): Html {
   return markup`<header>
     <div class="head">
       <h1>${named(job.task)}</h1>
-      <span class="pill t-${job.state}"><i></i>${job.state}</span>
+      <span class="pill t-${job.state}"><i></i>${shownState(job)}</span>
     </div>
     <p class="verdict">${jobVerdict(job, groups)}</p>
     <p class="soft">
@@ -133,8 +128,22 @@ function lostText({ attemptsLost }: JobView): string {
 const order: readonly TaskState[] = [...endStates, "assigned", "ready", "backoff", "waiting"];
 
 /** Draws the task counts as one stacked bar. */
-function share({ counts, tasks }: JobView): Html | undefined {
+function share(job: JobView): Html | undefined {
+  const { counts, tasks } = job;
   if (tasks === 0) return undefined;
+  // One color may stand for several of the states that people see.
+  const textOf = (state: TaskState) => {
+    const only = {
+      ...counts,
+      ...Object.fromEntries(order.map((one) => [one, 0])),
+      [state]: counts[state],
+    };
+    const apart = {
+      asleep: state === "assigned" ? job.asleep : 0,
+      ...(state !== "backoff" && { asks: undefined, suspended: undefined }),
+    };
+    return countsText(shownCounts({ ...job, ...apart, counts: only }));
+  };
   let x = 0;
   const parts = order.flatMap((state) => {
     const n = counts[state];
@@ -142,14 +151,14 @@ function share({ counts, tasks }: JobView): Html | undefined {
     // A minimum width keeps small counts visible.
     const wide = Math.max(4, (n / tasks) * 1_000);
     const part = markup`<rect class="s-${state}" x="${tenth(x)}" width="${tenth(wide)}" height="12"
-      ><title>${count(n)} ${state}</title></rect
+      ><title>${textOf(state)}</title></rect
     >`;
     x += wide;
     return [part];
   });
   const words = order.filter((state) => counts[state] > 0);
   const items = words.map(
-    (state) => markup`<span><i class="s-${state}"></i>${count(counts[state])} ${state}</span>`,
+    (state) => markup`<span><i class="s-${state}"></i>${textOf(state)}</span>`,
   );
   return markup`<svg
       class="share"
@@ -238,7 +247,7 @@ function slow({ stream, job }: Facts): Html | undefined {
         <td class="mono">${shortId(job.id)}/${one.task}</td>
         <td class="n">${one.attempt}</td>
         <td>${named(one.worker)}</td>
-        <td>${one.state === "given_back" ? "given back" : one.state}</td>
+        <td>${stateWord(one.state)}</td>
         <td class="n">${duration(one.start)}</td>
         <td class="n">${duration(one.ms)}</td>
         ${meter(one.ms / most, one.state)}

@@ -2,11 +2,18 @@
 
 import type { JobErrorsView, JobView } from "../../client/index.ts";
 import { jobTitle } from "../../protocol/command-line.ts";
-import { errorOf, failureText, inputOf, isSingle } from "../../protocol/summary-text.ts";
+import {
+  callerIdOf,
+  errorOf,
+  failureText,
+  inputOf,
+  isSingle,
+} from "../../protocol/summary-text.ts";
 import { ago, between, count, labelText, shortId } from "../../protocol/text.ts";
 import { doneTasks } from "./job-text.ts";
 import { state, table, truncate, type Column } from "./render.ts";
 import { ownText, widthOf, type Style } from "./style.ts";
+import { shownState } from "../../protocol/shown-states.ts";
 
 /** With less room than this beside the other columns, labels and inputs get a line of their own. */
 const detailsMin = 48;
@@ -51,14 +58,21 @@ function mainColumns(jobs: readonly JobView[], style: Style, now: number): Colum
   ];
   return [
     { title: "JOB", cell: (job) => shortId(job.id) },
-    { title: "STATE", cell: (job) => state(job.asks ? "held" : job.state, style) },
+    { title: "STATE", cell: (job) => state(shownState(job), style) },
     { title: "TASK", cell: jobTitle, shrinks: true },
+    ...(jobs.some(callerIdOf) ? [callerIdColumn] : []),
     { title: "QUEUE", cell: (job) => job.queue, shrinks: true },
     ...(jobs.every(isSingle) ? [] : progress),
     { title: "TOOK", cell: (job) => between(job.started, job.ended, now), align: "right" },
     { title: "CREATED", cell: (job) => ago(job.created, now), align: "right" },
   ];
 }
+
+const callerIdColumn: Column<JobView> = {
+  title: "ID",
+  cell: (job) => callerIdOf(job) ?? "",
+  shrinks: true,
+};
 
 const detailColumns: readonly Column<JobView>[] = [
   { title: "LABELS", cell: (job) => labelText(job.labels), shrinks: true },

@@ -1,12 +1,18 @@
 // Task counts and suggested next steps, shared by the commands that show jobs.
 
 import { shellWord } from "../../protocol/command-line.ts";
-import type { JobView, TaskView } from "../../client/index.ts";
-import { isEndState, taskStates } from "../../protocol/model.ts";
-import { count, plural, shortId } from "../../protocol/text.ts";
+import type { JobView, QueueView, TaskView } from "../../client/index.ts";
+import { isEndState } from "../../protocol/model.ts";
+import { plural, shortId, count } from "../../protocol/text.ts";
 import { state } from "./render.ts";
 import type { Style } from "./style.ts";
 import type { Suggestion } from "./wrap.ts";
+import {
+  countsText,
+  shownCounts,
+  type ShownCounts,
+  countsIn,
+} from "../../protocol/shown-states.ts";
 
 export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
   return isEndState(word);
@@ -21,30 +27,19 @@ export function lostTasks({ counts }: Pick<JobView, "counts">): number {
   return counts.failed + counts.cancelled;
 }
 
-/** Formats the nonzero counts: "3 ready, 2 assigned, 995 succeeded". */
-export function countsText(counts: JobView["counts"], style: Style): string {
-  const parts = taskStates.flatMap((word) =>
-    counts[word] ? [`${count(counts[word])} ${state(word, style)}`] : [],
-  );
-  return parts.join(", ") || "none";
+/** Formats the nonzero counts: "2 running, 3 ready, 995 succeeded". */
+export function paintedCounts(counts: ShownCounts, style: Style): string {
+  return countsText(counts, (word) => state(word, style)) || "none";
 }
 
-interface Counted extends Pick<JobView, "counts" | "asleep"> {
-  readonly asks?: { readonly tasks: number } | undefined;
-  readonly suspended?: { readonly tasks: number } | undefined;
+export function jobCountsText(job: Parameters<typeof shownCounts>[0], style: Style): string {
+  return paintedCounts(shownCounts(job), style);
 }
 
-/** Like `countsText`, but counts the tasks that ask, sleep or are suspended apart from the others. */
-export function jobCountsText(job: Counted, style: Style): string {
-  const { counts, asks, asleep = 0 } = job;
-  const suspended = job.suspended?.tasks ?? 0;
-  const asking = asks?.tasks ?? 0;
-  const apart = Object.entries({ held: asking, sleeping: asleep, suspended }).flatMap(([word, n]) =>
-    n > 0 ? [`${count(n)} ${state(word, style)}`] : [],
-  );
-  const rest = { backoff: counts.backoff - asking - suspended, assigned: counts.assigned - asleep };
-  const others = countsText({ ...counts, ...rest }, style);
-  return (others === "none" && apart.length > 0 ? apart : [...apart, others]).join(", ");
+/** "93 unfinished (3 ready, 90 suspended)". A master of 0.7.0 sends no phases. */
+export function unfinishedText(jobs: number, phases: QueueView["phases"], style: Style): string {
+  const parts = phases && jobs > 0 ? ` (${paintedCounts(countsIn(phases.jobs), style)})` : "";
+  return `${count(jobs)} unfinished${parts}`;
 }
 
 export interface FailedJob {
@@ -74,15 +69,6 @@ export function failedSteps(job: FailedJob, from?: string): readonly Suggestion[
 export function retryStep(job: string, from: string | undefined): Suggestion {
   const where = from === undefined ? "" : ` --from ${shellWord(from)}`;
   return ["retry", `skein job retry ${shortId(job)}${where}`];
-}
-
-/** The API keeps the states `backoff` and `assigned` for these tasks, which would hide what they wait for. */
-export function shownState(
-  task: Pick<TaskView, "state" | "asks" | "asleep" | "suspended">,
-): string {
-  if (task.suspended) return "suspended";
-  if (task.asks) return "held";
-  return task.asleep ? "sleeping" : task.state;
 }
 
 /** "1 task is held for a manual retry". */

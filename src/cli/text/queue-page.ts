@@ -7,6 +7,8 @@ import { age, count, thousandths } from "../../protocol/text.ts";
 import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
 import { keepText } from "../../protocol/apps/keep-text.ts";
+import { paintedCounts, unfinishedText } from "./job-text.ts";
+import { unfinishedTasks } from "../../protocol/shown-states.ts";
 
 /** Without `activity`, the page has only what the state knows. */
 export function queuePage(
@@ -32,12 +34,12 @@ export function queuePage(
       ["weight", thousandths(queue.weight)],
       ["limits", limits.join(", ")],
       ["retention", (queue.keepMs ?? queue.keepFailedMs) ? keepText(queue) : undefined],
-      ["tasks", `${count(queue.waiting)} waiting, ${count(queue.assigned)} running`],
-      ["jobs", [`${count(queue.jobs)} unfinished`, ...ended].join(", ")],
+      ["tasks", paintedCounts(unfinishedTasks(queue, queue.phases), style)],
+      ["jobs", [unfinishedText(queue.jobs, queue.phases, style), ...ended].join(", ")],
     ],
     style,
   );
-  return activity ? `${fields}\n${activityTable(activity, style, now)}` : fields;
+  return activity ? `${fields}\n${activityTable(queue, activity, style, now)}` : fields;
 }
 
 interface Row {
@@ -49,25 +51,38 @@ interface Row {
 }
 
 /** The room that the other columns need at most. */
-const besideChart = 44;
+const besideChart = 46;
 
-function activityTable(activity: QueueActivity, style: Style, now: number): string {
-  const { backlog, stepMs } = activity;
+function activityTable(
+  { phases }: QueueView,
+  activity: QueueActivity,
+  style: Style,
+  now: number,
+): string {
+  const { backlog, ready = [], stepMs } = activity;
   const rows: Row[] = [
     ...(["submitted", "succeeded", "failed"] as const).map((name) => {
       return { name, ...paceOf(activity, name, now), format: paceText };
     }),
-    { name: "backlog", points: backlog, now: activity.totals.unfinished, format: count },
+    { name: "unfinished", points: backlog, now: activity.totals.unfinished, format: count },
   ];
+  // The steps before the master started are left blank.
+  const points = ready.slice(ready.findIndex((tasks) => tasks !== null)).map((tasks) => tasks ?? 0);
+  if (phases && ready.length > 0)
+    rows.push({ name: "ready tasks", points, now: phases.tasks.ready, format: count });
   const room = Math.max(16, Math.min(48, style.width - besideChart));
-  const width = Math.ceil(backlog.length / Math.ceil(backlog.length / room));
+  const perColumn = Math.ceil(backlog.length / room);
+  const width = Math.ceil(backlog.length / perColumn);
   const since = `${age(backlog.length * stepMs)} ago`;
   return table<Row>(
     [
       { title: "JOBS", cell: ({ name }) => name },
       {
         title: `${since.padEnd(width - 3)}now`,
-        cell: ({ points }) => sparkline(points, width, style),
+        cell: (row) => {
+          const columns = Math.ceil(row.points.length / perColumn);
+          return " ".repeat(width - columns) + sparkline(row.points, columns, style);
+        },
         spare: true,
       },
       { title: "NOW", cell: (row) => row.format(row.now), align: "right" },

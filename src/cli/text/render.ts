@@ -141,7 +141,7 @@ export function state(word: string, style: Style): string {
     failed: style.red,
     lost: style.red,
     suspect: style.yellow,
-    backoff: style.yellow,
+    retrying: style.yellow,
     held: style.red,
     sleeping: style.cyan,
     draining: style.yellow,

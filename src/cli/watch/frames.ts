@@ -17,6 +17,7 @@ import { bar, sparkline, truncate, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
+import { countsIn, countsText, notReadyPhases, shownState } from "../../protocol/shown-states.ts";
 
 const labelColumns = 9;
 const sparkMax = 60;
@@ -73,13 +74,16 @@ function sparks(
   room: number,
   style: Style,
 ): string[] {
-  const { rates, tasks, cpu, places } = view;
+  const { rates, tasks, phases, cpu, places } = view;
+  const others = phases ? countsText(countsIn(phases.tasks, notReadyPhases)) : "";
   const assigned = `${plural(tasks.assigned, "task")} assigned`;
   const wait = view.oldestWaitMs > 0 ? `, the oldest ${duration(view.oldestWaitMs)}` : "";
   const failed = rates.failed > 0 ? style.red(`, ${rateText(rates.failed)} failed`) : "";
   const rows: readonly (readonly [string, readonly number[] | undefined, string])[] = [
     ["done", series?.succeeded, `${rateText(rates.succeeded)}${failed}`],
-    ["waiting", series?.waiting, `${count(tasks.waiting)}${wait}`],
+    phases
+      ? ["ready", series?.ready, `${count(phases.tasks.ready)}${wait}${others && `; ${others}`}`]
+      : ["waiting", series?.waiting, `${count(tasks.waiting)}${wait}`],
     places && cpu.total === 0
       ? ["places", series?.assigned, `${places.used} of ${places.total}, ${assigned}`]
       : ["cpu", series?.used, `${cpu.used} of ${cpu.total}, ${assigned}`],
@@ -143,13 +147,23 @@ function jobsLines(
   const seen = new Set(running.map(({ id }) => id));
   // A job may have started since the list was fetched. A version without replicas waits for nothing.
   const still = waiting.filter(
-    (job) => job.state === "waiting" && !seen.has(job.id) && job.queue !== servicesQueue,
+    (job) =>
+      !["running", "open"].includes(shownState(job)) &&
+      !hasEnded(job) &&
+      !seen.has(job.id) &&
+      job.queue !== servicesQueue,
   );
   const others = still.slice(0, room - rows.length);
-  for (const { id, task, state: word } of others) {
+  for (const job of others) {
+    const { id, task } = job;
     const name = truncate(task, 16, style).padEnd(16);
     rows.push(
-      [shortId(id), name, state(word, style), style.dim(`skein why ${shortId(id)}`)].join("  "),
+      [
+        shortId(id),
+        name,
+        state(shownState(job), style),
+        style.dim(`skein why ${shortId(id)}`),
+      ].join("  "),
     );
   }
   const more = Math.max(0, jobs.unfinished - rows.length);
@@ -245,7 +259,7 @@ export function jobFrame(
   const text = numbers.join("  ");
   const wide = Math.max(10, columns - text.length - 2);
   const lines = [
-    `${style.bold(jobTitle(job))}  ${shortId(job.id)}  ${state(job.state, style)}  ${style.dim(`in queue ${job.queue}`)}`,
+    `${style.bold(jobTitle(job))}  ${shortId(job.id)}  ${state(shownState(job), style)}  ${style.dim(`in queue ${job.queue}`)}`,
     `${bar(done / Math.max(1, job.tasks), wide, style)}  ${text}`,
     "",
     `${style.dim("tasks".padEnd(labelColumns))}${jobCountsText(job, style)}`,

@@ -5,7 +5,7 @@ import type { Duration } from "../../protocol/policy/units.ts";
 import type { JobView, QueueView } from "../../protocol/views.ts";
 import type { NamedCallOptions } from "./types.ts";
 
-/** A delayed job waits for its time, a backoff, another job or a manual retry. A suspended one is in a wait such as `ctx.sleep`. */
+/** The state of a job as people see it. Only `ready` jobs are a backlog. */
 export type QueuedState = JobPhase | EndState;
 
 /**

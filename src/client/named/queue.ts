@@ -11,12 +11,13 @@ import type { NamedQueue, QueueBulkResult, QueuedJob, QueueListOptions } from ".
 import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";
+import { jobPhases } from "../../protocol/model.ts";
 
 /** A request for this many takes a fraction of a second, so a producer does not take its master for silent. */
 const jobsAtOnce = 200;
 const retriable = ["failed", "cancelled"];
 const ends = [...retriable, "succeeded"];
-const states = ["ready", "delayed", "running", "suspended", ...ends];
+const states = [...jobPhases, ...ends];
 
 type Filter = Pick<QueueListOptions, "state" | "task" | "olderThan">;
 

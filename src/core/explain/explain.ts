@@ -9,7 +9,7 @@ import {
   taskStates,
   type TaskState,
 } from "../../protocol/model.ts";
-import { listed, plural } from "../../protocol/text.ts";
+import { listed, plural, timeLeft } from "../../protocol/text.ts";
 import { classFor } from "../classes.ts";
 import { stateOf, workerOf } from "../columns.ts";
 import { lackedBy } from "../data/job-data.ts";
@@ -216,30 +216,30 @@ function backoff(
 ): Reason {
   if (left === "unconfirmed") return reason("backoff", unconfirmedText("backoff"));
   const failures = job.tasks.run?.failures[task] ?? 0;
-  const seconds = Math.ceil(left / 1000);
+  const pause = timeLeft(left);
   const hash = lackedBy(job, task);
   if (hash !== undefined) {
     const what =
       (hash === "" ? undefined : absent?.(hash)) ??
       "It is waiting for an input that its worker could not fetch.";
-    return reason("input", `${what} It will be retried in ${seconds} s.`);
+    return reason("input", `${what} It will be retried in ${pause}.`);
   }
   const later = retryLaterText(job, task, left);
   if (later !== undefined) return reason("later", later);
   const { attempts } = policyOf(state, job.spec).retry;
-  if (job.gang) return reason("backoff", pauseText(job, attempts, seconds));
+  if (job.gang) return reason("backoff", pauseText(job, attempts, pause));
   if (failures === 0 && isSuspect(job, task))
     return reason(
       "backoff",
-      `It may have crashed its application, and will be retried in ${seconds} s.`,
+      `It may have crashed its application, and will be retried in ${pause}.`,
     );
   if (failures === 0 && job.spec.code.kind === "app") {
-    const text = `Its last attempt does not count as a failure, and it will be retried in ${seconds} s.`;
+    const text = `Its last attempt does not count as a failure, and it will be retried in ${pause}.`;
     return reason("backoff", text);
   }
   return reason(
     "backoff",
-    `It failed ${failures} of ${attempts} times and will be retried in ${seconds} s.`,
+    `It failed ${failures} of ${attempts} times and will be retried in ${pause}.`,
   );
 }
 
@@ -272,8 +272,7 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
   }
   if (left === "unconfirmed") reasons.push(reason("delay", unconfirmedText("delay")));
   else if (left > 0) {
-    const seconds = Math.ceil(left / 1000);
-    reasons.push(reason("delay", `It was submitted with a delay, and ${seconds} s remain.`));
+    reasons.push(reason("delay", `It was submitted with a delay, and ${timeLeft(left)} remain.`));
   }
   if (awaitsInputs(job))
     reasons.push(reason("dependency", "It is waiting for its parent to send all inputs."));

@@ -3,7 +3,7 @@
 
 import { limits } from "../../protocol/limits.ts";
 import { endReason, taskState } from "../../protocol/model.ts";
-import { plural } from "../../protocol/text.ts";
+import { plural, timeLeft } from "../../protocol/text.ts";
 import { classFor } from "../classes.ts";
 import { endOfMember, gangOf, isSuccess } from "../gangs/ends.ts";
 import { couldEverRun, isSuitable } from "../placement/filters.ts";
@@ -32,14 +32,14 @@ export function brokenText(job: Job): string | undefined {
   return `Round ${attempt} of its gang is over, because rank ${task} ended: ${endReason(code).text}.`;
 }
 
-export function pauseText(job: Job, attempts: number, seconds: number): string {
+export function pauseText(job: Job, attempts: number, pause: string): string {
   const { setbacks } = gangOf(job);
   const failures = job.tasks.run?.failures[0] ?? 0;
   const why =
     setbacks > 0
       ? `Its gang has lost ${plural(setbacks, "round")} in a row through no fault of its own`
       : `Its gang failed ${failures} of ${attempts} times`;
-  return `${why}, and will restart in ${seconds} s.`;
+  return `${why}, and will restart in ${pause}.`;
 }
 
 /** How many members the workers could ever hold at once. */
@@ -97,7 +97,7 @@ function reservingText(state: State, job: Job, time: number): string {
   const { reserved, since } = gangOf(job);
   if (reserved?.length) return ` It has reserved ${plural(reserved.length, "worker")}.`;
   const left = since + limits.reserveAfterMs - time;
-  if (left > 0) return ` It will start reserving workers in ${Math.ceil(left / 1_000)} s.`;
+  if (left > 0) return ` It will start reserving workers in ${timeLeft(left)}.`;
   const holder = state.jobs.get(state.gangs.reserving);
   return holder && holder !== job ? ` Gang ${holder.id} is ahead of it in reserving workers.` : "";
 }

@@ -1,6 +1,6 @@
 // The sentences about tasks that are suspended.
 
-import { shortId } from "../../protocol/text.ts";
+import { shortId, timeLeft } from "../../protocol/text.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, type OpenWait } from "../steps/steps.ts";
 
@@ -17,9 +17,7 @@ export function waitTexts(state: State, job: Job, task: number, { timeText }: Wa
     (a, b) => Number(b.type === "wait") - Number(a.type === "wait") || a.time - b.time,
   );
   const until = ({ wall, time }: OpenWait) =>
-    timeText
-      ? `until ${timeText(wall)}`
-      : `for another ${Math.ceil((time - state.time) / 1_000)} s`;
+    timeText ? `until ${timeText(wall)}` : `for another ${timeLeft(time - state.time)}`;
   const target = job.tasks.count > 1 ? `${shortId(job.id)}/${task}` : shortId(job.id);
   const texts = waits.slice(0, shownMax).map((wait) => {
     const name = JSON.stringify(wait.name);

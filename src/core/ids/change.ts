@@ -108,7 +108,9 @@ function setTime(state: State, job: Job, waitMs: number): void {
   if (before === taskState.ready && waitMs === 0) return;
   if (before !== taskState.waiting) freeTask(state, job, 0);
   job.wakeTime = state.time + waitMs;
+  countPhase(job, -1);
   job.delayMs = Math.max(0, state.wall + waitMs - job.createdWall);
+  countPhase(job, 1);
   delete job.ignoresWall;
   if (waitMs > 0) beginDelay(state, job);
   else state.unsettled.set(job.number, 0);

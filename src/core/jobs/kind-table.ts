@@ -10,11 +10,11 @@ import { parentKeyOf } from "../flows/crowds.ts";
 import { broken } from "../invariants.ts";
 import { specVersion } from "../masters/level-table.ts";
 import { shareKeyOf } from "../sharing.ts";
-import type { Job, JobKeys, JobSettings, Kind, State } from "../state.ts";
+import type { Job, JobKeys, JobSettings, Kind, Kinds, State } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { commonOf, labelsText, rareOf, isCopyOf } from "./kinds.ts";
 import { raisedSpec } from "../memory/outgrown.ts";
-import { noPhases } from "./phases.ts";
+import { createCounters, dropCounters } from "./phases.ts";
 
 /** A larger kind, such as a long command line, is seldom used twice. It leaves with its last job. Replays depend on this. */
 const unusedCharsMax = 4_096;
@@ -42,7 +42,7 @@ export function applyKindAdded(state: State, { number, spec }: KindAdded): void 
 }
 
 export function addKind({ kinds }: State, number: number, key: string): Kind {
-  const kind = createKind(number, key);
+  const kind = createKind(kinds, number, key);
   kinds.byNumber.set(number, kind);
   kinds.byKey.set(key, kind);
   return kind;
@@ -53,16 +53,18 @@ export function kindNumbered({ kinds }: Pick<State, "kinds">, number: number): K
 }
 
 /** Splits a spec that was stored whole. */
-export function takeApart({ kinds: { unnumbered } }: State, whole: JobSpec) {
+export function takeApart({ kinds }: State, whole: JobSpec) {
+  const { unnumbered } = kinds;
   const key = JSON.stringify(commonOf(whole));
-  const kind = unnumbered.get(key) ?? createKind(0, key);
+  const kind = unnumbered.get(key) ?? createKind(kinds, 0, key);
   unnumbered.set(key, kind);
   return { kind, rare: rareOf(whole), labels: labelsText(whole.labels), delayMs: whole.delayMs };
 }
 
 /** The settings come from the key, so that they are the same after a replay and after a snapshot. */
-function createKind(number: number, key: string): Kind {
+function createKind(kinds: Kinds, number: number, key: string): Kind {
   const spec = JSON.parse(key) as JobSettings; // it is the JSON of such settings
+  const { phases, tallies } = createCounters(kinds, spec);
   return {
     number,
     key,
@@ -72,7 +74,8 @@ function createKind(number: number, key: string): Kind {
     amounts: sortedAmounts(spec.needs),
     payloads: new Map(spec.code.kind === "function" ? [[spec.code.bundle, 1]] : []),
     jobs: 0,
-    phases: noPhases(),
+    phases,
+    tallies,
     runMicros: 0,
     runCount: 0,
     sleeps: false,
@@ -106,7 +109,10 @@ export function holdKind({ kinds }: State, kind: Kind): void {
 export function releaseKind(state: State, kind: Kind): void {
   const { unnumbered, unused } = state.kinds;
   if (--kind.jobs > 0) return;
-  if (kind.number === 0) return void unnumbered.delete(kind.key);
+  if (kind.number === 0) {
+    dropCounters(state.kinds, kind);
+    return void unnumbered.delete(kind.key);
+  }
   if (kind.key.length > unusedCharsMax) return dropKind(state, kind);
   const [oldest = kind] = unused.add(kind);
   if (unused.size > limits.unusedKindsMax) dropKind(state, oldest);
@@ -118,5 +124,6 @@ export function dropKind(state: State, kind: Kind): void {
   byNumber.delete(kind.number);
   byKey.delete(kind.key);
   unused.delete(kind);
+  dropCounters(state.kinds, kind);
   state.bytes -= bytesOfKind(kind);
 }

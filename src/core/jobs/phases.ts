@@ -1,38 +1,82 @@
-// Says what an unfinished job is doing, and counts the jobs of each kind by that. Millions of jobs may wait, and
-// the counts of a queue must not visit them.
+// Says what unfinished jobs and tasks are doing, and counts them by that phase. Millions of jobs may wait in packed
+// rows (A13), so a count never visits them: each change of a job updates the counters of its kind, of its queue and
+// of its named task. The counters are derived, and loading a snapshot rebuilds them.
+//
+// Read them with `workInQueue`, `workOfNamedTask` and `workIn`. Only ready work is a backlog, because more workers
+// would not start any other.
 
-import { jobPhases, taskState, type JobPhase } from "../../protocol/model.ts";
-import { isParked } from "../columns.ts";
+import { jobPhases, taskState, type JobPhase, type PhaseCounts } from "../../protocol/model.ts";
+import { isParked, stateOf } from "../columns.ts";
+import { isAsking } from "../flows/asks.ts";
 import { isChild, isPacked } from "../packing/scanned.ts";
-import type { Kind, ScannedJob } from "../state.ts";
-import { suspendedIn } from "../steps/steps.ts";
+import type { JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
+import { isSuspended, suspendedIn } from "../steps/steps.ts";
 
-/** Returns undefined for a job that has ended. */
-export function phaseOf(job: ScannedJob): JobPhase | undefined {
-  return job.ended === "" ? jobPhases[placeOf(job)] : undefined;
+/** Unfinished jobs and their unfinished tasks. A running task is any that is assigned to a worker. */
+export interface Work {
+  readonly jobs: PhaseCounts;
+  readonly tasks: PhaseCounts;
 }
 
-/** The counts of a new kind: one per phase, and then the same for children. */
-export function noPhases(): number[] {
-  return [...jobPhases, ...jobPhases].map(() => 0);
+export function workInQueue(state: State, queue: string): Work {
+  return workIn(state, [queue]);
 }
 
-/** Call this with -1 before anything changes that decides a job's phase or kind, and with 1 afterward. */
-export function countPhase(job: ScannedJob, sign: 1 | -1): void {
-  if (job.ended !== "") return;
-  const place = placeOf(job) + (isChild(job) ? jobPhases.length : 0);
-  const { phases } = job.kind;
-  phases[place] = (phases[place] ?? 0) + sign;
+/** The sum over several queues. */
+export function workIn({ kinds }: State, queues: readonly string[]): Work {
+  return sumOf(queues.flatMap((queue) => kinds.byQueue.get(queue) ?? []));
+}
+
+/** The named jobs of an app's task, in all queues. The keys of `state.kinds.byTask` are all names that have any. */
+export function workOfNamedTask({ kinds }: State, task: string): Work {
+  const tally = kinds.byTask.get(task);
+  return sumOf(tally ? [tally] : []);
+}
+
+function sumOf(tallies: readonly Tally[]): Work {
+  const work = { jobs: noPhaseCounts(), tasks: noPhaseCounts() };
+  for (const { jobs, tasks } of tallies) {
+    for (const [place, phase] of jobPhases.entries()) {
+      work.jobs[phase] += jobs[place] ?? 0;
+      work.tasks[phase] += tasks[place] ?? 0;
+    }
+  }
+  return work;
+}
+
+export function noPhaseCounts(): PhaseCounts {
+  // oxfmt-ignore
+  return { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
 }
 
 export function jobsInPhase({ phases }: Kind, phase: JobPhase, areChildren: boolean): number {
   return phases[jobPhases.indexOf(phase) + (areChildren ? jobPhases.length : 0)] ?? 0;
 }
 
+// ── the phase of one job or task ─────────────────────────────────────────────────────────
+
 const ready = jobPhases.indexOf("ready");
-const delayed = jobPhases.indexOf("delayed");
 const running = jobPhases.indexOf("running");
+const delayed = jobPhases.indexOf("delayed");
+const retrying = jobPhases.indexOf("retrying");
 const suspended = jobPhases.indexOf("suspended");
+const held = jobPhases.indexOf("held");
+const blocked = jobPhases.indexOf("blocked");
+const open = jobPhases.indexOf("open");
+
+/** Returns undefined for a job that has ended. */
+export function phaseOf(job: ScannedJob): JobPhase | undefined {
+  return job.ended === "" ? jobPhases[placeOf(job)] : undefined;
+}
+
+/** Returns undefined unless the task is `waiting` or in `backoff`, the two states that cover several phases. */
+export function phaseOfTask(job: ScannedJob, task: number): JobPhase | undefined {
+  const state = stateOf(job.tasks, task);
+  if (state === taskState.waiting) return isBlocked(job) ? "blocked" : "delayed";
+  if (state !== taskState.backoff) return undefined;
+  if (isAsking(job, task)) return "held";
+  return isSuspended(job, task) ? "suspended" : "retrying";
+}
 
 /** Of several tasks, the one that is furthest along decides. */
 function placeOf(job: ScannedJob): number {
@@ -40,5 +84,83 @@ function placeOf(job: ScannedJob): number {
   const { counts } = job.tasks;
   if ((counts[taskState.assigned] ?? 0) > 0) return running;
   if ((counts[taskState.ready] ?? 0) > 0) return ready;
-  return suspendedIn(job) > 0 ? suspended : delayed;
+  if ((job.flow?.asking ?? 0) > 0) return held;
+  if (suspendedIn(job) > 0) return suspended;
+  if ((counts[taskState.backoff] ?? 0) > 0) return retrying;
+  // The waiting tasks of a service's version are unused.
+  if ((counts[taskState.waiting] ?? 0) === 0 || job.spec.serves) return open;
+  return isBlocked(job) ? blocked : delayed;
+}
+
+/**
+ * Whether its waiting tasks wait for more than a time. Time passes without an entry, so it must not decide a phase:
+ * a job with both a dependency and a delay is blocked until both are over.
+ */
+function isBlocked(job: ScannedJob): boolean {
+  if (isPacked(job)) return false;
+  if (job.waitsFor.size + job.pairedWith.length > 0) return true;
+  // A gang waits for its members, and a child for its inputs.
+  return job.delayMs === 0 && (job.gang !== undefined || isChild(job));
+}
+
+// ── counting ─────────────────────────────────────────────────────────────────────────────
+
+/** Call this with -1 before anything changes that decides a job's kind or a phase, and with 1 afterward. */
+export function countPhase(job: ScannedJob, sign: 1 | -1): void {
+  if (job.ended !== "") return;
+  const place = placeOf(job);
+  const { phases, tallies } = job.kind;
+  add(phases, place + (isChild(job) ? jobPhases.length : 0), sign);
+  for (const { jobs, tasks } of tallies) {
+    add(jobs, place, sign);
+    if (isPacked(job)) add(tasks, place, sign);
+    else countTasks(tasks, job, sign);
+  }
+}
+
+function countTasks(tasks: number[], job: ScannedJob, sign: 1 | -1): void {
+  const { counts } = job.tasks;
+  add(tasks, ready, sign * (counts[taskState.ready] ?? 0));
+  add(tasks, running, sign * (counts[taskState.assigned] ?? 0));
+  const waiting = counts[taskState.waiting] ?? 0;
+  if (waiting > 0) add(tasks, isBlocked(job) ? blocked : delayed, sign * waiting);
+  const backoff = counts[taskState.backoff] ?? 0;
+  if (backoff === 0) return;
+  const heldTasks = job.flow?.asking ?? 0;
+  const suspendedTasks = suspendedIn(job);
+  add(tasks, held, sign * heldTasks);
+  add(tasks, suspended, sign * suspendedTasks);
+  add(tasks, retrying, sign * (backoff - heldTasks - suspendedTasks));
+}
+
+function add(counts: number[], place: number, change: number): void {
+  if (change !== 0) counts[place] = (counts[place] ?? 0) + change;
+}
+
+/** The counters of a new kind. Its own have one place per phase, and then the same for children. */
+export function createCounters(kinds: Kinds, spec: JobSettings): Pick<Kind, "phases" | "tallies"> {
+  const tallies = homesOf(kinds, spec).map(([home, name]) => {
+    const tally = home.get(name) ?? { kinds: 0, jobs: zeros(), tasks: zeros() };
+    home.set(name, tally);
+    tally.kinds++;
+    return tally;
+  });
+  return { phases: zeros().concat(zeros()), tallies };
+}
+
+/** Called when a kind leaves the state. */
+export function dropCounters(kinds: Kinds, { spec }: Kind): void {
+  for (const [home, name] of homesOf(kinds, spec)) {
+    const tally = home.get(name);
+    if (tally && --tally.kinds === 0) home.delete(name);
+  }
+}
+
+function homesOf({ byQueue, byTask }: Kinds, { code, queue, task }: JobSettings) {
+  const ofQueue = [byQueue, queue] as const;
+  return code.kind === "app" ? [ofQueue, [byTask, task] as const] : [ofQueue];
+}
+
+function zeros(): number[] {
+  return jobPhases.map(() => 0);
 }

@@ -42,6 +42,7 @@ export interface ScanOrder {
   readonly newestFirst?: boolean;
   /** The scan begins after this number. */
   readonly beyond?: JobNumber | undefined;
+  readonly skipsPacked?: boolean;
 }
 
 export function isBeyond({ number }: Numbered, { newestFirst, beyond }: ScanOrder): boolean {
@@ -111,14 +112,14 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
 
   /** All jobs as they are stored. A packed one decodes only the fields that are read. */
   *scan(order: ScanOrder = {}): Generator<Job | Packed> {
-    const { newestFirst, beyond } = order;
+    const { newestFirst, beyond, skipsPacked } = order;
     for (const [key, page] of newestFirst ? [...this.#pages].reverse() : this.#pages) {
       if (beyond !== undefined && (newestFirst ? key > pageOf(beyond) : key < pageOf(beyond)))
         continue;
       const jobs: (Job | Packed)[] = [];
       for (const item of page) {
-        if (isRun(item)) jobs.push(...item.jobs());
-        else jobs.push(item);
+        if (!isRun(item)) jobs.push(item);
+        else if (!skipsPacked) jobs.push(...item.jobs());
       }
       for (const job of newestFirst ? jobs.reverse() : jobs) if (isBeyond(job, order)) yield job;
     }

@@ -2,7 +2,7 @@
 // filters that place it (S5).
 
 import { limits } from "../../protocol/limits.ts";
-import { listed } from "../../protocol/text.ts";
+import { listed, timeLeft } from "../../protocol/text.ts";
 import type { Service } from "./service.ts";
 import { isHealthy, isLeaving, needsRoom, replicasOf, servesOf } from "./replicas.ts";
 import { stays, takesCalls, targetOf, type Replica } from "./replicas.ts";
@@ -66,7 +66,7 @@ function verdictOf(
   }
   if (word === "starting") return `${name} v${version} is starting: ${ready}. ${first}`.trimEnd();
   if (word === "short") return `${name} has too few replicas: ${ready}. ${first}`.trimEnd();
-  const left = seconds(completeSince + limits.versionProvenMs - time);
+  const left = timeLeft(completeSince + limits.versionProvenMs - time);
   const proving = next === 0 ? "" : ` It will become the current version in ${left}.`;
   if (word === "ready") return `${name} v${version} is ready: ${ready}.${proving}`;
   if (replicas.max === 0) return `${name} is set to 0 replicas, so it accepts no calls.`;
@@ -107,22 +107,22 @@ function replicaReason({ record }: Service, replica: Replica, time: number): str
   const ended = `exited ${ends === 1 ? "once" : `${ends} times`}, most recently with \`${lastEnd}\``;
   if (state === "waiting") {
     const why = ends === 0 ? "is waiting for its files" : ended;
-    return `${who} ${why}, and will restart in ${seconds(since - time)}.`;
+    return `${who} ${why}, and will restart in ${timeLeft(since - time)}.`;
   }
   if (worker?.state === "suspect")
     return `${where} may be unreachable: the worker is not responding.`;
   if (state === "starting") {
     const before = ends === 0 ? "" : ` It previously ${ended}.`;
-    return `${where} has been starting for ${seconds(time - since)}.${before}`;
+    return `${where} has been starting for ${timeLeft(time - since)}.${before}`;
   }
   if (state === "sick")
-    return `${where} has been failing its health checks for ${seconds(time - since)}.`;
+    return `${where} has been failing its health checks for ${timeLeft(time - since)}.`;
   if (state === "replacing")
     return `${where} is unhealthy, and will be stopped when its replacement is ready.`;
   if (state === "ready")
     return `${where} will be stopped when its replacement is ready: the worker is draining.`;
   if (state === "stopping") return `${where} is stopping.`;
-  const left = seconds(since + servesOf(job).drainMs - time);
+  const left = timeLeft(since + servesOf(job).drainMs - time);
   const gone = record.removed ? "" : " and receives no new calls";
   return `${where} is draining${gone}. It will stop when its calls have finished, or in ${left}.`;
 }
@@ -164,8 +164,4 @@ function changesFor(
     ...change,
     { text: "Add a worker with enough capacity for it.", command: "skein worker" },
   ];
-}
-
-function seconds(ms: number): string {
-  return `${Math.max(0, Math.ceil(ms / 1000))} s`;
 }

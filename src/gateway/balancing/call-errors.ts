@@ -2,7 +2,7 @@
 
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
-import { count, listed, plural } from "../../protocol/text.ts";
+import { count, listed, plural, timeSpan } from "../../protocol/text.ts";
 import type { Call, Replica } from "./call.ts";
 import type { NoResend } from "./resend.ts";
 import type { Service } from "./service.ts";
@@ -81,7 +81,7 @@ export function badResponse({ request }: Call, replica: Replica, fault: string):
 
 export function callTimeout({ request: { service } }: Call, replica: Replica): SkeinError {
   const seconds = replica.listing.version.timeoutMs / 1_000;
-  const message = `${nameOf(service, replica)} did not start responding within ${seconds} s.`;
+  const message = `${nameOf(service, replica)} did not start responding within ${timeSpan(seconds * 1_000)}.`;
   return new SkeinError("call_timeout", message, {
     hint: `Check \`skein logs ${service}\`, or raise the limit: \`skein service set ${service} --timeout ${Math.ceil(seconds * 5)}s\`.`,
   });

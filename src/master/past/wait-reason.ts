@@ -38,7 +38,7 @@ export function waitReason(state: State, job: Job, task: number, time: number): 
     unique: "for an earlier job with the same unique name to finish",
     delay: "for its delay to elapse",
     waking: "for the leader to start it",
-    backoff: "in backoff before a retry",
+    backoff: "for its next retry",
     asks: "for a manual retry",
     input: "for an input that its worker could not fetch",
     stopping: "for its job to be stopped",

@@ -13,6 +13,7 @@ import type { Task } from "../task.ts";
 import { checkNames } from "../../protocol/policy/policy-spec.ts";
 import { parseDuration, type Duration } from "../../protocol/policy/units.ts";
 import type { GatewayCalls } from "./gateway-calls.ts";
+import { timeSpan } from "../../protocol/text.ts";
 
 /** The options of `call`. */
 export interface FunctionCallOptions {
@@ -116,7 +117,7 @@ export function limitOf(
   const own = new AbortController();
   const unlink = signal && onAbort(signal, () => own.abort(abortReason(signal)));
   const expire = () => {
-    const message = `${name} did not respond within ${ms} ms. The call may still have been executed.`;
+    const message = `${name} did not respond within ${timeSpan(ms ?? 0)}. The call may still have been executed.`;
     own.abort(new SkeinError("call_timeout", message, { hint: "Increase the call's timeout." }));
   };
   const timer = ms === undefined ? undefined : setTimeout(expire, Math.min(ms, timerMsMax));

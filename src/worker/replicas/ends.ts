@@ -6,6 +6,7 @@ import { exitCause } from "../slots/parent/exit-cause.ts";
 import type { ChildExit } from "../slots/parent/slot-child.ts";
 import type { Fault } from "./checks.ts";
 import type { StartStep } from "./wire.ts";
+import { timeSpan } from "../../protocol/text.ts";
 
 export interface ReplicaEnd {
   readonly code: number;
@@ -54,7 +55,7 @@ const steps = {
 };
 
 export function whyNotReady({ step, startMs, port, listens, fault }: StartView): string {
-  const late = `it was not ready after ${startMs / 1_000} s`;
+  const late = `it was not ready after ${timeSpan(startMs)}`;
   const longer = "If it needs longer, raise --start";
   if (step !== "socket" && step !== "port") return `${late}: ${steps[step]}. ${longer}`;
   if (fault?.kind === "refused") {

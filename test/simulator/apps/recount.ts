@@ -1,7 +1,8 @@
 // Recounts what apps add to a state: steps, suspensions, phases, callers' ids and the tickets of tenants.
 
 import { isHeld, isParked, stateOf } from "../../../src/core/columns.ts";
-import { jobsInPhase, phaseOf } from "../../../src/core/jobs/phases.ts";
+import { jobsInPhase, noPhaseCounts, phaseOf, phaseOfTask } from "../../../src/core/jobs/phases.ts";
+import { workInQueue, workOfNamedTask, type Work } from "../../../src/core/jobs/phases.ts";
 import { callerKey } from "../../../src/core/packing/job-index.ts";
 import type { Job, Kind, Queue, State } from "../../../src/core/state.ts";
 import { allSteps, bytesOfSteps } from "../../../src/core/steps/steps.ts";
@@ -21,6 +22,15 @@ export function recountApps(state: State): number {
     same(queue.suspended, suspended.length, `queue ${queue.name} suspended`);
     same(queue.parked, own.filter(isParked).length, `queue ${queue.name} parked`);
     checkTickets(queue, own);
+    checkWork(workInQueue(state, queue.name), own, `queue ${queue.name}`);
+  }
+  const named = jobs.filter(({ spec }) => spec.code.kind === "app");
+  for (const task of new Set([
+    ...state.kinds.byTask.keys(),
+    ...named.map(({ spec }) => spec.task),
+  ])) {
+    const own = named.filter(({ spec }) => spec.task === task);
+    checkWork(workOfNamedTask(state, task), own, `task ${task}`);
   }
   checkPhases(state, jobs);
   const holders = jobs.filter(
@@ -35,6 +45,21 @@ export function recountApps(state: State): number {
   for (const [key, number] of newest) same(state.callerIds.get(key) ?? 0, number, `the id ${key}`);
   for (const job of state.deleting) holds(state.jobs.has(job), `job ${job} is deleting and gone`);
   return bytes;
+}
+
+function checkWork(counted: Work, jobs: readonly Job[], name: string): void {
+  const work = { jobs: noPhaseCounts(), tasks: noPhaseCounts() };
+  for (const job of jobs) {
+    const phase = phaseOf(job);
+    if (!phase) continue;
+    work.jobs[phase]++;
+    for (let task = 0; task < job.tasks.count; task++) {
+      const state = stateOf(job.tasks, task);
+      if (state >= taskState.succeeded) continue;
+      work.tasks[phaseOfTask(job, task) ?? (state === taskState.ready ? "ready" : "running")]++;
+    }
+  }
+  same(JSON.stringify(counted), JSON.stringify(work), `the work of ${name}`);
 }
 
 function checkPhases({ kinds }: State, jobs: readonly Job[]): void {

@@ -54,7 +54,7 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
           })}
         </svg>
         <ul>
-          {graph.nodes.map(({ job, task, state, asks, tasks, ended }) => (
+          {graph.nodes.map(({ job, task, state, phase, asks, tasks, ended }) => (
             <li
               key={job}
               className={job === here ? "here" : ""}
@@ -73,7 +73,7 @@ function Drawing({ graph, here }: { readonly graph: JobGraphView; readonly here:
                 <bdi dir="auto">{task}</bdi> <code>{shortId(job)}</code>
               </Link>
               <span className="line">
-                <State state={shownState({ state, asks })} />
+                <State state={shownState({ state, phase, asks })} />
                 <span className="num dim">
                   {count(ended)}/{count(tasks)}
                 </span>

@@ -2,23 +2,30 @@
 // a million tasks fit on one screen.
 
 import { useNavigate } from "@tanstack/react-router";
-import { useCallback, useState, type PointerEvent } from "react";
+import { useCallback, useMemo, useState, type PointerEvent } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
-import { lookOf, wordOf } from "../../ui/states.tsx";
+import { lookOf } from "../../ui/states.tsx";
+import { stateWord, waitingWord } from "../../../../src/protocol/shown-states.ts";
 
 type States = TaskGrid["states"];
 
 export function Grid({ job }: { readonly job: JobView }) {
-  const grid = useGrid(job.id, job.ended === null);
-  if (grid.error && !grid.data) return <Trouble error={grid.error} what="The grid" />;
-  if (!grid.data) return <Loading what="the grid" />;
-  if (grid.data.states.length === 0) return <Empty why="The job has no tasks yet." />;
-  return <Cells grid={grid.data} job={job.id} />;
+  const { data, error } = useGrid(job.id, job.ended === null);
+  const waiting = waitingWord(job);
+  const shown = useMemo(
+    () =>
+      data && { ...data, states: data.states.map((one) => (one === "waiting" ? waiting : one)) },
+    [data, waiting],
+  );
+  if (error && !data) return <Trouble error={error} what="The grid" />;
+  if (!shown) return <Loading what="the grid" />;
+  if (shown.states.length === 0) return <Empty why="The job has no tasks yet." />;
+  return <Cells grid={shown} job={job.id} />;
 }
 
 function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string }) {
@@ -74,7 +81,7 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
           .map((state) => (
             <li key={state}>
               <span className={`swatch ${swatchOf(state)}`} aria-hidden="true" />
-              {wordOf(state)}
+              {stateWord(state)}
             </li>
           ))}
       </ul>
@@ -82,13 +89,20 @@ function Cells({ grid, job }: { readonly grid: TaskGrid; readonly job: string })
   );
 }
 
-const legendOrder = ["asking", ...pictureStates.toReversed()];
+const legendOrder = [
+  "held",
+  ...pictureStates.toReversed(),
+  "suspended",
+  "delayed",
+  "blocked",
+  "unused",
+];
 
-/** Tasks that ask have the color that they have in the job's bar. */
+/** Held tasks have the color that they have in the job's bar. */
 const swatchOf = (state: string): string =>
-  state === "asking" ? "seg-asking" : `bg-${lookOf(state).tone}`;
+  state === "held" ? "seg-held" : `bg-${lookOf(state).tone}`;
 const colourOf = (state: string): string =>
-  themeColour(state === "asking" ? "tone-warn" : `fill-${lookOf(state).tone}`);
+  themeColour(state === "held" ? "tone-warn" : `fill-${lookOf(state).tone}`);
 
 /** The largest cell size that keeps the grid about 480 pixels high. */
 function cellSize(cells: number, width: number): number {
@@ -121,7 +135,7 @@ function drawSigns({ context }: Canvas, states: States, size: number, across: nu
   context.beginPath();
   for (let at = 0; at < states.length; at++) {
     const [x, y] = [(at % across) * size, Math.floor(at / across) * size];
-    if (states[at] === "asking") context.fillText("?", x + (size - 1) / 2, y + size * 0.78);
+    if (states[at] === "held") context.fillText("?", x + (size - 1) / 2, y + size * 0.78);
     if (states[at] !== "failed") continue;
     const [low, high] = [size * 0.28, size * 0.62];
     context.moveTo(x + low, y + low);
@@ -135,13 +149,13 @@ function drawSigns({ context }: Canvas, states: States, size: number, across: nu
 function tally(states: States): string {
   const counts = new Map<string, number>();
   for (const state of states) counts.set(state, (counts.get(state) ?? 0) + 1);
-  return [...counts].map(([state, n]) => `${count(n)} ${wordOf(state)}`).join(", ");
+  return [...counts].map(([state, n]) => `${count(n)} ${stateWord(state)}`).join(", ");
 }
 
 function cellText({ perCell, states, tasks }: TaskGrid, cell: number): string {
   const first = cell * perCell;
   const last = Math.min(tasks, first + perCell) - 1;
-  const state = wordOf(states[cell] ?? "");
+  const state = stateWord(states[cell] ?? "");
   return perCell === 1
     ? `task ${first}: ${state}`
     : `tasks ${first} to ${last}: worst state ${state}`;

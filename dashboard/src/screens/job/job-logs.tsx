@@ -6,8 +6,8 @@ import { count } from "../../../../src/protocol/text.ts";
 import { useTask, useTasks } from "../../api/queries.ts";
 import { Empty, Loading } from "../../ui/parts.tsx";
 import { LogView } from "../../ui/log-view.tsx";
-import { wordOf } from "../../ui/states.tsx";
 import { MergedLogs } from "./merged-logs.tsx";
+import { shownState } from "../../../../src/protocol/shown-states.ts";
 
 export function JobLogs({ job }: { readonly job: JobView }) {
   const [one, setOne] = useState(false);
@@ -60,7 +60,7 @@ function OneTask({ job }: { readonly job: JobView }) {
             aria-pressed={one.task === task}
             onClick={() => setTask(one.task)}
           >
-            {count(one.task)} {wordOf(one.state)}
+            {count(one.task)} {shownState(one)}
           </button>
         ))}
       </p>

@@ -11,7 +11,7 @@ import { client } from "../../api/client.ts";
 import { useTaskStream } from "../../api/queries.ts";
 import { useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
-import { lookOf, wordOf } from "../../ui/states.tsx";
+import { lookOf } from "../../ui/states.tsx";
 import {
   axisPx,
   barAt,
@@ -23,6 +23,7 @@ import {
   stateName,
 } from "./stream-drawing.ts";
 import type { Range, Scale, LaidOutStream } from "./stream-drawing.ts";
+import { stateWord } from "../../../../src/protocol/shown-states.ts";
 
 export function Stream({ job, compact }: { readonly job: JobView; readonly compact?: boolean }) {
   const stream = useTaskStream(job.id, job.ended === null);
@@ -230,7 +231,7 @@ function barText({ stream: { bars, lanes }, at: begin }: LaidOutStream, at: numb
   if (!bars) return "";
   const lane = lanes[bars.lane[at] ?? 0];
   const took = (bars.end[at] ?? 0) - (bars.start[at] ?? 0);
-  const state = wordOf(stateName(bars.state[at] ?? 0));
+  const state = stateWord(stateName(bars.state[at] ?? 0));
   const nth = (bars.attempt[at] ?? 1) > 1 ? `, attempt ${bars.attempt[at]}` : "";
   const start = duration(begin + (bars.start[at] ?? 0));
   return `task ${bars.task[at]}${nth} · ${state} · ${duration(took)}, from ${start} · ${lane?.worker} slot ${(lane?.slot ?? 0) + 1}`;
@@ -255,7 +256,8 @@ function Legend({ stream }: { readonly stream: StreamView }) {
     <ul className="legend">
       {states.map((state) => (
         <li key={state}>
-          <span className={`swatch bg-${lookOf(state).tone}`} aria-hidden="true" /> {wordOf(state)}
+          <span className={`swatch bg-${lookOf(state).tone}`} aria-hidden="true" />{" "}
+          {stateWord(state)}
         </li>
       ))}
       <li>

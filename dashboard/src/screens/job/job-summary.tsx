@@ -7,13 +7,14 @@ import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
-import { shownCounts } from "../../ui/states.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
 import { JobUse } from "./job-use.tsx";
+import { shownCounts } from "../../../../src/protocol/shown-states.ts";
+import { isEndState } from "../../../../src/protocol/model.ts";
 
 export function Summary({ job }: { readonly job: JobView }) {
   const { failed, succeeded } = job.counts;
@@ -96,8 +97,9 @@ function Groups({ job, errors }: { readonly job: string; readonly errors: ErrorG
 
 /** Explains why none of the job's tasks is running, using its first waiting task. */
 function JobWhy({ job }: { readonly job: JobView }) {
-  const { waiting, ready, backoff, assigned, asleep } = shownCounts(job);
-  if (assigned > 0 || waiting + ready + backoff + asleep === 0) return null;
+  const states = shownCounts(job).map(([state]) => state);
+  const waits = states.some((state) => state !== "held" && !isEndState(state));
+  if (states.includes("running") || !waits) return null;
   return (
     <Card title="Why it is waiting" wide>
       <OfFirst job={job} />

@@ -4,7 +4,7 @@ import { Link, useNavigate, useSearch } from "@tanstack/react-router";
 import { useMemo, useState } from "react";
 import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyItem, JobView } from "../../../../src/client/index.ts";
-import { taskStates } from "../../../../src/protocol/model.ts";
+import { endStates } from "../../../../src/protocol/model.ts";
 import { count, duration, plural } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
 import { valuesOf, withValues } from "../../api/filter.ts";
@@ -15,9 +15,10 @@ import { useTasks } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
 import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
-import { shownCounts, shownState, TaskState } from "../../ui/states.tsx";
+import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { Answers } from "../task/answers.tsx";
+import { shownCounts, waitingWord } from "../../../../src/protocol/shown-states.ts";
 
 type TaskView = AnyItem<"tasks">;
 
@@ -102,16 +103,21 @@ function useRows({ id, asks }: JobView, filter: string) {
   return { tasks: asking.data ? tasks : asking, rows: both, total: first.total + rest.total, more };
 }
 
+const filterValues: Readonly<Record<string, string>> = { running: "assigned", unused: "waiting" };
+
 function Chips({ job, filter }: { readonly job: JobView; readonly filter: string }) {
   const navigate = useNavigate();
-  // The filter `state:assigned` includes the tasks that sleep.
-  const counts = shownCounts({ ...job, asleep: 0 });
-  const chosen = valuesOf(filter, "asks").includes("true") ? ["asking"] : valuesOf(filter, "state");
+  // The filter `state:assigned` includes the tasks that run and those that sleep.
+  const counts = new Map(shownCounts({ ...job, asleep: 0 }));
+  const valueOf = (state: string) => filterValues[state] ?? state;
+  const chosen = valuesOf(filter, "asks").includes("true") ? ["held"] : valuesOf(filter, "state");
+  const isChosen = (state: string) => chosen.includes(valueOf(state));
   const choose = (state: string) => {
-    const wanted = chosen.includes(state) ? undefined : state;
-    const states = wanted === undefined || wanted === "asking" ? [] : [wanted];
-    const asks = wanted === "asking" ? ["true"] : wanted === "backoff" && job.asks ? ["false"] : [];
-    const next = withValues(withValues(filter, "state", states), "asks", asks);
+    const next = withValues(
+      withValues(filter, "asks", []),
+      "state",
+      isChosen(state) ? [] : [valueOf(state)],
+    );
     void navigate({
       to: "/jobs/$job",
       params: { job: job.id },
@@ -119,19 +125,20 @@ function Chips({ job, filter }: { readonly job: JobView; readonly filter: string
       replace: true,
     });
   };
-  const asking = job.asks || chosen.includes("asking") ? (["asking"] as const) : [];
+  const others = [waitingWord(job), "retrying", "suspended", "held"].filter(
+    (state) => counts.has(state) || isChosen(state),
+  );
   return (
     <div className="chips" role="group" aria-label="Filter">
-      {[...asking, ...taskStates].map((state) => (
+      {["ready", "running", ...others, ...endStates].map((state) => (
         <button
           key={state}
           type="button"
           className="chip"
-          aria-pressed={chosen.includes(state)}
+          aria-pressed={isChosen(state)}
           onClick={() => choose(state)}
         >
-          <TaskState state={state} isReplica={versionOfJob(job) !== undefined} />{" "}
-          <span className="num dim">{count(counts[state])}</span>
+          <State state={state} /> <span className="num dim">{count(counts.get(state) ?? 0)}</span>
         </button>
       ))}
     </div>

@@ -30,6 +30,7 @@ import { Tasks } from "./job-tasks.tsx";
 import { UndoFacts } from "./job-undos.tsx";
 import { SingleTask } from "./single-task.tsx";
 import { VersionHead } from "./version-head.tsx";
+import { shownCounts } from "../../../../src/protocol/shown-states.ts";
 
 /** The tabs, as they appear in the URL. */
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "children", "logs"] as const;
@@ -218,7 +219,7 @@ function JobHead({ job }: { readonly job: JobView }) {
       </div>
       {job.argv === undefined ? null : <Command text={commandLine(job.argv)} />}
       {isSingle(job) ? null : <StateBar {...job} thick />}
-      {isSingle(job) ? null : <StateLegend {...job} />}
+      {isSingle(job) ? null : <StateLegend counts={shownCounts(job)} />}
       <dl className="facts">
         <NamedFacts job={job} />
         <Fact name="Queue">

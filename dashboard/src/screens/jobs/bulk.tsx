@@ -4,13 +4,13 @@
 import { useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import type { JobView } from "../../../../src/client/index.ts";
-import { taskStates, type TaskCounts, type TaskState } from "../../../../src/protocol/model.ts";
 import { count, plural, shortId } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
 import { ConfirmFilter, retryQuestion, verbNames, type Verb } from "./bulk-filter.tsx";
+import { shownCounts, type ShownCounts } from "../../../../src/protocol/shown-states.ts";
 
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: ({ ended, counts, asks }) =>
@@ -137,7 +137,7 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
       ) : (
         <>
           <p>{question}</p>
-          <StateLegend counts={summed(jobs)} asks={{ tasks: asking }} />
+          <StateLegend counts={summed(jobs)} />
           {left > 0 ? (
             <p className="dim">
               {plural(left, "selected job")} skipped: this action does not apply.
@@ -185,8 +185,8 @@ async function doAll(verb: Verb, jobs: readonly JobView[]): Promise<Outcome[]> {
   return outcomes;
 }
 
-function summed(jobs: readonly JobView[]): TaskCounts {
-  const sum = (state: TaskState) => jobs.reduce((total, { counts }) => total + counts[state], 0);
-  // The cast is safe: there is an entry for every state.
-  return Object.fromEntries(taskStates.map((state) => [state, sum(state)])) as TaskCounts;
+function summed(jobs: readonly JobView[]): ShownCounts {
+  const sums = new Map<string, number>();
+  for (const [state, n] of jobs.flatMap(shownCounts)) sums.set(state, (sums.get(state) ?? 0) + n);
+  return [...sums];
 }

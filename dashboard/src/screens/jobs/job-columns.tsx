@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
-import { errorOf, inputOf, isSingle } from "../../../../src/protocol/summary-text.ts";
+import { callerIdOf, errorOf, inputOf, isSingle } from "../../../../src/protocol/summary-text.ts";
 import { count, duration, plural, shortId } from "../../../../src/protocol/text.ts";
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useShownTime } from "../../api/moment.ts";
@@ -13,18 +13,30 @@ import { Ago, Labels, Name } from "../../ui/parts.tsx";
 import { shownState, State, StateBar } from "../../ui/states.tsx";
 import type { Column } from "../../ui/table.tsx";
 
-export const jobColumns: readonly Column<JobView>[] = [
+/** A column that is empty in all rows is left out. In a team, it matters more who submitted a job. */
+export function jobColumns(jobs: readonly JobView[], isTeam: boolean): readonly Column<JobView>[] {
+  const isUsed: Readonly<Record<string, boolean>> = {
+    callerId: jobs.some(callerIdOf),
+    labels: jobs.some(({ labels }) => Object.keys(labels).length > 0),
+  };
+  return columns
+    .filter(({ id }) => isUsed[id] ?? true)
+    .map((column) => (isTeam && column.id === "by" ? { ...column, from: 560 } : column));
+}
+
+const columns: readonly Column<JobView>[] = [
   {
     id: "state",
     head: "State",
-    width: "96px",
+    width: "104px",
     cell: (job) => <State state={versionOfJob(job) ? "version" : shownState(job)} />,
   },
   { id: "task", head: "Task", width: "minmax(96px, 1fr)", cell: (job) => <Title job={job} /> },
+  { id: "callerId", head: "Id", width: "minmax(72px, 1fr)", cell: (job) => <CallerId job={job} /> },
   {
     id: "id",
     from: 360,
-    head: "Id",
+    head: "Job",
     width: "64px",
     cell: (job) => <code title={job.id}>{shortId(job.id)}</code>,
   },
@@ -87,10 +99,10 @@ export const jobColumns: readonly Column<JobView>[] = [
   },
 ];
 
-/** In a team, it matters more who submitted a job. */
-export const teamColumns = jobColumns.map((column) =>
-  column.id === "by" ? { ...column, from: 560 } : column,
-);
+function CallerId({ job }: { readonly job: JobView }) {
+  const id = callerIdOf(job);
+  return id === undefined ? null : <Name text={id} />;
+}
 
 function Title({ job }: { readonly job: JobView }) {
   const link = (

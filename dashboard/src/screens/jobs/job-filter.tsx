@@ -3,37 +3,52 @@
 import { useState } from "react";
 import type { JobCountsView } from "../../../../src/client/index.ts";
 import type { filterFields } from "../../../../src/protocol/filter-fields.ts";
-import { jobStates } from "../../../../src/protocol/model.ts";
+import { endStates, jobPhases } from "../../../../src/protocol/model.ts";
 import { count } from "../../../../src/protocol/text.ts";
-import { termsOf, typedFilter, valuesOf, without, withValues } from "../../api/filter.ts";
+import { termsOf, typedFilter, valuesOf, without, withoutState } from "../../api/filter.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { State } from "../../ui/states.tsx";
+import { stateTerm } from "../../../../src/protocol/shown-states.ts";
+import { useIsPast } from "../../api/moment.ts";
+
+const states = [...jobPhases, ...endStates];
+const buttonTerms = states.map(stateTerm);
+/** These have a button only while a job is in them. */
+const rareStates = ["retrying", "held", "blocked", "open"];
 
 export function JobFilter(props: {
   readonly filter: string;
   readonly setFilter: (filter: string) => void;
-  readonly counts: JobCountsView["states"] | undefined;
+  readonly counts: JobCountsView | undefined;
 }) {
   const { filter, setFilter, counts } = props;
-  const [draft, setDraft] = useState("");
-  const chosen = valuesOf(filter, "state");
-  const others = termsOf(filter).filter(
-    ({ name, not, values }) => name !== "state" || not || !values.every(hasButton),
+  const isPast = useIsPast();
+  const numbers: Readonly<Record<string, number>> = { ...counts?.states, ...counts?.phases };
+  const chosen = ["state", "phase"].flatMap((name) =>
+    valuesOf(filter, name).map((value) => `${name}:${value}`),
   );
+  const isChosen = (state: string) => chosen.includes(stateTerm(state));
+  const others = termsOf(filter).filter(
+    ({ name, not, values }) =>
+      not || !values.every((value) => buttonTerms.includes(`${name}:${value}`)),
+  );
+  const choose = (state: string) =>
+    setFilter(`${withoutState(filter)} ${isChosen(state) ? "" : stateTerm(state)}`.trim());
+  // The past has no counts, so it has all buttons.
+  const hasButton = (state: string) =>
+    !rareStates.includes(state) || isPast || isChosen(state) || (numbers[state] ?? 0) > 0;
   return (
     <div className="chips job-filter" role="group" aria-label="Filter">
-      {jobStates.map((state) => (
+      {states.filter(hasButton).map((state) => (
         <button
           key={state}
           type="button"
           className="chip"
-          aria-pressed={chosen.includes(state)}
-          onClick={() =>
-            setFilter(withValues(filter, "state", chosen.includes(state) ? [] : [state]))
-          }
+          aria-pressed={isChosen(state)}
+          onClick={() => choose(state)}
         >
           <State state={state} />{" "}
-          {counts ? <span className="num dim">{count(counts[state])}</span> : null}
+          {counts ? <span className="num dim">{count(numbers[state] ?? 0)}</span> : null}
         </button>
       ))}
       {others.map(({ text }) => (
@@ -47,20 +62,7 @@ export function JobFilter(props: {
           <bdi>{text}</bdi> <span aria-hidden="true">×</span>
         </button>
       ))}
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          if (draft.trim() !== "") setFilter(`${filter} ${typedFilter(draft)}`.trim());
-          setDraft("");
-        }}
-      >
-        <input
-          aria-label="Add to the filter: a label value, or a term such as queue:default"
-          placeholder="A label’s value, or queue:default"
-          value={draft}
-          onChange={(event) => setDraft(event.target.value)}
-        />
-      </form>
+      <TermInput onAdd={(terms) => setFilter(`${filter} ${terms}`.trim())} />
       <Help />
       {filter === "" ? null : (
         <button type="button" className="plain" onClick={() => setFilter("")}>
@@ -71,7 +73,25 @@ export function JobFilter(props: {
   );
 }
 
-const hasButton = (value: string): boolean => jobStates.some((state) => state === value);
+function TermInput({ onAdd }: { readonly onAdd: (terms: string) => void }) {
+  const [draft, setDraft] = useState("");
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        if (draft.trim() !== "") onAdd(typedFilter(draft));
+        setDraft("");
+      }}
+    >
+      <input
+        aria-label="Add to the filter: a label value, or a term such as queue:default"
+        placeholder="A label’s value, or queue:default"
+        value={draft}
+        onChange={(event) => setDraft(event.target.value)}
+      />
+    </form>
+  );
+}
 
 type Example = readonly [term: string, finds: string];
 
@@ -81,8 +101,8 @@ const examples: Readonly<Record<keyof typeof filterFields.jobs, readonly Example
     ["A-1207", "any label has exactly this value; short for label.*=A-1207"],
     ["order=A-1207", "this label has this value; short for label.order=A-1207"],
   ],
-  state: [["state:failed,cancelled", "in one of these states, or state:unfinished"]],
-  phase: [["phase:delayed", "unfinished, and ready, delayed, running or suspended"]],
+  state: [["state:ready,retrying", "in one of these states, or state:unfinished"]],
+  phase: [["phase:running", "running now; state:running also finds jobs between their attempts"]],
   retried: [["retried:false", "not replaced by a retry"]],
   error: [["error:3fa9c2d17b04", "failed with this kind of error; click an error to add it"]],
   queue: [["queue:mail", "in this queue"]],

@@ -19,7 +19,7 @@ import { Command, Empty, Loaded, Loading, Refused, Trouble } from "../../ui/part
 import { Table } from "../../ui/table.tsx";
 import { everything } from "./bulk-filter.tsx";
 import { BulkBar } from "./bulk.tsx";
-import { jobColumns, teamColumns } from "./job-columns.tsx";
+import { jobColumns } from "./job-columns.tsx";
 import { JobErrors } from "./job-errors.tsx";
 import { JobFilter } from "./job-filter.tsx";
 
@@ -36,10 +36,10 @@ export function Jobs() {
   const leftOut = isPast ? jobs.data?.pages[0]?.partial : undefined;
   // The list finds out first whether the filter is valid.
   const counted = useJobCounts(scope, jobs.isSuccess && !jobs.isPlaceholderData);
-  const counts = isPast || isRefused(jobs.error) ? undefined : counted.data?.states;
-  const states = valuesOf(filter, "state");
+  const counts = isPast || isRefused(jobs.error) ? undefined : counted.data;
+  const states = [...valuesOf(filter, "state"), ...valuesOf(filter, "phase")];
   const listsFailed = states.length === 0 || states.includes("failed");
-  const failed = listsFailed && !counted.isPlaceholderData ? (counts?.failed ?? 0) : 0;
+  const failed = listsFailed && !counted.isPlaceholderData ? (counts?.states.failed ?? 0) : 0;
   useCli(cliOf(filter, scope));
   return (
     <div className="page full">
@@ -102,7 +102,7 @@ export function JobRows(props: {
       {rows.length > 0 ? (
         <Table
           label="Jobs"
-          columns={person ? teamColumns : jobColumns}
+          columns={jobColumns(rows, Boolean(person))}
           rows={rows}
           keyOf={idOf}
           nameOf={(job) => `${jobTitle(job)} ${shortId(job.id)}`}

@@ -11,7 +11,7 @@ import { Fact, Loading, Trouble } from "../../ui/parts.tsx";
 import { Spark } from "../../ui/spark.tsx";
 
 /** A count of a queue's jobs, which leads to them. */
-export function JobCount(props: {
+function JobCount(props: {
   readonly name: string;
   readonly queue: string;
   readonly state: string;
@@ -49,8 +49,15 @@ const charts = [
   ["Jobs failed", "failed", "bad"],
 ] as const;
 
-export function Charts({ activity }: { readonly activity: QueueActivity }) {
-  const { queue, from, stepMs, backlog, totals } = activity;
+/** `ready` is the number of tasks that are ready now. */
+export function Charts({
+  activity,
+  ready,
+}: {
+  readonly activity: QueueActivity;
+  readonly ready: number;
+}) {
+  const { queue, from, stepMs, backlog } = activity;
   const span = age(backlog.length * stepMs);
   const now = masterNow();
   const paces = charts.map(([title, column, tone]) => ({
@@ -58,7 +65,7 @@ export function Charts({ activity }: { readonly activity: QueueActivity }) {
     tone,
     ...paceOf(activity, column, now),
   }));
-  if (paces.every(({ total }) => total === 0) && backlog.every((jobs) => jobs === 0)) {
+  if (paces.every(({ total }) => total === 0) && ready === 0) {
     return <p className="note">No jobs were submitted or finished in the last {span}.</p>;
   }
   const common = { from, stepMs, of: queue };
@@ -78,9 +85,10 @@ export function Charts({ activity }: { readonly activity: QueueActivity }) {
       ))}
       <Spark
         {...common}
-        title="Job backlog"
-        value={count(totals.unfinished)}
-        points={backlog}
+        title="Backlog"
+        value={count(ready)}
+        note="ready tasks"
+        points={activity.ready ?? []}
         tone="idle"
         format={count}
       />
@@ -88,8 +96,14 @@ export function Charts({ activity }: { readonly activity: QueueActivity }) {
   );
 }
 
+interface OfQueue {
+  readonly queue: string;
+  readonly ready: number;
+  readonly span: Span;
+}
+
 /** For a queue beyond those that a master sums up at once. */
-export function ActivityOnRequest(props: { readonly queue: string; readonly span: Span }) {
+export function ActivityOnRequest(props: OfQueue) {
   const [isAsked, setAsked] = useState(false);
   if (isAsked) return <ActivityOfOne {...props} />;
   return (
@@ -101,7 +115,7 @@ export function ActivityOnRequest(props: { readonly queue: string; readonly span
   );
 }
 
-function ActivityOfOne({ queue, span }: { readonly queue: string; readonly span: Span }) {
+function ActivityOfOne({ queue, ready, span }: OfQueue) {
   const { data, error } = useQueueActivity(span, queue);
   const activity = data?.items[0];
   if (error && !activity) return <Trouble error={error} what="Its jobs" />;
@@ -111,7 +125,7 @@ function ActivityOfOne({ queue, span }: { readonly queue: string; readonly span:
       <dl className="facts big">
         <EndedJobs activity={activity} />
       </dl>
-      <Charts activity={activity} />
+      <Charts activity={activity} ready={ready} />
     </>
   );
 }

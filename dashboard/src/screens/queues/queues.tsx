@@ -9,7 +9,7 @@ import { rateText } from "../../../../src/protocol/data/rate.ts";
 import type { QueueActivity } from "../../../../src/protocol/summary-text.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
 import { servicesQueue } from "../../../../src/protocol/model/services.ts";
-import { count } from "../../../../src/protocol/text.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
 import { client } from "../../api/client.ts";
 import { useIsPast } from "../../api/moment.ts";
 import { useQueues } from "../../api/queries.ts";
@@ -30,7 +30,8 @@ import {
 } from "../../ui/parts.tsx";
 import { Spans } from "../../ui/spans.tsx";
 import { State } from "../../ui/states.tsx";
-import { ActivityOnRequest, Charts, EndedJobs, JobCount } from "./queue-activity.tsx";
+import { ActivityOnRequest, Charts, EndedJobs } from "./queue-activity.tsx";
+import { JobsByState } from "../jobs/jobs-by-state.tsx";
 
 export function Queues() {
   const queues = useQueues();
@@ -79,7 +80,9 @@ export function Queues() {
               now={now[at] ?? 0}
               activity={activities.get(queue.name)}
             >
-              {isCut ? <ActivityOnRequest queue={queue.name} span={span} /> : null}
+              {isCut ? (
+                <ActivityOnRequest queue={queue.name} ready={readyIn(queue)} span={span} />
+              ) : null}
             </QueueCard>
           ))}
         </ul>
@@ -88,8 +91,9 @@ export function Queues() {
   );
 }
 
-const isBusy = ({ waiting, assigned, paused }: QueueView): boolean =>
-  assigned > 0 || (waiting > 0 && !paused);
+const readyIn = ({ phases, waiting }: QueueView): number => phases?.tasks.ready ?? waiting;
+const isBusy = (queue: QueueView): boolean =>
+  queue.assigned > 0 || (readyIn(queue) > 0 && !queue.paused);
 
 function QueueCard(props: {
   readonly queue: QueueView;
@@ -123,17 +127,11 @@ function QueueCard(props: {
       ) : null}
       <div className="standing">
         <dl className="facts big">
-          <Fact name="Tasks waiting">{count(queue.waiting)}</Fact>
+          <Fact name="Tasks ready">{count(readyIn(queue))}</Fact>
           <Fact name="Tasks running">
             {count(queue.assigned)}
             {queue.runningMax > 0 ? <small> of {count(queue.runningMax)}</small> : null}
           </Fact>
-          <JobCount
-            name="Unfinished jobs"
-            queue={queue.name}
-            state="unfinished"
-            jobs={queue.jobs}
-          />
           {activity ? <EndedJobs activity={activity} /> : null}
         </dl>
         <div className="shares">
@@ -153,7 +151,8 @@ function QueueCard(props: {
           </p>
         </div>
       </div>
-      {activity ? <Charts activity={activity} /> : props.children}
+      <JobsByState phases={queue.phases} queue={queue.name} />
+      {activity ? <Charts activity={activity} ready={readyIn(queue)} /> : props.children}
     </li>
   );
 }
@@ -217,7 +216,8 @@ function PauseSwitch({ queue }: { readonly queue: QueueView }) {
           }}
         >
           <p>
-            Running tasks continue, but no new ones start. {count(queue.waiting)} tasks are waiting.
+            Running tasks continue, but no new ones start.{" "}
+            {plural(readyIn(queue), "task is", "tasks are")} ready.
           </p>
           <label className="field">
             Reason (shown to others)

@@ -4,26 +4,35 @@ import { unended } from "../../../core/columns.ts";
 import { shownState } from "../../../core/workers/worker.ts";
 import { countsOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
-import type { Job, State } from "../../../core/state.ts";
+import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { iso } from "../../../lib/clock.ts";
 import { taskState } from "../../../protocol/model.ts";
 import type { OverviewBrief, OverviewView, SeriesView } from "../../../protocol/picture-views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { cpus, hostedPlaces, inQueues, oldestWait } from "../../health/metrics/series.ts";
+import {
+  cpus,
+  hostedPlaces,
+  inQueues,
+  oldestWait,
+  clusterWork,
+} from "../../health/metrics/series.ts";
 import { JsonText, type ApiContext, type Call } from "../http/handler.ts";
-import { commandOf } from "../jobs/view.ts";
+import { commandOf, waitingOf } from "../jobs/view.ts";
 import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { healthVerdict, jobCounts } from "./status.ts";
 import { placesInUse } from "../../../core/hosted/places.ts";
 import { countPlaces } from "../../../protocol/apps/places.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
+import { findUnderway } from "../../../core/jobs/underway.ts";
+import { suspendedIn } from "../../../core/steps/steps.ts";
 
 const sharedMs = 500;
 const workersMax = 1_000;
 const runningMax = 20;
 const failingMax = 5;
-/** The number of newest jobs that are scanned. Older running jobs are found through their workers. */
+/** The number of newest jobs that are searched for failures. */
 const jobsLooked = 10_000;
 
 interface CachedOverview {
@@ -92,6 +101,7 @@ function seen(master: Master, state: State, time: number, wall: number): Overvie
     rates: master.series.rates(),
     tasks: inQueues(state),
     jobs: jobCounts(state),
+    phases: clusterWork(state),
     ...(state.services.size > 0 && { services: state.services.size }),
     cpu: { used: cpus(state, "used"), total: cpus(state, "total") },
     ...hostedPlaces(state),
@@ -118,37 +128,47 @@ function workersOf(state: State): OverviewView["workers"] {
 
 /** Finds the running jobs, and the newest jobs with failed tasks. */
 function jobsOf(state: State, wall: number): Pick<OverviewView, "running" | "failing"> {
-  const newest = newestJobs(state);
-  const onWorkers = [...state.workers.values()].flatMap(({ active }) =>
-    [...active.keys()].flatMap((number) => state.jobs.get(number) ?? []),
-  );
-  const running = [...new Set([...newest, ...onWorkers])]
-    .filter(({ ended, startedWall, spec }) => ended === "" && startedWall !== 0 && !spec.serves)
-    .sort((a, b) => b.number - a.number);
-  const failing = newest.filter(({ tasks }) => failedIn(tasks) > 0);
+  const running = findUnderway(
+    state,
+    (job) => phaseOf(job) === "running" && !job.spec.serves,
+  ).reverse();
   return {
     running: running.slice(0, runningMax).map((job) => ({
       id: job.id,
       task: job.spec.task,
+      ...callerIdOf(job),
       ...commandOf(job.spec.code),
       queue: job.spec.queue,
       tasks: job.tasks.count,
       counts: countsOf(job),
+      ...waitingOf(job),
+      ...(suspendedIn(job) > 0 && { suspended: { tasks: suspendedIn(job) } }),
       started: iso(job.startedWall),
       etaMs: etaOf(job, wall),
     })),
-    failing: failing.slice(0, failingMax).map(({ id, spec, tasks }) => {
-      return { id, task: spec.task, failed: failedIn(tasks), tasks: tasks.count };
+    failing: failingJobs(state).map((job) => {
+      const { id, spec, tasks } = job;
+      return {
+        id,
+        task: spec.task,
+        ...callerIdOf(job),
+        failed: failedIn(tasks),
+        tasks: tasks.count,
+      };
     }),
   };
 }
 
-function newestJobs(state: State): Job[] {
-  const found: Job[] = [];
-  const last = Math.max(0, state.nextJob - 1 - jobsLooked);
-  for (let number = state.nextJob - 1; number > last; number--) {
-    const job = state.jobs.get(number);
-    if (job) found.push(job);
+function callerIdOf({ callerId }: ScannedJob): { callerId?: string } {
+  return callerId === "" ? {} : { callerId };
+}
+
+function failingJobs({ jobs, nextJob }: State): ScannedJob[] {
+  const found: ScannedJob[] = [];
+  const last = Math.max(0, nextJob - 1 - jobsLooked);
+  for (let number = nextJob - 1; number > last && found.length < failingMax; number--) {
+    const job = jobs.peek(number);
+    if (job && failedIn(job.tasks) > 0) found.push(job);
   }
   return found;
 }

@@ -10,6 +10,7 @@ import { propose, readState } from "../../deciding/loop/propose.ts";
 import { jobQueues } from "../../health/metrics/series.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { pageOf, readListing, type ListPage, type ListQuery } from "../http/list-query.ts";
+import { workInQueue } from "../../../core/jobs/phases.ts";
 
 export async function handleQueues(
   { master, clock }: ApiContext,
@@ -27,7 +28,7 @@ export function queuesPage(state: State, query: ListQuery, wall: number): ListPa
   return pageOf(fitting, listing, {
     isAfter: ({ name }, place) => name > place,
     placeOf: ({ name }) => name,
-    view: queueView,
+    view: (queue) => queueView(state, queue),
   });
 }
 
@@ -52,7 +53,7 @@ export function queueDetail(state: State, name: string, time: number): QueueDeta
   const { by, namespace, used } = found;
   // An attempt in a shared slot uses a fraction of a thousandth.
   const whole = [...used].map(([amount, value]) => [amount, Math.ceil(value)] as const);
-  return { ...queueView(found), by, namespace, used: Object.fromEntries(whole), ready };
+  return { ...queueView(state, found), by, namespace, used: Object.fromEntries(whole), ready };
 }
 
 function noSuchQueue(name: string): SkeinError {
@@ -79,7 +80,7 @@ export async function handleSetQueue(
   });
   const view = await readState(master, (state) => {
     const queue = state.queues.get(params.queue);
-    return queue && queueView(queue);
+    return queue && queueView(state, queue);
   });
   if (view) return view;
   throw noSuchQueue(params.queue);
@@ -92,7 +93,7 @@ function given(settings: {
   return Object.fromEntries(Object.entries(settings).filter(([, value]) => value !== undefined));
 }
 
-function queueView(queue: Queue): QueueView {
+function queueView(state: State, queue: Queue): QueueView {
   return {
     name: queue.name,
     paused: queue.paused,
@@ -101,5 +102,6 @@ function queueView(queue: Queue): QueueView {
     waiting: queue.waiting,
     assigned: queue.assigned,
     jobs: queue.jobs,
+    phases: workInQueue(state, queue.name),
   };
 }

@@ -7,10 +7,9 @@
 import { shownState } from "../../../core/workers/worker.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { drillQueue } from "../../../protocol/model/drills.ts";
-import { servicesQueue } from "../../../protocol/model/services.ts";
 import { workerStates } from "../../../protocol/model/workers.ts";
 import { cpus, inQueues, isHere, jobQueues, openVersions } from "../../health/metrics/series.ts";
-import { sleepingTasks } from "../../health/metrics/series.ts";
+import { clusterWork, sleepingTasks } from "../../health/metrics/series.ts";
 import { memoryUse, shareOf } from "../../../core/footprint.ts";
 import type { State } from "../../../core/state.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -24,6 +23,8 @@ import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
 import { addAppMetrics } from "../apps/list.ts";
 import { addStoreMetrics, type StoreSources } from "./store-status.ts";
+import { workIn } from "../../../core/jobs/phases.ts";
+import { jobPhases } from "../../../protocol/model.ts";
 
 /** The parts of a master that the gauges read. */
 export type GaugeSources = Pick<
@@ -54,6 +55,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   const { loop } = master;
   const see = <T>(read: (state: State) => T) => loop.peek(read);
   addTasks(metrics, see, () => loop.time());
+  addPhases(metrics, see);
   addFlows(metrics, see);
   addWorkers(metrics, see);
   addUse(metrics, master, see);
@@ -135,6 +137,28 @@ function addTasks({ registry, queues }: Metrics, see: ReadState, time: () => num
   );
 }
 
+function addPhases({ registry, queues }: Metrics, see: ReadState): void {
+  for (const what of ["jobs", "tasks"] as const) {
+    const phases = jobPhases.filter((phase) => what === "jobs" || phase !== "open");
+    const samples = (state: State) => {
+      const shown = new Map<string, string[]>();
+      for (const { name } of jobQueues(state)) {
+        const names = shown.get(queues.of(name)) ?? [];
+        shown.set(queues.of(name), names);
+        names.push(name);
+      }
+      return [...shown].flatMap(([queue, names]) => {
+        const counts = workIn(state, names)[what];
+        return phases.map((phase): GaugeSample => [counts[phase], queue, phase]);
+      });
+    };
+    const help = `Unfinished ${what}, by queue and phase: ${phases.join(", ")}. Only the ready ones are a backlog. ${sameOnAll}`;
+    registry.gauge({ name: `skein_queue_${what}_by_phase`, help, labels: ["queue", "phase"] }, () =>
+      see(samples),
+    );
+  }
+}
+
 function addFlows({ registry }: Metrics, see: ReadState): void {
   registry.gauge(
     {
@@ -160,9 +184,7 @@ function addFlows({ registry }: Metrics, see: ReadState): void {
 }
 
 function tasksByState(state: State): GaugeSample[] {
-  let ready = 0;
-  for (const own of state.classes.values())
-    if (own.queue !== servicesQueue && own.queue !== drillQueue) ready += own.ready;
+  const { ready } = clusterWork(state).tasks;
   const { waiting: pending, assigned } = inQueues(state);
   return [
     [Math.max(0, pending - ready), "waiting"],

@@ -1,7 +1,6 @@
 // GET /v1/version and /v1/status. The status starts with a verdict that names any problems and their fixes.
 
 import { awakeOn } from "../../../core/accounting.ts";
-import { countsOf } from "../../../core/explain/job-status.ts";
 import { memoryUse } from "../../../core/footprint.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import { serviceState } from "../../../core/services/status.ts";
@@ -10,7 +9,7 @@ import { clientProtocol } from "../../../protocol/messages.ts";
 import type { TaskCounts } from "../../../protocol/model.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { StateView } from "../../../protocol/past/moment-views.ts";
-import { lasting, plural } from "../../../protocol/text.ts";
+import { lasting, plural, count } from "../../../protocol/text.ts";
 import type { MasterView } from "../../../protocol/masters/master-views.ts";
 import type { StatusView } from "../../../protocol/views.ts";
 import { readState } from "../../deciding/loop/propose.ts";
@@ -18,10 +17,9 @@ import { freshLeader } from "../../masters/leading/known-leader.ts";
 import { archiveLimit, isAtLimit } from "../../storage/disk/archive-limit.ts";
 import type { Master } from "../../wiring/parts.ts";
 import {
+  clusterWork,
   cpus,
   hostedPlaces,
-  inQueues,
-  isJobQueue,
   oldestWait,
   openVersions,
   sleepingTasks,
@@ -32,6 +30,7 @@ import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { mastersIn } from "./masters.ts";
 import { storeStatus } from "./store-status.ts";
 import { survives } from "./survives.ts";
+import { countsIn, countsText, notReadyPhases } from "../../../protocol/shown-states.ts";
 
 export async function handleVersion({ master }: ApiContext): Promise<RouteResponse<"version">> {
   return { version: master.version, protocol: clientProtocol, node: process.version };
@@ -87,6 +86,7 @@ export function recordedStatus(state: State): Omit<StateView<"status">, "verdict
     ...hostedPlaces(state),
     jobs: jobCounts(state),
     tasks: countTasks(state),
+    phases: clusterWork(state),
     ...(asks && { asks }),
     ...(state.services.size > 0 && { services: serviceCounts(state) }),
     stateBytes: state.bytes,
@@ -154,14 +154,9 @@ export function jobCounts(state: State): StatusView["jobs"] {
 /** Counts the tasks of all jobs ever submitted, without visiting the jobs that only wait. */
 function countTasks(state: State): TaskCounts {
   const { succeeded, failed, cancelled } = state.totals;
-  const { waiting: unassigned, assigned } = inQueues(state);
-  let [ready, backoff] = [0, 0];
-  for (const own of state.classes.values()) if (isJobQueue(own.queue)) ready += own.ready;
-  for (const job of state.underway)
-    if (isJobQueue(job.spec.queue)) backoff += countsOf(job).backoff;
-  for (const { parked } of state.queues.values()) backoff += parked;
-  const waiting = unassigned - ready - backoff;
-  return { waiting, ready, backoff, assigned, succeeded, failed, cancelled };
+  const { ready, running, delayed, blocked, retrying, suspended, held } = clusterWork(state).tasks;
+  const [waiting, backoff] = [delayed + blocked, retrying + suspended + held];
+  return { waiting, ready, backoff, assigned: running, succeeded, failed, cancelled };
 }
 
 // ── the verdict ──────────────────────────────────────────────────────────────────────────
@@ -175,16 +170,16 @@ export function healthy(state: State, time: number): string {
   const workers = regularWorkers(state).filter((worker) => worker.state === "active");
   const asleep = sleepingTasks(state);
   const running = workers.reduce((sum, worker) => sum + tasksRunning(state, worker), 0);
-  const { waiting } = inQueues(state);
+  const { tasks } = clusterWork(state);
   const waited = oldestWait(state, time);
   if (workers.length === 0) {
     return `Healthy: no worker ${regularWorkers(state).length === 0 ? "has joined yet" : "is accepting work"}.`;
   }
   const parts = [plural(workers.length, "worker"), `${plural(running, "task")} running`];
   if (asleep > 0) parts.push(`${asleep} sleeping`);
-  if (waiting > 0) parts.push(`${waiting} waiting`);
-  const isAnyReady = [...state.classes.values()].some(({ queue }) => isJobQueue(queue));
-  if (isAnyReady) parts.push(`oldest wait ${lasting(waited)}`);
+  if (tasks.ready > 0) parts.push(`${count(tasks.ready)} ready`, `oldest wait ${lasting(waited)}`);
+  const notReady = countsText(countsIn(tasks, notReadyPhases));
+  if (notReady !== "") parts.push(notReady);
   if (state.services.size > 0) parts.push(plural(state.services.size, "service"));
   return `Healthy: ${parts.join(", ")}.`;
 }

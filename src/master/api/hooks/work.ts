@@ -4,14 +4,12 @@
 import { z } from "zod";
 import { attemptOver, runningJob } from "../../../core/flows/children.ts";
 import { isHookJob } from "../../../core/hooks/fire.ts";
-import type { Occurrence } from "../../../core/hooks/hook.ts";
 import { present } from "../../../core/invariants.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { hash } from "../../../protocol/fields.ts";
 import type { HookEvent, JobHookEvent } from "../../../protocol/hooks/hook-event.ts";
 import type { HookWorkView } from "../../../protocol/hooks/hook-routes.ts";
-import { jobIdPattern } from "../../../protocol/ids.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { isReferenceLine } from "../../../protocol/lines.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
@@ -23,37 +21,9 @@ import { parseBody, parseJson } from "../http/validation.ts";
 import { outcomeError, outcomeReason } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { inputLine } from "../tasks/view.ts";
+import { hookInputSchema, type JobSeen, type Seen, type TroubleSeen } from "../jobs/hook-input.ts";
 
 type EndedJob = JobHookEvent["job"];
-
-const wall = z.int().min(0).max(8e15);
-const jobSeen = z.object({
-  type: z.enum(["job.failed", "job.succeeded", "job.cancelled"]),
-  wall,
-  job: z.string().regex(jobIdPattern),
-  task: z.string(),
-});
-const troubleSeen = z.object({
-  type: z.enum(["trouble.began", "trouble.ended"]),
-  wall,
-  trouble: z.object({
-    name: z.string(),
-    about: z.string(),
-    level: z.enum(["warn", "bad"]),
-    text: z.string(),
-    hint: z.string().nullable(),
-    since: wall,
-  }),
-});
-const seen = z.union([jobSeen, troubleSeen]) satisfies z.ZodType<Occurrence>;
-
-/** The core writes this input, but under version 0.7.0 a hook's task could submit a job that looks like it. */
-const inputSchema = z.object({
-  skeinHook: z.string(),
-  occurrences: z.tuple([seen], seen),
-  id: z.string().default(""),
-  counts: z.record(z.string(), z.int()).default({}),
-});
 
 export async function handleHookWork(
   context: ApiContext,
@@ -74,7 +44,7 @@ export async function handleHookWork(
     const secrets = hook ? openWebhook(token, hook) : null;
     return { line: inputLine(job, pass.task), isWebhook, secrets };
   });
-  const { skeinHook: hook, occurrences, id, counts } = parseBody(inputSchema, parseJson(line));
+  const { skeinHook: hook, occurrences, id, counts } = parseBody(hookInputSchema, parseJson(line));
   if (!isWebhook) {
     const work = await workOfTask(archive, hook, occurrences[0]);
     if (work.storedInput) context.master.appPayloads.note(call.bearer.scope, [work.storedInput]);
@@ -92,7 +62,7 @@ export async function handleHookWork(
 async function workOfTask(
   archive: Archive,
   hook: string,
-  occurrence: z.infer<typeof seen>,
+  occurrence: Seen,
 ): Promise<HookWorkView> {
   if ("trouble" in occurrence) return { events: [troubleEvent(hook, occurrence)] };
   const found = await findEnded(archive, occurrence);
@@ -106,7 +76,7 @@ async function workOfTask(
 async function exampleOf(
   archive: Archive,
   hook: string,
-  occurrence: z.infer<typeof seen>,
+  occurrence: Seen,
 ): Promise<HookEvent> {
   if ("trouble" in occurrence) return troubleEvent(hook, occurrence);
   // People need the call most when the disk is full, so an archive error only omits the details.
@@ -118,7 +88,7 @@ async function exampleOf(
 }
 
 /** The job, and the first of its tasks that ended as it did. Undefined if the archive no longer has the job. */
-async function findEnded(archive: Archive, { job, type }: z.infer<typeof jobSeen>) {
+async function findEnded(archive: Archive, { job, type }: JobSeen) {
   const [row] = await archive.job(job);
   if (!row) return undefined;
   const { number } = row;
@@ -151,13 +121,13 @@ function inputIn(
 
 function jobEvent(
   hook: string,
-  { type, wall, job: id, task }: z.infer<typeof jobSeen>,
+  { type, wall, job: id, task }: JobSeen,
   facts: Partial<EndedJob>,
 ): HookEvent {
   return { type, hook, timestamp: iso(wall), job: { id, task, ...facts } };
 }
 
-function troubleEvent(hook: string, { type, wall, trouble }: z.infer<typeof troubleSeen>) {
+function troubleEvent(hook: string, { type, wall, trouble }: TroubleSeen) {
   return { type, hook, timestamp: iso(wall), trouble: { ...trouble, since: iso(trouble.since) } };
 }
 

@@ -2,7 +2,7 @@
 // Only the state knows whether an unfinished job is open, waiting or running.
 
 import { labelsOf } from "../../../core/jobs/kinds.ts";
-import { jobsInPhase, phaseOf } from "../../../core/jobs/phases.ts";
+import { jobsInPhase, noPhaseCounts, phaseOf } from "../../../core/jobs/phases.ts";
 import { findUnderway } from "../../../core/jobs/underway.ts";
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { asksOf } from "../../../core/flows/asks.ts";
@@ -17,11 +17,11 @@ import {
   type IsTerm,
   type Term,
 } from "../../../protocol/filter.ts";
-import { labelPrefix } from "../../../protocol/filter-fields.ts";
+import { labelPrefix, phaseWords } from "../../../protocol/filter-fields.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/model.ts";
 import { stepLabel } from "../../../protocol/model/steps.ts";
-import type { EndState, JobPhase, JobState } from "../../../protocol/model.ts";
+import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
 import type { JobsQuery } from "../../storage/archive/archive.ts";
 import { isTrait, traitsOf } from "../../storage/archive/job-traits.ts";
@@ -158,22 +158,35 @@ async function idOf(context: ApiContext, ref: string): Promise<string> {
   return seeJob(context, await findJob(context, ref), id, id);
 }
 
-/** Splits a filter into the states that it allows and its remaining terms. */
+/**
+ * Splits a filter into the states that it allows and its remaining terms. A `state` term that names a phase allows
+ * all unfinished states, and so it also remains.
+ */
 export function splitStates(
   all: readonly Term[],
   only: readonly JobState[],
 ): { readonly terms: readonly Term[]; readonly states: readonly JobState[] } {
-  const terms = all.filter(({ field }) => field !== "state");
   const onState = all.filter(({ field }) => field === "state");
-  const states = only.filter((state) =>
-    onState.every((term) => {
-      if (term.kind !== "is") return false;
-      const live = !isEndState(state);
-      const named = term.values.includes(state) || (live && term.values.includes("unfinished"));
-      return named !== term.not;
-    }),
-  );
-  return { terms, states };
+  const onPhase = onState.filter((term) => names(term, phaseWords));
+  const allows = (term: Term, state: JobState) =>
+    (onPhase.includes(term) && !isEndState(state)) || holds([term], () => stateWords(state));
+  return {
+    terms: all.filter((term) => term.field !== "state" || onPhase.includes(term)),
+    states: only.filter((state) => onState.every((term) => allows(term, state))),
+  };
+}
+
+function names(term: Term, words: readonly string[]): boolean {
+  return term.kind === "is" && term.values.some((value) => words.includes(value));
+}
+
+/** The values of `state:` that match a job. */
+function stateWords(state: JobState, phase?: JobPhase): string[] {
+  return isEndState(state) ? [state] : [state, ...phaseStateWords(phase)];
+}
+
+function phaseStateWords(phase: JobPhase | undefined): string[] {
+  return ["unfinished", ...phaseWords.filter((word) => word === phase)];
 }
 
 interface JobMatches {
@@ -208,7 +221,7 @@ export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
   const onLive = terms.filter(({ field }) => field === "asks" || field === "phase");
   const mayBeEnded = holds(onLive, (field) => (field === "asks" ? "false" : undefined));
   return {
-    terms: terms.filter((term) => !onLive.includes(term)),
+    terms: terms.filter((term) => term.field !== "state" && !onLive.includes(term)),
     states: endStates.filter((state) => states.includes(state) && mayBeEnded),
   };
 }
@@ -276,9 +289,10 @@ export function* fittingIn(
   states: readonly JobState[],
   order: ScanOrder = {},
 ): Generator<ScannedJob> {
-  const { fits, mayWait } = matcherOf(terms, states);
+  const { fits, mayWait, mayBePacked } = matcherOf(terms, states);
   if (mayWait) {
-    for (const job of state.jobs.scan(order)) if (fits(job)) yield job;
+    for (const job of state.jobs.scan({ ...order, skipsPacked: !mayBePacked }))
+      if (fits(job)) yield job;
     return;
   }
   const underway = findUnderway(state, (job) => isBeyond(job, order) && fits(job));
@@ -287,7 +301,7 @@ export function* fittingIn(
 
 /** Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind. */
 function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
-  const onPhase = terms.filter(({ field }) => phaseFields.includes(field));
+  const onPhase = terms.filter(isOnPhase);
   const onKind = terms.filter(({ field }) => kindFields.has(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
   const phases = jobPhases.filter((phase) => holds(onPhase, (field) => inPhase(phase)[field]));
@@ -305,26 +319,29 @@ function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
     if (!phase || !phases.includes(phase) || !states.includes(jobStateOf(job))) return false;
     return others.length === 0 || fitsOthers(job);
   };
-  const mayWait = states.includes("waiting") && phases.some((phase) => phase !== "running");
-  return { fits, mayWait };
+  const mayWait = states.includes("waiting") && phases.some((one) => !underwayPhases.has(one));
+  return { fits, mayWait, mayBePacked: phases.includes("delayed") || phases.includes("suspended") };
 }
+
+/** All jobs in these phases are in `state.underway`. */
+const underwayPhases = new Set<JobPhase>(["running", "retrying", "held", "open"]);
 
 /** Counts the unfinished jobs that match without visiting any. Returns undefined if the filter needs more than their kinds. */
 export function phasesByKind(
   { kinds }: State,
   terms: readonly Term[],
   states: readonly JobState[],
-): Record<JobPhase, number> | undefined {
-  const isKnown = ({ field }: Term) =>
-    kindFields.has(field) || field === "child" || phaseFields.includes(field);
+): PhaseCounts | undefined {
+  const isKnown = (term: Term) =>
+    kindFields.has(term.field) || term.field === "child" || isOnPhase(term);
   if (!terms.every(isKnown) || liveStates.some((one) => !states.includes(one))) return undefined;
-  const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  const counts = noPhaseCounts();
   for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
     for (const phase of jobPhases) {
       for (const areChildren of [false, true]) {
         const jobs = jobsInPhase(kind, phase, areChildren);
         if (jobs === 0) continue;
-        const own: Record<string, string> = { ...inPhase(phase), child: String(areChildren) };
+        const own: Record<string, FieldValue> = { ...inPhase(phase), child: String(areChildren) };
         if (holds(terms, (field) => own[field] ?? kindFields.get(field)?.(kind.spec)))
           counts[phase] += jobs;
       }
@@ -333,11 +350,14 @@ export function phasesByKind(
   return counts;
 }
 
-/** The fields that have the same value in all jobs of a phase. */
-const phaseFields = ["phase", "retried"];
+/** Whether the term matches either all jobs of a phase or none. */
+function isOnPhase(term: Term): boolean {
+  if (term.field === "state") return !names(term, liveStates);
+  return term.field === "phase" || term.field === "retried";
+}
 
-function inPhase(phase: JobPhase): Record<string, string> {
-  return { phase, retried: "false" };
+function inPhase(phase: JobPhase): Record<string, FieldValue> {
+  return { phase, state: phaseStateWords(phase), retried: "false" };
 }
 
 /** The fields that have the same value in all jobs of a kind. */
@@ -348,9 +368,10 @@ const kindFields = new Map<string, (spec: JobSettings) => FieldValue>([
   ["app", appOfJob],
 ]);
 
-/** Returns a test of whether a job in the state matches the terms, none of which is about `state`. */
+/** Returns a test of whether a job in the state matches the terms. */
 export function testOfTerms(terms: readonly Term[]): JobTest {
   const tests = terms.map((term): JobTest => {
+    if (term.field === "state") return testOfState(term);
     const hints = hintsOf(term);
     return (job) =>
       hints?.some((mayHave) => mayHave(job)) === false
@@ -358,6 +379,14 @@ export function testOfTerms(terms: readonly Term[]): JobTest {
         : holds([term], (field) => valueOf(job, field));
   });
   return (job) => tests.every((test) => test(job));
+}
+
+/** It is evaluated once for each state and phase, not for each of millions of jobs. */
+function testOfState(term: Term): JobTest {
+  const phasesIn = (state: JobState) =>
+    [undefined, ...jobPhases].filter((phase) => holds([term], () => stateWords(state, phase)));
+  const fitting = new Map(jobStates.map((state) => [state, phasesIn(state)]));
+  return (job) => fitting.get(jobStateOf(job))?.includes(phaseOf(job)) === true;
 }
 
 /** One test per value. They rule out most jobs without parsing, which would hold up the loop when millions wait. */

@@ -38,6 +38,9 @@ test("reads return the same for packed jobs, and leave them packed", async () =>
   const id = state.jobs.get(140)?.id ?? "";
   const filters = [
     "phase:delayed",
+    "state:delayed",
+    "state:suspended",
+    "state:delayed,running",
     "phase:delayed tenant:t1",
     "phase:delayed !tenant:t1",
     "phase:delayed label.shop=zürich",
@@ -48,6 +51,8 @@ test("reads return the same for packed jobs, and leave them packed", async () =>
     ...filters.map((filter) => `/v1/jobs?limit=3&filter=${filter}`),
     ...filters.map((filter) => `/v1/jobs?limit=3&sort=created&filter=${filter}`),
     "/v1/jobs?limit=3",
+    "/v1/queues",
+    "/v1/tasks?limit=3&filter=state:delayed",
     "/v1/tasks?limit=3&filter=state:waiting",
     "/v1/tasks/order/jobs/order_0_7",
     `/v1/jobs/${id.slice(0, 8)}`,

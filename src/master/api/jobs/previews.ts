@@ -8,6 +8,8 @@ import type { JobView } from "../../../protocol/views.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { outcomeError, storedOf } from "./outcome-json.ts";
+import { hooksQueue } from "../../../protocol/model/hooks.ts";
+import { triggerOf } from "./hook-input.ts";
 
 const charsMax = 200;
 
@@ -21,7 +23,13 @@ export async function withPreviews(
     const inputText = input?.length ? previewOf(input.subarray(0, -1)) : undefined;
     // A failed attempt explains only a job that is still being retried.
     const error = failure ?? (job.ended === null ? retried : undefined);
-    return { ...job, ...(inputText !== undefined && { inputText }), ...(error && { error }) };
+    const trigger = input && job.queue === hooksQueue ? triggerOf(plainOf(input)) : undefined;
+    return {
+      ...job,
+      ...(inputText !== undefined && { inputText }),
+      ...(trigger && { trigger }),
+      ...(error && { error }),
+    };
   });
 }
 

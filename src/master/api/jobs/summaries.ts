@@ -2,7 +2,7 @@
 
 import { jobStateOf } from "../../../core/explain/job-status.ts";
 import { present } from "../../../core/invariants.ts";
-import { phaseOf } from "../../../core/jobs/phases.ts";
+import { noPhaseCounts, phaseOf } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import { isTerm } from "../../../protocol/filter-fields.ts";
 import { parseFilter, type Term } from "../../../protocol/filter.ts";
@@ -58,7 +58,7 @@ function liveCounts(state: State, terms: readonly Term[], states: readonly JobSt
 function phaseCounts(state: State, terms: readonly Term[], states: readonly JobState[]) {
   const known = phasesByKind(state, terms, states);
   if (known) return known;
-  const counts = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  const counts = noPhaseCounts();
   for (const job of fittingIn(state, terms, states)) counts[present(phaseOf(job), "a phase")]++;
   return counts;
 }
@@ -105,7 +105,11 @@ export async function handleQueueActivity(
   const named = query.queues?.split(",") ?? (await readState(master, namesOf)).sort();
   const all = [...new Set(named)];
   const queues = all.slice(0, queuesMax);
-  const items = await master.archive.queueActivity({ queues, span: query.span, now: clock.wall() });
+  const found = await master.archive.queueActivity({ queues, span: query.span, now: clock.wall() });
+  // All queues have the same steps.
+  const [first] = found;
+  const readyIn = first && master.series.backlogs(first.from, first.stepMs, first.backlog.length);
+  const items = found.map((one) => ({ ...one, ready: readyIn?.(one.queue) }));
   const left = `Only the first ${queues.length} of ${count(all.length)} queues are shown. Request the others in ?queues=.`;
   return { items, partial: queues.length < all.length ? left : null };
 }

@@ -24,7 +24,7 @@ export function jobView(job: Job): JobView {
   );
 }
 
-function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefined {
+export function waitingOf(job: Job): Pick<JobView, "asks" | "asleep"> | undefined {
   if (job.flow === null) return undefined;
   const asks = asksOf(job);
   const asleep = [...job.flow.asleepOn.values()].reduce((sum, count) => sum + count, 0);

@@ -8,6 +8,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { ApiWorld, commandSpec, settled, type Asked } from "../api-world.fixture.ts";
 import { holder } from "../tokens/holders.fixture.ts";
+import { noPhaseCounts } from "../../../core/jobs/phases.ts";
 
 let store: MemoryStore;
 let world: ApiWorld;
@@ -474,7 +475,7 @@ test("the phases of a queue are counted and listed without visiting its waiting 
     world.master.loop.peek(({ jobs }) => jobs),
     "values",
   );
-  const none = { ready: 0, delayed: 0, running: 0, suspended: 0 };
+  const none = noPhaseCounts();
   expect(await phasesOf("app:shop queue:mail child:false")).toEqual({
     ...none,
     ready: 2,

@@ -16,7 +16,13 @@ import { foundPage, readSearch } from "../tasks/find.ts";
 import { inputOf } from "../tasks/get.ts";
 import { previewOf } from "../jobs/previews.ts";
 import { pageInState, readTasksListing } from "../tasks/list.ts";
-import { inputLine, noSuchTask, recordedTaskView, type TaskSight } from "../tasks/view.ts";
+import {
+  inputLine,
+  noSuchTask,
+  recordedTaskView,
+  type TaskSight,
+  phaseView,
+} from "../tasks/view.ts";
 import { whyView } from "../tasks/why.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 
@@ -66,7 +72,12 @@ export function whyThen(state: State, job: Job, task: number, time: number): Sta
   const view = whyView(job.id, task, { ...said, ...outlook(state, job, task, time) });
   if (isEnded(job.tasks, task)) return view;
   const stuck = said.state === "ready" && isStuck(state, job, new Map());
-  return { ...view, stuck, ...taskCommandOf(job.spec.code, inputLine(job, task)) };
+  return {
+    ...view,
+    ...phaseView(job, task),
+    stuck,
+    ...taskCommandOf(job.spec.code, inputLine(job, task)),
+  };
 }
 
 function listed(

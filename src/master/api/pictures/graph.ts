@@ -97,8 +97,13 @@ function waitingFor(state: State): Map<string, Job[]> {
   return waiting;
 }
 
-function nodeOf({ id, task, state, tasks, counts, childOf, asks }: JobView): Node {
+function nodeOf({ id, task, state, phase, tasks, counts, childOf, asks }: JobView): Node {
   const failed = counts.failed + counts.cancelled;
   const node = { job: id, task, state, tasks, ended: counts.succeeded + failed, failed };
-  return { ...node, ...(childOf && { parent: childOf.job }), ...(asks && { asks: true }) };
+  return {
+    ...node,
+    ...(phase && { phase }),
+    ...(childOf && { parent: childOf.job }),
+    ...(asks && { asks: true }),
+  };
 }

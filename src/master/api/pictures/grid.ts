@@ -14,6 +14,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { isRunning } from "../tasks/view.ts";
+import { isSuspended, suspendedIn } from "../../../core/steps/steps.ts";
 
 /** Maps a byte of the state column to an index in `pictureStates`. */
 const byByte = Uint8Array.from(taskStates, (name) => pictureStates.indexOf(name));
@@ -40,7 +41,7 @@ export async function handleGrid(context: ApiContext, call: Call<"grid">): Promi
     context,
     job,
     (found) =>
-      withAsking(packed(found.tasks.count, cells, liveState(context.master, found)), found),
+      withPhases(packed(found.tasks.count, cells, liveState(context.master, found)), found),
     (row) => viewOfRow(row).tasks,
   );
   if (typeof live !== "number") return live;
@@ -51,13 +52,19 @@ export async function handleGrid(context: ApiContext, call: Call<"grid">): Promi
   });
 }
 
-function withAsking(grid: GridView, job: Job): GridView {
-  if (!asksOf(job)) return grid;
-  const asking = new Set<number>();
-  for (let task = 0; task < grid.tasks; task++) {
-    if (isAsking(job, task)) asking.add(Math.floor(task / grid.perCell));
-  }
-  return { ...grid, asking: [...asking] };
+function withPhases(grid: GridView, job: Job): GridView {
+  const cellsWith = (is: (job: Job, task: number) => boolean) => {
+    const cells = new Set<number>();
+    for (let task = 0; task < grid.tasks; task++) {
+      if (is(job, task)) cells.add(Math.floor(task / grid.perCell));
+    }
+    return [...cells];
+  };
+  return {
+    ...grid,
+    ...(asksOf(job) && { asking: cellsWith(isAsking) }),
+    ...(suspendedIn(job) > 0 && { suspended: cellsWith(isSuspended) }),
+  };
 }
 
 function liveState(master: Master, job: Job): (task: number) => number {

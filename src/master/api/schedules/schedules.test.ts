@@ -69,7 +69,7 @@ test("no view and no row of the timeline has the value of a variable", async () 
   expect(set.json).toMatchObject({ env: ["SECRET"], changed: true });
   const paths = ["/v1/schedules", "/v1/schedules/s", "/v1/events"];
   const answers = [set, await run(), ...(await Promise.all(paths.map((one) => world.get(one))))];
-  expect(answers.at(-1)?.text).toContain("Schedule s was set to run echo every 86400 s");
+  expect(answers.at(-1)?.text).toContain("Schedule s was set to run echo every 1d");
   for (const { text } of answers) expect(text).not.toContain("hunter2");
 });
 

@@ -4,16 +4,23 @@
 // Only the archive knows where ended tasks ran, so a filter by worker matches no ended task here.
 
 import { stateOf, workerOf } from "../../../core/columns.ts";
-import { asksOf, isAsking } from "../../../core/flows/asks.ts";
+import { asksOf } from "../../../core/flows/asks.ts";
 import { wholeJob } from "../../../core/packing/scanned.ts";
 import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { holds, type Term } from "../../../protocol/filter.ts";
-import { endReason, taskState, taskStates } from "../../../protocol/model.ts";
+import {
+  endReason,
+  taskState,
+  taskStates,
+  type JobPhase,
+  type TaskState,
+} from "../../../protocol/model.ts";
 import { count } from "../../../protocol/text.ts";
 import type { TaskView } from "../../../protocol/views.ts";
 import type { Listing } from "../http/list-query.ts";
 import { StateSearch } from "./state-search.ts";
 import type { TaskSight } from "./view.ts";
+import { phaseOfTask } from "../../../core/jobs/phases.ts";
 
 /** The most tasks that one request checks individually, so that it does not stall the loop. */
 export const liveScanMax = 1_000_000;
@@ -29,11 +36,18 @@ export interface MatchCount {
 /** Whether all tasks in a state match, none do, or each one must be checked. */
 type Fit = "all" | "none" | "some";
 
+const phasesOf: Partial<Record<TaskState, readonly JobPhase[]>> = {
+  waiting: ["delayed", "blocked"],
+  backoff: ["retrying", "suspended", "held"],
+};
+
 export class TaskFilter {
   readonly #sight: TaskSight;
   readonly #state: State;
   readonly #others: readonly Term[];
   readonly #fits: readonly Fit[];
+  /** The phases in which a task that is waiting or in backoff matches. */
+  readonly #phases: readonly JobPhase[];
   /** Whether an assigned task's state matches, before and after its worker reports the start. */
   readonly #fitsAssigned: boolean;
   readonly #fitsBegun: boolean;
@@ -51,8 +65,16 @@ export class TaskFilter {
     const onAsks = terms.filter(({ field }) => field === "asks");
     this.#fitsAsking = holds(onAsks, () => "true");
     this.#fitsSilent = holds(onAsks, () => "false");
+    const fitsPhase = (name: string, phase: JobPhase) =>
+      (phase === "held" ? this.#fitsAsking : this.#fitsSilent) &&
+      holds(onState, () => [name, phase]);
+    this.#phases = taskStates.flatMap(
+      (name) => phasesOf[name]?.filter((one) => fitsPhase(name, one)) ?? [],
+    );
     const states = taskStates.map(
-      (name) => (this.#fitsSilent || name === "backoff") && holds(onState, () => name),
+      (name) =>
+        phasesOf[name]?.some((one) => this.#phases.includes(one)) ??
+        (this.#fitsSilent && holds(onState, () => name)),
     );
     this.#fitsAssigned = states[taskState.assigned] ?? false;
     // A running task also matches `assigned`, which is its state in the journal.
@@ -69,7 +91,8 @@ export class TaskFilter {
       const hasReason = byte === taskState.failed || byte === taskState.cancelled;
       if (hasReason && this.#others.length > 0) return "some";
       if (!holds(this.#others, () => null)) return "none";
-      return byte === taskState.backoff && onAsks.length > 0 ? "some" : "all";
+      const phases = phasesOf[taskStates[byte] ?? "waiting"] ?? [];
+      return phases.every((one) => this.#phases.includes(one)) ? "all" : "some";
     });
   }
 
@@ -103,8 +126,8 @@ export class TaskFilter {
   }
 
   #fitsState(job: ScannedJob, task: number, byte: number): boolean {
-    if (byte === taskState.backoff)
-      return isAsking(job, task) ? this.#fitsAsking : this.#fitsSilent;
+    const phase = phaseOfTask(job, task);
+    if (phase) return this.#phases.includes(phase);
     if (byte !== taskState.assigned) return true;
     if (this.#fitsAssigned === this.#fitsBegun) return this.#fitsBegun;
     return this.#sight.isRunning(wholeJob(job), task) ? this.#fitsBegun : this.#fitsAssigned;

@@ -16,6 +16,7 @@ import type { Master } from "../../wiring/parts.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { isSuspended } from "../../../core/steps/steps.ts";
 import { waitViews } from "../records/wait-views.ts";
+import { phaseOfTask } from "../../../core/jobs/phases.ts";
 
 /** How a list sees the tasks in the state. Only a running master has the reports of workers. */
 export interface TaskSight {
@@ -41,10 +42,17 @@ export function liveTaskView(master: Master, state: State, job: Job, task: numbe
 
 /** What the state says about a task. */
 export function recordedTaskView(state: State, job: Job, task: number): TaskView {
-  const view = taskView(state, job, task);
+  const view = { ...taskView(state, job, task), ...phaseView(job, task) };
   if (isAsking(job, task)) return { ...view, asks: true };
   if (isSuspended(job, task)) return { ...view, suspended: waitViews(job, task) };
   return view.state === "assigned" && isAsleep(job, task) ? { ...view, asleep: true } : view;
+}
+
+/** An unused task of a service's version waits for nothing, so it has no phase. */
+export function phaseView(job: Job, task: number): Pick<TaskView, "phase"> {
+  const isUnused = job.spec.serves && stateOf(job.tasks, task) === taskState.waiting;
+  const phase = isUnused ? undefined : phaseOfTask(job, task);
+  return phase ? { phase } : {};
 }
 
 /** The task's input with its newline. It is empty once the state has dropped the task's part. */

@@ -12,7 +12,7 @@ import { shellWord } from "../../../protocol/command-line.ts";
 import { toolWords } from "../../../protocol/compute/tools.ts";
 import { taskName } from "../../../protocol/ids.ts";
 import { endReasons, type Amounts, type Labels } from "../../../protocol/model.ts";
-import { plural } from "../../../protocol/text.ts";
+import { plural, timeSpan } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
@@ -26,7 +26,7 @@ import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
 import { outcomeReason, runMsOf } from "../jobs/outcome-json.ts";
 import { taskCommand } from "./command-line.ts";
-import { isRunning, noSuchTask, ownLabels } from "./view.ts";
+import { isRunning, noSuchTask, ownLabels, phaseView } from "./view.ts";
 import { waitedFor } from "./waited.ts";
 import { absentText, fetchReasons } from "./why-data.ts";
 import { preparingReasons } from "../../workers/why-preparing.ts";
@@ -41,6 +41,7 @@ import { withRetryAdvice } from "./why-retry.ts";
 type Outcome = NonNullable<TaskRecord["outcome"]>;
 
 interface Live extends Explanation, Outlook {
+  readonly phase?: WhyView["phase"];
   readonly stuck: boolean;
   readonly id: string;
   readonly running: boolean;
@@ -114,6 +115,7 @@ async function explained(context: ApiContext, job: number, task: number): Promis
         mayAsk: found.spec.onFailure === "ask",
         isGang: found.gang !== undefined,
         stuck,
+        ...phaseView(found, task),
         ...said,
         ...ahead,
       };
@@ -156,6 +158,7 @@ function alive(master: Master, live: Live, task: number, record: TaskRecord): Wh
   return {
     ...whyView(live.id, task, stopped ? whileStopped(live, stopped) : live),
     state: live.running ? "running" : live.state,
+    ...(live.phase && { phase: live.phase }),
     stuck: live.stuck || (stopped !== undefined && live.state === "ready"),
     attempts: attemptsOf(record, live),
   };
@@ -329,8 +332,7 @@ function attemptsOf(
     });
   if (outcome && outcome.attempt > 0) {
     const { attempt, worker } = outcome;
-    const ran = Math.round(runMsOf(outcome));
-    const text = `${sentence(endText(outcome))}. It ran for ${ran} ms.`;
+    const text = `${sentence(endText(outcome))}. It ran for ${timeSpan(runMsOf(outcome))}.`;
     told.push({ attempt, worker, text });
   }
   return told;

@@ -56,6 +56,9 @@ describe("a master's metrics", () => {
     await world.submit([3], {}, { delayMs: 3_600_000 });
     expect(await read('skein_tasks{state="ready"}')).toBe(2);
     expect(await read('skein_tasks{state="waiting"}')).toBe(1);
+    expect(await read('skein_queue_jobs_by_phase{queue="slow",phase="ready"}')).toBe(1);
+    expect(await read('skein_queue_tasks_by_phase{queue="slow",phase="ready"}')).toBe(2);
+    expect(await read('skein_queue_tasks_by_phase{queue="default",phase="delayed"}')).toBe(1);
     const waited = await read('skein_oldest_pending_seconds{queue="slow"}');
     expect(await read('skein_oldest_pending_seconds{queue="slow"}')).toBeGreaterThan(waited ?? 0);
     expect(await read('skein_oldest_pending_seconds{queue="default"}')).toBe(0);

@@ -16,7 +16,7 @@ import { withoutAdvice } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
 import { listed } from "../../../protocol/text.ts";
-import { inQueues } from "../metrics/series.ts";
+import { clusterWork, inQueues } from "../metrics/series.ts";
 import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
 import type { Problem, Observation } from "./problem.ts";
 
@@ -62,21 +62,22 @@ function isRestarted({ hosted, info, lostTime }: Worker, workers: readonly Worke
 /** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
 function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
   const { waiting } = inQueues(state);
-  const wait = tasksWait(waiting);
-  const level = noWorkerLevel(waiting);
+  // Delayed and suspended tasks do not miss a worker yet.
+  const { ready } = clusterWork(state).tasks;
+  const wait = ready > 0 ? `, and ${tasksWait(ready)}` : "";
+  const level = noWorkerLevel(ready);
   const apps = appsToStart(state);
   const [todo, command] =
     apps.length > 0
       ? [`Start the process of app ${listed(apps)}.`, "skein app list"]
       : ['Start one: "skein worker".', "skein worker"];
-  const text = `No worker is active, and ${wait}. ${todo}`;
+  const text = `No worker is active${wait}. ${todo}`;
   let problem: Problem = { level, text, hint: command, link: "/workers" };
   if (resting.length > 0) {
     const are = resting.length === 1 ? "is" : "are";
     const none = `No worker is accepting work: ${listed(resting)} ${are} draining or drained`;
     const hint = `skein worker uncordon ${resting.slice(0, 5).join(" ")}`;
-    const said = waiting === 0 ? `${none}.` : `${none}, and ${wait}.`;
-    problem = { level, text: said, hint, link: placeOf(resting) };
+    problem = { level, text: `${none}${wait}.`, hint, link: placeOf(resting) };
   }
   // A cluster that has neither workers nor work is only idle.
   if (waiting === 0) return resting.length > 0 ? [problem] : [];

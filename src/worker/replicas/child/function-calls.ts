@@ -19,6 +19,7 @@ import type { ReplicaOrder } from "../wire.ts";
 import { CallContext, type ReplicaAccess } from "./call-context.ts";
 import { type Handler, sendJson, sendProblem } from "./module-server.ts";
 import { issuesText } from "../../slots/common/input-issues.ts";
+import { timeSpan } from "../../../protocol/text.ts";
 
 interface Prepared {
   readonly task: TaskDefinition;
@@ -122,7 +123,7 @@ export class FunctionCalls {
     );
     response.on("close", () => response.writableEnded || context.abort("the caller disconnected"));
     const expire = () => {
-      const message = `${task.name} exceeded its timeouts.run of ${runMs} ms.`;
+      const message = `${task.name} exceeded its timeouts.run of ${timeSpan(runMs)}.`;
       sendProblem(
         response,
         new SkeinError("call_timeout", message, { hint: "Raise timeouts.run in the task." }),

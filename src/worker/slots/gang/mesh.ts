@@ -14,6 +14,7 @@ import type { SlotRound } from "../common/wire.ts";
 import { GangError, type GangNetwork, loopback, type Message } from "./gang.ts";
 import { encryptAsCaller, encryptAsListener, greet, identify, isPlain, take } from "./handshake.ts";
 import { Link } from "./link.ts";
+import { timeSpan } from "../../../protocol/text.ts";
 
 export interface MeshOptions {
   readonly round: Round & Pick<SlotRound, "prepareMs">;
@@ -180,7 +181,7 @@ export class Mesh implements GangNetwork {
     const what = `Rank ${rank} cannot be reached on port ${port + rank} of ${hosts[rank]} (${cause.message}).`;
     const why = this.#haveAllStarted
       ? "It has exited, or a firewall is blocking the port."
-      : `It has exited, it did not start within ${this.#contactMs / 1_000} s, or a firewall is blocking the port.`;
+      : `It has exited, it did not start within ${timeSpan(this.#contactMs)}, or a firewall is blocking the port.`;
     return new GangError(`${what} ${why}`, { cause });
   }
 

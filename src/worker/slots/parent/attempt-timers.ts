@@ -7,6 +7,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import { stallNoticeMs } from "../common/file-questions.ts";
 import { phase } from "../common/rows.ts";
 import type { SentAttempt, Verdict } from "./attempt-queue.ts";
+import { timeSpan } from "../../../protocol/text.ts";
 
 const loadMs = 120_000;
 const setupMs = 600_000;
@@ -129,22 +130,22 @@ export class AttemptTimers {
       verdict: { code: reason.code, reason: text, graceMs: job.killGraceMs, overSuccess: true },
     });
     if (this.#phase === phase.load) {
-      const text = `the module did not finish loading within ${loadMs / 1_000} s`;
+      const text = `the module did not finish loading within ${timeSpan(loadMs)}`;
       return due(this.#since + loadMs, endReasons.load, text);
     }
     if (this.#phase === phase.setup) {
-      const text = `setup() took longer than ${setupMs / 1_000} s`;
+      const text = `setup() took longer than ${timeSpan(setupMs)}`;
       return due(this.#since + setupMs, endReasons.runTimeout, text);
     }
     const run = due(
       this.#since + this.#stalledMs + runMs,
       endReasons.runTimeout,
-      `it exceeded its run timeout of ${runMs} ms`,
+      `it exceeded its run timeout of ${timeSpan(runMs)}`,
     );
     const silence = due(
       Math.max(this.#movedAt, this.#since) + silenceMs,
       endReasons.silenceTimeout,
-      `it printed nothing and reported no progress for ${silenceMs} ms`,
+      `it printed nothing and reported no progress for ${timeSpan(silenceMs)}`,
     );
     if (runMs === 0) return silenceMs === 0 ? undefined : silence;
     return silenceMs === 0 || run.at <= silence.at ? run : silence;

@@ -2,7 +2,7 @@
 
 import type { NumberColumn } from "../../../../lib/json-bytes.ts";
 import { pictureStates, type PictureState } from "../../../../protocol/picture-states.ts";
-import { listed, plural } from "../../../../protocol/text.ts";
+import { listed, plural, duration } from "../../../../protocol/text.ts";
 
 /** A straggler takes more than this multiple of the median run time. */
 const stragglerFactor = 4;
@@ -76,6 +76,7 @@ function stragglersIn(
 
 function spoken(ms: number): string {
   if (ms < 1) return "under 1 ms";
+  if (ms > 120_000) return duration(ms);
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 }
 

@@ -3,6 +3,7 @@
 import type { ScheduleChange, ScheduleNote } from "../../../../core/schedules/schedule.ts";
 import { whom } from "../../../../protocol/access/whom.ts";
 import type { EventLevel } from "../../../../protocol/event.ts";
+import { timeSpan } from "../../../../protocol/text.ts";
 
 interface EventText {
   readonly text: string;
@@ -32,7 +33,7 @@ function whatHappened(change: ScheduleChange): string {
     case "set": {
       const { timing, spec } = change.settings;
       if (timing.kind === "every")
-        return `was set to run ${spec.task} every ${timing.everyMs / 1_000} s`;
+        return `was set to run ${spec.task} every ${timeSpan(timing.everyMs)}`;
       return `was set to run ${spec.task} at "${timing.cron}" in ${timing.timezone}`;
     }
     case "paused":

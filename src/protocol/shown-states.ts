@@ -1,0 +1,95 @@
+// The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
+// some of which cover several of these. A master of 0.7.0 sends no `phase`, so its jobs get the best word that is known.
+
+import { isTerm } from "./filter-fields.ts";
+import { endStates, jobPhases, jobStates } from "./model.ts";
+import type { JobPhase, PhaseCounts, TaskCounts } from "./model.ts";
+import { servicesQueue } from "./model/services.ts";
+import { count } from "./text.ts";
+
+/** A job, a task, an attempt, or the explanation of a task. */
+interface InState {
+  readonly state: string;
+  readonly phase?: JobPhase | undefined;
+  readonly asks?: unknown;
+  readonly asleep?: unknown;
+  readonly suspended?: unknown;
+}
+
+export function shownState(view: InState): string {
+  if (view.phase) return view.phase;
+  if (view.asks) return "held";
+  // A job with other tasks that run keeps its own state.
+  if (view.suspended && view.state !== "running") return "suspended";
+  return view.asleep === true ? "sleeping" : stateWord(view.state);
+}
+
+/** For a value of the API about which nothing else is known. */
+export function stateWord(state: string): string {
+  return state === "backoff" ? "retrying" : state.replace("_", " ");
+}
+
+interface Counted {
+  readonly counts: TaskCounts;
+  readonly phase?: JobPhase | undefined;
+  readonly queue?: string | undefined;
+  readonly asks?: { readonly tasks: number } | undefined;
+  readonly asleep?: number | undefined;
+  readonly suspended?: { readonly tasks: number } | undefined;
+}
+
+export type ShownCounts = readonly (readonly [state: string, count: number])[];
+
+/** A job's tasks by their shown states. Zeros are omitted. */
+export function shownCounts(job: Counted): ShownCounts {
+  const { counts, asleep = 0 } = job;
+  const [held, suspended] = [job.asks?.tasks ?? 0, job.suspended?.tasks ?? 0];
+  return Object.entries({
+    ready: counts.ready,
+    running: counts.assigned - asleep,
+    sleeping: asleep,
+    [waitingWord(job)]: counts.waiting,
+    retrying: counts.backoff - held - suspended,
+    suspended,
+    held,
+    ...Object.fromEntries(endStates.map((state) => [state, counts[state]])),
+  }).filter(([, n]) => n > 0);
+}
+
+/** The shown state of those tasks of a job whose `state` is "waiting". They all wait for the same thing. */
+export function waitingWord({ phase, queue }: Pick<Counted, "phase" | "queue">): string {
+  if (queue === servicesQueue) return "unused";
+  if (phase === undefined) return "waiting";
+  return phase === "delayed" ? phase : "blocked";
+}
+
+/** The phases of work that cannot start yet. It is not a backlog, because more workers would not start it. */
+export const notReadyPhases = ["delayed", "retrying", "suspended", "held", "blocked"] as const;
+
+/** The nonzero counts of these phases. */
+export function countsIn(
+  counts: PhaseCounts,
+  phases: readonly JobPhase[] = jobPhases,
+): ShownCounts {
+  return phases.map((phase) => [phase, counts[phase]] as const).filter(([, n]) => n > 0);
+}
+
+/** "3 ready, 90 suspended". */
+export function countsText(counts: ShownCounts, paint = (state: string) => state): string {
+  return counts.map(([state, n]) => `${count(n)} ${paint(state)}`).join(", ");
+}
+
+/** The unfinished tasks of a queue or the cluster. A master of 0.7.0 only knows that the unassigned ones wait. */
+export function unfinishedTasks(
+  { waiting, assigned }: { readonly waiting: number; readonly assigned: number },
+  phases: { readonly tasks: PhaseCounts } | undefined,
+): ShownCounts {
+  if (phases) return countsIn(phases.tasks);
+  return Object.entries({ waiting, running: assigned }).filter(([, n]) => n > 0);
+}
+
+/** The filter term for exactly the jobs that are shown in a state. `state:running` and `state:open` match more. */
+export function stateTerm(state: string): string {
+  const isWider = [jobStates, jobPhases].every((all) => all.some((one) => one === state));
+  return isTerm(isWider ? "phase" : "state", state);
+}
