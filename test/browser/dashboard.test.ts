@@ -109,7 +109,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["services", "/services", "No services yet"],
     ["workers", "/workers", "all active"],
     ["worker", "/workers/w1", "Details"],
-    ["queues", "/queues", "Job backlog"],
+    ["queues", "/queues", "Backlog"],
     ["data", "/data", "On workers"],
     ["masters", "/masters", "Journal"],
     ["events", "/events", "Events"],
@@ -273,7 +273,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     for (let n = 0; n < 3; n++) {
       const { id } = await dashboard.job("true", { labels: { live: "yes" } });
       const row = page.getByRole("row").filter({ hasText: id.slice(0, 8) });
-      await row.filter({ hasText: "waiting" }).waitFor();
+      await row.filter({ hasText: "ready" }).waitFor();
       await dashboard.client.cancelJob(id);
       await row.filter({ hasText: "cancelled" }).waitFor();
     }

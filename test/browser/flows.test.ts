@@ -60,7 +60,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     await expect.poll(() => rowsOf(page).count(), patiently).toBe(3);
     await rowsOf(page).filter({ hasText: "held" }).getByRole("link").click();
     await page.getByRole("link", { name: `${flow.parent.slice(0, 8)}/0` }).click();
-    await page.locator(".head-line").getByText("asleep").waitFor();
+    await page.locator(".head-line").getByText("sleeping").waitFor();
   });
 
   test("the grid calls the tasks that ask so, and not retrying", async () => {

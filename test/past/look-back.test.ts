@@ -39,9 +39,9 @@ beforeAll(async () => {
 afterAll(() => cluster[Symbol.asyncDispose]());
 
 test.each([
-  ["status", /1 task running, 1 waiting/],
+  ["status", /1 task running, 1 ready/],
   ["job list", /running +sleep/],
-  ["job get JOB", /1 ready, 1 assigned/],
+  ["job get JOB", /1 ready, 1 running/],
   ["task list JOB", /\/0 +assigned[^]*\/1 +ready/],
   ["task get JOB/0", /state +assigned/],
   ["why JOB", /\/1, ready: No worker can run it right now/],

@@ -162,7 +162,7 @@ describe("the status of a cluster", () => {
       workers   2 active
       cpu       3 of 8 in use
       jobs      1 unfinished, 12 finished
-      tasks     3 assigned, 1,200 succeeded
+      tasks     3 running, 1,200 succeeded
       leader    m1 at http://127.0.0.1:7420, elected 2m ago in term 3
       masters   m2, m4 on standby; m3 unreachable
       version   0.1.0 (node v20.20.2, pid 4711)

@@ -336,7 +336,7 @@ export function jobLine(job: JobView): string {
     shortId(job.id),
     job.state,
     `${doneTasks(job)}/${job.tasks} done`,
-    `${counts.assigned} assigned`,
+    `${counts.assigned} running`,
     `${counts.failed} failed`,
     ...(job.asks ? [`${job.asks.tasks} held`] : []),
   ];

@@ -207,7 +207,7 @@ describe("the picture of a job", () => {
       "render  4f2a91c0  running  in queue default
       ██████████████████████████████████████████░░░░░░░░░░  812/1,000  2m 9s  ETA 30 s
 
-      tasks    140 ready, 48 assigned, 809 succeeded, 3 failed
+      tasks    140 ready, 48 running, 809 succeeded, 3 failed
       done                                                  ▁▃█▆▅  6.2/s
       errors   3 x frame 17 is bad\\u001b[2J  skein logs 4f2a91c0/17
 
@@ -397,8 +397,8 @@ describe("skein watch", () => {
     expect(io.text).toMatchInlineSnapshot(`
       {
         "stderr": "",
-        "stdout": "2026-11-20T12:00:00.000Z  4f2a91c0  running  812/1000 done  48 assigned  3 failed
-      2026-11-20T12:00:00.000Z  4f2a91c0  failed  812/1000 done  48 assigned  3 failed
+        "stdout": "2026-11-20T12:00:00.000Z  4f2a91c0  running  812/1000 done  48 running  3 failed
+      2026-11-20T12:00:00.000Z  4f2a91c0  failed  812/1000 done  48 running  3 failed
       ",
       }
     `);

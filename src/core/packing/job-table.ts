@@ -26,7 +26,9 @@ export interface Run<Packed> extends Numbered {
   readonly rows: Uint8Array;
   /** Whether the rows are read on demand instead of being held in memory. */
   readonly isExternal: boolean;
-  jobs(): Packed[];
+  /** What it may contain. A scan skips a run that has nothing for it, without reading the rows. */
+  readonly mayHave: PackedChoice;
+  jobs(choice?: PackedChoice): Packed[];
   find(number: JobNumber): Packed | undefined;
   /** The runs before and after one of its jobs, as far as they exist. */
   around(number: JobNumber): [before: Run<Packed>[], after: Run<Packed>[]];
@@ -38,11 +40,17 @@ export function isRun<Packed>(item: Numbered | Run<Packed>): item is Run<Packed>
   return "rows" in item;
 }
 
+export interface PackedChoice {
+  readonly delayed: boolean;
+  readonly suspended: boolean;
+}
+
 export interface ScanOrder {
   readonly newestFirst?: boolean;
   /** The scan begins after this number. */
   readonly beyond?: JobNumber | undefined;
-  readonly skipsPacked?: boolean;
+  /** The packed jobs to include. By default, all are. */
+  readonly packed?: PackedChoice;
 }
 
 export function isBeyond({ number }: Numbered, { newestFirst, beyond }: ScanOrder): boolean {
@@ -112,14 +120,14 @@ export class JobTable<Job extends Numbered, Packed extends Row<Job>> {
 
   /** All jobs as they are stored. A packed one decodes only the fields that are read. */
   *scan(order: ScanOrder = {}): Generator<Job | Packed> {
-    const { newestFirst, beyond, skipsPacked } = order;
+    const { newestFirst, beyond, packed } = order;
     for (const [key, page] of newestFirst ? [...this.#pages].reverse() : this.#pages) {
       if (beyond !== undefined && (newestFirst ? key > pageOf(beyond) : key < pageOf(beyond)))
         continue;
       const jobs: (Job | Packed)[] = [];
       for (const item of page) {
         if (!isRun(item)) jobs.push(item);
-        else if (!skipsPacked) jobs.push(...item.jobs());
+        else jobs.push(...item.jobs(packed));
       }
       for (const job of newestFirst ? jobs.reverse() : jobs) if (isBeyond(job, order)) yield job;
     }

@@ -14,7 +14,7 @@ import { decodeState, encodeState } from "../snapshot.ts";
 import type { State } from "../state.ts";
 import { StepCluster } from "../steps/steps.fixture.ts";
 import { expire } from "../timeouts.ts";
-import { isRun, jobsPerPage } from "./job-table.ts";
+import { isRun, jobsPerPage, type PackedChoice } from "./job-table.ts";
 import { packPages, packWaiting } from "./pack.ts";
 
 const day = 86_400_000;
@@ -186,6 +186,20 @@ describe("a snapshot with packed jobs", () => {
     expect(textOf(cluster.state)).not.toContain("erased");
     expect(textOf(cluster.state)).toMatch(/before-input.*after-input/s);
   });
+});
+
+test("a scan can leave out the delayed or the suspended rows", () => {
+  const cluster = new WaitingCluster();
+  const { number: delayed } = cluster.enqueue("delayed", { delayMs: day });
+  cluster.suspended("suspended");
+  const { state } = cluster;
+  packPages(state, Infinity, () => true);
+  const scan = (packed: PackedChoice) =>
+    [...state.jobs.scan({ packed })].map(({ number }) => number);
+  expect(scan({ delayed: true, suspended: false })).toEqual([delayed]);
+  expect(scan({ delayed: false, suspended: true })).toEqual([delayed + 1]);
+  expect(scan({ delayed: false, suspended: false })).toEqual([]);
+  expect(state.jobs.packedCount).toBe(2);
 });
 
 describe("the memory limit", () => {

@@ -46,6 +46,7 @@ const writer = new ByteWriter();
 /** All rows in memory move to one new buffer of the exact size, which frees the bytes of those that were unpacked. */
 function packPage(state: State, page: Page<Job, PackedJob>, wanted: (job: Job) => boolean) {
   const layout: (Job | Run<PackedJob> | [start: number, end: number])[] = [];
+  const mayHave = { delayed: false, suspended: false };
   writer.length = 0;
   for (const item of page) {
     const start = writer.length;
@@ -54,12 +55,16 @@ function packPage(state: State, page: Page<Job, PackedJob>, wanted: (job: Job) =
       layout.push(item);
       continue;
     }
+    mayHave.delayed ||= isRun(item) ? item.mayHave.delayed : !isParked(item);
+    mayHave.suspended ||= isRun(item) ? item.mayHave.suspended : isParked(item);
     const last = layout.at(-1);
     if (Array.isArray(last)) last[1] = writer.length;
     else layout.push([start, writer.length]);
   }
   const rows = writer.done();
-  return layout.map((one) => (Array.isArray(one) ? new RowRun(state, rows.subarray(...one)) : one));
+  return layout.map((one) =>
+    Array.isArray(one) ? new RowRun(state, rows.subarray(...one), mayHave) : one,
+  );
 }
 
 function packJob(state: State, job: Job): boolean {

@@ -24,7 +24,7 @@ import type { Deadline, Job, PackedJob, State } from "../state.ts";
 import { nothing, type OpenWait, type TaskSteps } from "../steps/steps.ts";
 import { recomputeSums } from "../sums.ts";
 import { mixHash } from "./job-index.ts";
-import type { Run } from "./job-table.ts";
+import type { PackedChoice, Run } from "./job-table.ts";
 
 /** A load reads the first four, so they come first. */
 // oxfmt-ignore
@@ -51,12 +51,16 @@ interface ExternalRows {
   readonly end?: number;
 }
 
+const anyRows: PackedChoice = { delayed: true, suspended: true };
+
 export class RowRun implements Run<PackedJob> {
   readonly number: number;
   readonly #source: Uint8Array | ExternalRows;
   readonly #state: Kinds;
+  mayHave: PackedChoice;
 
-  constructor(state: Kinds, source: Uint8Array | ExternalRows) {
+  constructor(state: Kinds, source: Uint8Array | ExternalRows, mayHave = anyRows) {
+    this.mayHave = mayHave;
     this.#source = source;
     this.#state = state;
     this.number = new ByteReader(this.rows).varint();
@@ -71,12 +75,22 @@ export class RowRun implements Run<PackedJob> {
     return !(this.#source instanceof Uint8Array);
   }
 
-  jobs(): PackedJob[] {
+  jobs(choice?: PackedChoice): PackedJob[] {
+    if (
+      choice &&
+      !(choice.delayed && this.mayHave.delayed) &&
+      !(choice.suspended && this.mayHave.suspended)
+    )
+      return [];
     const { rows } = this;
     const jobs: Row[] = [];
     for (const reader = new ByteReader(rows); reader.left > 0;)
       jobs.push(new Row(this.#state, rows, reader));
-    return jobs;
+    const suspended = jobs.filter((job) => job.isSuspended).length;
+    this.mayHave = { delayed: suspended < jobs.length, suspended: suspended > 0 };
+    return choice
+      ? jobs.filter((job) => (job.isSuspended ? choice.suspended : choice.delayed))
+      : jobs;
   }
 
   find(number: number): PackedJob | undefined {
@@ -101,7 +115,7 @@ export class RowRun implements Run<PackedJob> {
       source instanceof Uint8Array
         ? source.subarray(start, end)
         : { read: source.read, start: source.start + start, end: source.start + end };
-    return [new RowRun(this.#state, part)];
+    return [new RowRun(this.#state, part, this.mayHave)];
   }
 }
 
@@ -170,6 +184,10 @@ class Row implements PackedJob {
 
   get kind() {
     return kindNumbered(this.#state, this.#kind);
+  }
+
+  get isSuspended() {
+    return this.#parking > 0;
   }
 
   get spec() {

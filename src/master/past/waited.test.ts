@@ -170,7 +170,7 @@ test("backoff counts, and the hours in which an earlier attempt ran do not", asy
   cluster.wait(24 * second);
   expect(await cluster.waits(job, 0, runs)).toEqual([
     "8 for a worker to join",
-    "24 in backoff before a retry",
+    "24 for its next retry",
   ]);
 });
 

@@ -65,7 +65,7 @@ test("the status, the overview, the worker and the metrics count places", async 
   const waiting = await submitAs(world, own, send);
   const places = { used: 1, total: 11 };
   expect((await world.get("/v1/status")).json).toMatchObject({
-    verdict: expect.stringContaining("Healthy: 1 worker, 1 task running, 1 waiting"),
+    verdict: expect.stringContaining("Healthy: 1 worker, 1 task running, 1 ready"),
     places,
   });
   expect((await world.get("/v1/overview")).json).toMatchObject({

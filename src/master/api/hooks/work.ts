@@ -59,11 +59,7 @@ export async function handleHookWork(
   return { events, webhook: { id, counts, ...(secrets ?? { url: null, secret: null }) } };
 }
 
-async function workOfTask(
-  archive: Archive,
-  hook: string,
-  occurrence: Seen,
-): Promise<HookWorkView> {
+async function workOfTask(archive: Archive, hook: string, occurrence: Seen): Promise<HookWorkView> {
   if ("trouble" in occurrence) return { events: [troubleEvent(hook, occurrence)] };
   const found = await findEnded(archive, occurrence);
   const lines = found && (await archive.inputs(found.number, found.task, 1));
@@ -73,11 +69,7 @@ async function workOfTask(
 }
 
 /** What leaves the cluster has no input, no labels and no stack. */
-async function exampleOf(
-  archive: Archive,
-  hook: string,
-  occurrence: Seen,
-): Promise<HookEvent> {
+async function exampleOf(archive: Archive, hook: string, occurrence: Seen): Promise<HookEvent> {
   if ("trouble" in occurrence) return troubleEvent(hook, occurrence);
   // People need the call most when the disk is full, so an archive error only omits the details.
   const found = await findEnded(archive, occurrence).catch(() => undefined);

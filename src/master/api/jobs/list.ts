@@ -289,10 +289,9 @@ export function* fittingIn(
   states: readonly JobState[],
   order: ScanOrder = {},
 ): Generator<ScannedJob> {
-  const { fits, mayWait, mayBePacked } = matcherOf(terms, states);
+  const { fits, mayWait, packed } = matcherOf(terms, states);
   if (mayWait) {
-    for (const job of state.jobs.scan({ ...order, skipsPacked: !mayBePacked }))
-      if (fits(job)) yield job;
+    for (const job of state.jobs.scan({ ...order, packed })) if (fits(job)) yield job;
     return;
   }
   const underway = findUnderway(state, (job) => isBeyond(job, order) && fits(job));
@@ -320,7 +319,14 @@ function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
     return others.length === 0 || fitsOthers(job);
   };
   const mayWait = states.includes("waiting") && phases.some((one) => !underwayPhases.has(one));
-  return { fits, mayWait, mayBePacked: phases.includes("delayed") || phases.includes("suspended") };
+  const onState = terms.filter(({ field }) => field === "state");
+  const mayBePacked = (phase: JobPhase) =>
+    phases.includes(phase) && holds(onState, () => stateWords("waiting", phase));
+  return {
+    fits,
+    mayWait,
+    packed: { delayed: mayBePacked("delayed"), suspended: mayBePacked("suspended") },
+  };
 }
 
 /** All jobs in these phases are in `state.underway`. */

@@ -56,7 +56,7 @@ test("tasks that wait for others to end are no trouble", async () => {
   const job = await world.submit([1, 2, 3]);
   await expect.poll(async () => (await why(job, 2)).state).toBe("ready");
   expect(await why(job, 2)).toMatchObject({ stuck: false });
-  expect(await verdict()).toMatch(/^Healthy: 1 worker, 1 task running, 2 waiting/);
+  expect(await verdict()).toMatch(/^Healthy: 1 worker, 1 task running, 2 ready/);
 });
 
 test("a worker that can start nothing is given nothing, and says why wherever it is shown", async () => {

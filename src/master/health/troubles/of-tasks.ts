@@ -17,6 +17,7 @@ import { pastLimits } from "../../../protocol/limits/past.ts";
 import { plural, shortId, listed } from "../../../protocol/text.ts";
 import { asTrouble, tasksWait, warn, type Problem } from "./problem.ts";
 import { pausedQueueText } from "./sentences.ts";
+import { workInQueue } from "../../../core/jobs/phases.ts";
 
 /** Reports tasks that no worker will take, however long they wait. `isScaled` is as for `ofWorkers`. */
 export function ofStuck(
@@ -84,10 +85,13 @@ export interface Pause {
 }
 
 export function ofQueues(state: State, pauses?: ReadonlyMap<string, Pause>): Problem[] {
+  // A pause does not hold back the tasks that are delayed or suspended anyway.
+  const readyIn = (queue: string) => workInQueue(state, queue).tasks.ready;
   return [...state.queues.values()]
-    .filter(({ name, paused, waiting }) => paused && waiting > 0 && name !== servicesQueue)
+    .filter(({ name, paused }) => paused && readyIn(name) > 0 && name !== servicesQueue)
     .map((queue) => {
-      const { name, waiting } = queue;
+      const { name } = queue;
+      const waiting = readyIn(name);
       const line = `Queue "${name}" is paused, and ${tasksWait(waiting)} in it.`;
       const { told, facts } = pauseOf(state, queue, pauses?.get(name));
       const text = `${told} ${tasksWait(waiting)}.`;
