@@ -18,7 +18,7 @@ import { StateBar } from "../ui/states.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
-import { stateTerm } from "../../../src/protocol/shown-states.ts";
+import { stateTerm } from "../../../src/protocol/states/shown-states.ts";
 import { callerIdOf } from "../../../src/protocol/summary-text.ts";
 import { JobsByState } from "./jobs/jobs-by-state.tsx";
 

@@ -6,10 +6,10 @@ import {
   shownCounts,
   stateWord,
   type ShownCounts,
-} from "../../../src/protocol/shown-states.ts";
+} from "../../../src/protocol/states/shown-states.ts";
 import { count } from "../../../src/protocol/text.ts";
 
-export { shownState } from "../../../src/protocol/shown-states.ts";
+export { shownState } from "../../../src/protocol/states/shown-states.ts";
 
 type Tone = "ok" | "bad" | "lost" | "run" | "retry" | "idle" | "block" | "warn" | "off";
 

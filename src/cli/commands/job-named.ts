@@ -25,7 +25,7 @@ import type { Suggestion } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly at?: string;

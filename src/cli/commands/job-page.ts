@@ -23,7 +23,7 @@ import type { Suggestion } from "../text/wrap.ts";
 import { sendSteps, stepsOfJob, stepsTable, waitsText } from "./job-named.ts";
 import { adviceText, useLines } from "../../protocol/compute/use-text.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 import { callerIdOf } from "../../protocol/summary-text.ts";
 
 /** `present` is undefined for a moment in the past. */

@@ -25,7 +25,7 @@ import type { Suggestion } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 
 const waitMsMax = 25_000;
 

@@ -26,7 +26,7 @@ import { table, type Column } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { parseDuration } from "../../protocol/data/duration.ts";
 import { limits } from "../../protocol/limits.ts";
-import { countsText, notReadyPhases, unfinishedTasks } from "../../protocol/shown-states.ts";
+import { countsText, notReadyPhases, unfinishedTasks } from "../../protocol/states/shown-states.ts";
 
 export function defineQueue(queue: Command, cli: Cli): void {
   described(queue, "Inspect and manage queues.", [

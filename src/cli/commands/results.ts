@@ -11,7 +11,7 @@ import { clusterOptions, described, wholeNumber } from "../invocation/options.ts
 import { jobArgument } from "../invocation/id-arguments.ts";
 import { failedSteps, hasEnded, lostTasks } from "../text/job-text.ts";
 import { wholeLines } from "../task-output/whole-lines.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 
 interface ResultsOptions extends ClusterOptions {
   readonly follow?: boolean;

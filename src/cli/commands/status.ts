@@ -10,7 +10,7 @@ import { fieldList } from "../text/render.ts";
 import { jobCountsText, paintedCounts, unfinishedText } from "../text/job-text.ts";
 import { wrapped, type Suggestion } from "../text/wrap.ts";
 import type { WaitOptions } from "../watch/until-whole.ts";
-import { countsIn } from "../../protocol/shown-states.ts";
+import { countsIn } from "../../protocol/states/shown-states.ts";
 import { endStates } from "../../protocol/model.ts";
 
 type Status = AnyView<"status">;

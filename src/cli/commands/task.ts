@@ -30,7 +30,7 @@ import { answerSteps, hasEnded } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { usageError } from "../text/errors.ts";
 import { cpuText, peakText } from "../../protocol/compute/use-text.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 import { taskStateWords } from "../../protocol/filter-fields.ts";
 
 const valueCharsMax = 2_000;

@@ -15,7 +15,7 @@ import { mostRelevantTask } from "../invocation/pick-task.ts";
 import { truncate, state, table } from "../text/render.ts";
 import { jobCountsText, retryStep } from "../text/job-text.ts";
 import { adviceText, linesOf, type Suggestion } from "../text/wrap.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 
 const workersShown = 6;
 const tasksShown = 10;

@@ -22,7 +22,7 @@ import { JobFiles } from "./job-files.ts";
 import { addValue, isFolder, makeFolder, saySaved, withOutputsAsFiles } from "./save-files.ts";
 import { Transfer } from "./transfer.ts";
 import { writeOutput } from "../invocation/write-output.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 
 export interface GetOptions extends ClusterOptions {
   readonly follow?: boolean;

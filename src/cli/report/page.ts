@@ -13,7 +13,12 @@ import { markup, Html, jsonData, named, visible } from "./html.ts";
 import { styleSheet } from "./style-sheet.ts";
 import { script } from "./script.ts";
 import { drawStream, tenth, type SvgPicture } from "./stream-picture.ts";
-import { shownState, stateWord, countsText, shownCounts } from "../../protocol/shown-states.ts";
+import {
+  shownState,
+  stateWord,
+  countsText,
+  shownCounts,
+} from "../../protocol/states/shown-states.ts";
 
 const slowestShown = 10;
 const workersShown = 50;

@@ -13,7 +13,7 @@ import { ago, between, count, labelText, shortId } from "../../protocol/text.ts"
 import { doneTasks } from "./job-text.ts";
 import { state, table, truncate, type Column } from "./render.ts";
 import { ownText, widthOf, type Style } from "./style.ts";
-import { shownState } from "../../protocol/shown-states.ts";
+import { shownState } from "../../protocol/states/shown-states.ts";
 
 /** With less room than this beside the other columns, labels and inputs get a line of their own. */
 const detailsMin = 48;

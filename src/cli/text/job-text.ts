@@ -12,7 +12,7 @@ import {
   shownCounts,
   type ShownCounts,
   countsIn,
-} from "../../protocol/shown-states.ts";
+} from "../../protocol/states/shown-states.ts";
 
 export function hasEnded({ state: word }: Pick<JobView | TaskView, "state">): boolean {
   return isEndState(word);

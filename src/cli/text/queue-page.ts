@@ -8,7 +8,7 @@ import { fieldList, sparkline, state, table } from "./render.ts";
 import type { Style } from "./style.ts";
 import { keepText } from "../../protocol/apps/keep-text.ts";
 import { paintedCounts, unfinishedText } from "./job-text.ts";
-import { unfinishedTasks } from "../../protocol/shown-states.ts";
+import { unfinishedTasks } from "../../protocol/states/shown-states.ts";
 
 /** Without `activity`, the page has only what the state knows. */
 export function queuePage(

@@ -17,7 +17,12 @@ import { bar, sparkline, truncate, state } from "../text/render.ts";
 import { widthOf, type Style } from "../text/style.ts";
 import { heldText, doneTasks, hasEnded, jobCountsText, lostTasks } from "../text/job-text.ts";
 import type { ScreenSize } from "./screen.ts";
-import { countsIn, countsText, notReadyPhases, shownState } from "../../protocol/shown-states.ts";
+import {
+  countsIn,
+  countsText,
+  notReadyPhases,
+  shownState,
+} from "../../protocol/states/shown-states.ts";
 
 const labelColumns = 9;
 const sparkMax = 60;

@@ -10,7 +10,7 @@ import { useGrid, type TaskGrid } from "../../api/queries.ts";
 import { themeColour, useCanvas, useWidth, type Canvas } from "../../ui/canvas.ts";
 import { Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { lookOf } from "../../ui/states.tsx";
-import { stateWord, waitingWord } from "../../../../src/protocol/shown-states.ts";
+import { stateWord, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
 
 type States = TaskGrid["states"];
 

@@ -7,7 +7,7 @@ import { useTask, useTasks } from "../../api/queries.ts";
 import { Empty, Loading } from "../../ui/parts.tsx";
 import { LogView } from "../../ui/log-view.tsx";
 import { MergedLogs } from "./merged-logs.tsx";
-import { shownState } from "../../../../src/protocol/shown-states.ts";
+import { shownState } from "../../../../src/protocol/states/shown-states.ts";
 
 export function JobLogs({ job }: { readonly job: JobView }) {
   const [one, setOne] = useState(false);

@@ -23,7 +23,7 @@ import {
   stateName,
 } from "./stream-drawing.ts";
 import type { Range, Scale, LaidOutStream } from "./stream-drawing.ts";
-import { stateWord } from "../../../../src/protocol/shown-states.ts";
+import { stateWord } from "../../../../src/protocol/states/shown-states.ts";
 
 export function Stream({ job, compact }: { readonly job: JobView; readonly compact?: boolean }) {
   const stream = useTaskStream(job.id, job.ended === null);

@@ -13,7 +13,7 @@ import { ContactSheet } from "./contact-sheet.tsx";
 import { Rounds } from "./job-rounds.tsx";
 import { Stream } from "./job-stream.tsx";
 import { JobUse } from "./job-use.tsx";
-import { shownCounts } from "../../../../src/protocol/shown-states.ts";
+import { shownCounts } from "../../../../src/protocol/states/shown-states.ts";
 import { isEndState } from "../../../../src/protocol/model.ts";
 
 export function Summary({ job }: { readonly job: JobView }) {

@@ -18,7 +18,7 @@ import { Empty, Loading, Name, Refused, Trouble } from "../../ui/parts.tsx";
 import { shownState, State, TaskState } from "../../ui/states.tsx";
 import { Table, type Column } from "../../ui/table.tsx";
 import { Answers } from "../task/answers.tsx";
-import { shownCounts, waitingWord } from "../../../../src/protocol/shown-states.ts";
+import { shownCounts, waitingWord } from "../../../../src/protocol/states/shown-states.ts";
 
 type TaskView = AnyItem<"tasks">;
 

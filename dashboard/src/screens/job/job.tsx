@@ -30,7 +30,7 @@ import { Tasks } from "./job-tasks.tsx";
 import { UndoFacts } from "./job-undos.tsx";
 import { SingleTask } from "./single-task.tsx";
 import { VersionHead } from "./version-head.tsx";
-import { shownCounts } from "../../../../src/protocol/shown-states.ts";
+import { shownCounts } from "../../../../src/protocol/states/shown-states.ts";
 
 /** The tabs, as they appear in the URL. */
 export const jobTabs = ["summary", "stream", "grid", "graph", "tasks", "children", "logs"] as const;

@@ -10,7 +10,7 @@ import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
 import { StateLegend } from "../../ui/states.tsx";
 import { ConfirmFilter, retryQuestion, verbNames, type Verb } from "./bulk-filter.tsx";
-import { shownCounts, type ShownCounts } from "../../../../src/protocol/shown-states.ts";
+import { shownCounts, type ShownCounts } from "../../../../src/protocol/states/shown-states.ts";
 
 const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   retry: ({ ended, counts, asks }) =>

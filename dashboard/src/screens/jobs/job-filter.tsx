@@ -8,7 +8,7 @@ import { count } from "../../../../src/protocol/text.ts";
 import { termsOf, typedFilter, valuesOf, without, withoutState } from "../../api/filter.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { State } from "../../ui/states.tsx";
-import { stateTerm } from "../../../../src/protocol/shown-states.ts";
+import { stateTerm } from "../../../../src/protocol/states/shown-states.ts";
 import { useIsPast } from "../../api/moment.ts";
 
 const states = [...jobPhases, ...endStates];

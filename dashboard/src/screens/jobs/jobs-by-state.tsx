@@ -3,7 +3,7 @@
 import { Link } from "@tanstack/react-router";
 import type { QueueView } from "../../../../src/client/index.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { countsIn, stateTerm } from "../../../../src/protocol/shown-states.ts";
+import { countsIn, stateTerm } from "../../../../src/protocol/states/shown-states.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { State } from "../../ui/states.tsx";
 

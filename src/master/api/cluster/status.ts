@@ -30,7 +30,7 @@ import { problemsOf } from "../../health/troubles/cluster-problems.ts";
 import { mastersIn } from "./masters.ts";
 import { storeStatus } from "./store-status.ts";
 import { survives } from "./survives.ts";
-import { countsIn, countsText, notReadyPhases } from "../../../protocol/shown-states.ts";
+import { countsIn, countsText, notReadyPhases } from "../../../protocol/states/shown-states.ts";
 
 export async function handleVersion({ master }: ApiContext): Promise<RouteResponse<"version">> {
   return { version: master.version, protocol: clientProtocol, node: process.version };

@@ -21,7 +21,12 @@ import { parseBody, parseJson } from "../http/validation.ts";
 import { outcomeError, outcomeReason } from "../jobs/outcome-json.ts";
 import { viewOfRow } from "../jobs/view.ts";
 import { inputLine } from "../tasks/view.ts";
-import { hookInputSchema, type JobSeen, type Seen, type TroubleSeen } from "../jobs/hook-input.ts";
+import {
+  hookInputSchema,
+  type JobSeen,
+  type Seen,
+  type TroubleSeen,
+} from "../records/hook-input.ts";
 
 type EndedJob = JobHookEvent["job"];
 

@@ -9,7 +9,7 @@ import type { Archive } from "../../storage/archive/archive.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { outcomeError, storedOf } from "./outcome-json.ts";
 import { hooksQueue } from "../../../protocol/model/hooks.ts";
-import { triggerOf } from "./hook-input.ts";
+import { triggerOf } from "../records/hook-input.ts";
 
 const charsMax = 200;
 

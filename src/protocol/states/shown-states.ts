@@ -1,11 +1,11 @@
 // The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
 // some of which cover several of these. A master of 0.7.0 sends no `phase`, so its jobs get the best word that is known.
 
-import { isTerm } from "./filter-fields.ts";
-import { endStates, jobPhases, jobStates } from "./model.ts";
-import type { JobPhase, PhaseCounts, TaskCounts } from "./model.ts";
-import { servicesQueue } from "./model/services.ts";
-import { count } from "./text.ts";
+import { isTerm } from "../filter-fields.ts";
+import { endStates, jobPhases, jobStates } from "../model.ts";
+import type { JobPhase, PhaseCounts, TaskCounts } from "../model.ts";
+import { servicesQueue } from "../model/services.ts";
+import { count } from "../text.ts";
 
 /** A job, a task, an attempt, or the explanation of a task. */
 interface InState {
