@@ -42,6 +42,8 @@ export interface LogsOptions extends CallOptions {
   readonly tail?: number | undefined;
   /** Only output from this time on, by the worker's wall clock. */
   readonly since?: number | undefined;
+  /** Only what this step printed in the attempt, without its nested steps. */
+  readonly step?: string | undefined;
 }
 
 /** A moment: a Date, a time in ISO 8601 with an offset, or the id of an event. */

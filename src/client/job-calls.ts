@@ -311,11 +311,11 @@ export function streamCalls(caller: Caller) {
       );
     },
     logs: (job, task, options = {}) => {
-      const { grep, since, tail: last } = options;
+      const { grep, since, step, tail: last } = options;
       // Positions count both streams, so a plain read fetches both. Search results carry their own positions.
-      const searches = grep !== undefined || since !== undefined || last !== undefined;
+      const searches = (grep ?? since ?? last ?? step) !== undefined;
       const stream = searches ? (options.stream ?? "both") : "both";
-      const query = { stream, follow: options.follow ? "1" : "0", grep, since };
+      const query = { stream, follow: options.follow ? "1" : "0", grep, since, step };
       return logRecords(
         (from, attempt, tail) =>
           open(pathOf("logs", { job, task }, { ...query, from, attempt, tail }), options, {

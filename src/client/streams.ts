@@ -20,7 +20,7 @@ export interface Source<Item> {
   /** Opens the stream at the current position. */
   readonly open: () => Promise<TransportResponse>;
   /** Discards partial data and returns a reader for a new response body. */
-  readonly reader: () => BodyReader<Item>;
+  readonly reader: (response: TransportResponse) => BodyReader<Item>;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -37,7 +37,7 @@ export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, 
   for (let barren = 0; ;) {
     const response = await source.open();
     const opened = performance.now();
-    const reader = source.reader();
+    const reader = source.reader(response);
     let heard = false;
     let cause: unknown;
     try {
@@ -143,6 +143,7 @@ export async function* logRecords(
     readonly from?: number | undefined;
     readonly stream?: "stdout" | "stderr" | "both" | undefined;
     readonly tail?: number | undefined;
+    readonly step?: string | undefined;
   },
 ): AsyncGenerator<FoundRecord, void, undefined> {
   let from = options.from ?? 0;
@@ -160,10 +161,12 @@ export async function* logRecords(
       return response;
     },
     signal: options.signal,
-    reader: () => {
+    reader: (response) => {
       const records = new LogRecordReader(from);
+      const ignoresStep = options.step !== undefined && !response.header("skein-log-step");
       return {
         *push(chunk) {
+          if (ignoresStep) throw noStepFilter();
           for (const record of records.push(chunk)) {
             from = record.end;
             tail = undefined;
@@ -175,6 +178,11 @@ export async function* logRecords(
       };
     },
   });
+}
+
+function noStepFilter(): SkeinError {
+  const message = "A master is older than 0.8.0, so it cannot filter a log by step.";
+  return new SkeinError("not_yet", message, { hint: "Upgrade it, or read the entire log." });
 }
 
 /** The data of each kind of event. */

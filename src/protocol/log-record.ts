@@ -3,20 +3,38 @@
 //
 //   1 stdout, 2 stderr    printed bytes
 //   3 time                8 bytes: the worker's wall time in ms. Later records were printed then or after.
+//                         A tag and its content may follow.
 //   4 missing             8 bytes: the position to resume from; then a sentence about output that is, or may
 //                         be, lost (docs/internals/logs.md). Used only in responses.
 //   5, 6 picked           search matches in stdout, stderr. 8 bytes: the position to resume from; then the
 //                         lines. Used only in responses.
+//
+// Released readers print every kind that they do not know, but they skip the rest of a time mark. So anything
+// new is a tag of that record, and not a kind:
+//
+//   no tag                the output up to the next such mark belongs to no step
+//   1 step                a name: the output up to the next such mark belongs to this step
+
+// Every runtime has these, but this layer is compiled without their types.
+declare const TextEncoder: new () => { encode(text: string): Uint8Array };
+declare const TextDecoder: new (
+  label: string,
+  options: { ignoreBOM: boolean },
+) => { decode(bytes: Uint8Array): string };
 
 export const logStreams = { stdout: 1, stderr: 2 } as const;
 const time = 3;
 const missing = 4;
 const picked = { stdout: 5, stderr: 6 } as const;
 export const logHeadBytes = 5;
+const tags = { step: 1 } as const;
+const timeBytes = logHeadBytes + 8;
 
 export interface LogRecord {
   readonly stream: "stdout" | "stderr";
   readonly bytes: Uint8Array;
+  /** The step that printed it, if that is known. The results of a search do not say. */
+  readonly step?: string | undefined;
 }
 
 /** A record as returned by the reader. */
@@ -35,9 +53,18 @@ export function encodeLogRecord(stream: "stdout" | "stderr", bytes: Uint8Array):
   return record;
 }
 
-export function encodeLogTime(wall: number): Uint8Array {
+export function encodeLogTime(wall: number, step?: string): Uint8Array {
+  if (step !== undefined) return tagged(wall, tags.step, new TextEncoder().encode(step));
   const record = head(time, 8);
   setFloat(record, logHeadBytes, wall);
+  return record;
+}
+
+function tagged(wall: number, tag: number, bytes: Uint8Array): Uint8Array {
+  const record = head(time, 8 + 1 + bytes.length);
+  setFloat(record, logHeadBytes, wall);
+  record[timeBytes] = tag;
+  record.set(bytes, timeBytes + 1);
   return record;
 }
 
@@ -69,11 +96,14 @@ function head(kind: number, length: number): Uint8Array {
   return record;
 }
 
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
 /** Parses records from chunks as they arrive. */
 export class LogRecordReader {
   #rest: Uint8Array = new Uint8Array(0);
   #position: number;
   #at: number | undefined;
+  #step: string | undefined;
 
   constructor(from = 0) {
     this.#position = from;
@@ -111,10 +141,9 @@ export class LogRecordReader {
   #take(record: Uint8Array, into: FoundRecord[]): void {
     this.#position += record.length;
     const kind = record[0];
-    if (kind === time) {
-      if (record.length >= logHeadBytes + 8) this.#at = floatAt(record, logHeadBytes);
-      return;
-    }
+    if (kind === time) return this.#takeMark(record);
+    // The missing part may have had a mark.
+    if (kind === missing) this.#step = undefined;
     const isPlaced = (kind ?? 0) >= missing && record.length >= logHeadBytes + 8;
     if (isPlaced) this.#position = floatAt(record, logHeadBytes);
     into.push({
@@ -123,7 +152,15 @@ export class LogRecordReader {
       at: this.#at,
       end: this.#position,
       missing: kind === missing,
+      ...(this.#step !== undefined && { step: this.#step }),
     });
+  }
+
+  #takeMark(record: Uint8Array): void {
+    if (record.length >= timeBytes) this.#at = floatAt(record, logHeadBytes);
+    const tag = record[timeBytes];
+    if (tag === undefined) this.#step = undefined;
+    else if (tag === tags.step) this.#step = utf8.decode(record.subarray(timeBytes + 1));
   }
 }
 

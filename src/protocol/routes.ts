@@ -41,6 +41,7 @@ import {
 import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
+import { isStepName, stepNameRule } from "./apps/step-name.ts";
 import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
 import { cacheRoutes } from "./compute/cache-routes.ts";
@@ -336,6 +337,8 @@ export const routes = {
       tail: z.coerce.number().int().min(0).max(limits.logTailLinesMax).optional(),
       /** Only output from this time on (ms since 1970, by the worker's clock). */
       since: sinceQuery.optional(),
+      /** Only what this step printed, without its nested steps. */
+      step: z.string().refine(isStepName, stepNameRule).optional(),
     }),
     /** Log records: see `log-record.ts`. */
     gives: ["application/octet-stream"],

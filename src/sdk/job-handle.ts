@@ -87,6 +87,8 @@ export interface LogOptions extends WaitOptions {
   readonly grep?: string | undefined;
   /** Only the last lines. */
   readonly tail?: number | undefined;
+  /** Only what this step printed in the attempt, without its nested steps. */
+  readonly step?: string | undefined;
 }
 
 /** What the submit that made a handle knows about its job. */

@@ -300,7 +300,8 @@ function attempt(
       maxAttempts: attemptsMax,
       signal,
     };
-    Object.defineProperty(context, "isLastAttempt", { get: () => run.isLastTry ?? isLast() });
+    const isLastAttempt = () => run.currentStep?.isLastTry ?? isLast();
+    Object.defineProperty(context, "isLastAttempt", { get: isLastAttempt });
     Object.defineProperty(context, "failures", { get: () => port.failures });
     (async () => task.run?.(input as never, context as never))()
       .then(

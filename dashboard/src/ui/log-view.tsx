@@ -3,6 +3,7 @@
 import { useVirtualizer } from "@tanstack/react-virtual";
 import { useEffect, useMemo, useRef, useState } from "react";
 import type { TaskDetailView } from "../../../src/client/index.ts";
+import { shellWord } from "../../../src/protocol/command-line.ts";
 import { SkeinError } from "../../../src/protocol/errors.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import { hasNoLog } from "../../../src/protocol/summary-text.ts";
@@ -60,10 +61,12 @@ export function LogView(props: {
   readonly job: string;
   readonly task: number;
   readonly attempt: TaskDetailView["attempts"][number];
+  /** Shows only what this step printed. */
+  readonly step?: string | undefined;
 }) {
-  const { job, task } = props;
+  const { job, task, step } = props;
   const { attempt, state } = props.attempt;
-  const read = useLog(job, task, attempt, state === "running" || state === "assigned");
+  const read = useLog({ job, task, attempt, step }, state === "running" || state === "assigned");
   const log = hasNoLog(props.attempt) && foundNothing(read) ? silent : read;
   const [find, setFind] = useState("");
   const shown = useMemo(() => {
@@ -75,8 +78,9 @@ export function LogView(props: {
     find === ""
       ? plural(log.lines.length, "line")
       : `${count(shown.length)} of ${plural(log.lines.length, "line")}`;
+  const source = step === undefined ? `task ${task}` : `step ${step}`;
   return (
-    <section className="log" aria-label={`Output of task ${task}, attempt ${attempt}`}>
+    <section className="log" aria-label={`Output of ${source}, attempt ${attempt}`}>
       <header>
         <input
           type="search"
@@ -92,6 +96,7 @@ export function LogView(props: {
         <span className="grow" />
         <code className="dim">
           skein logs {shortId(job)}/{task}
+          {step === undefined ? "" : ` --step ${shellWord(step)}`}
         </code>
       </header>
       {log.isCut ? (
@@ -193,7 +198,14 @@ function Text({ line }: { readonly line: Line }) {
   );
 }
 
-function useLog(job: string, task: number, attempt: number, isLive: boolean): LogState {
+interface LogSource {
+  readonly job: string;
+  readonly task: number;
+  readonly attempt: number;
+  readonly step: string | undefined;
+}
+
+function useLog({ job, task, attempt, step }: LogSource, isLive: boolean): LogState {
   const [state, setState] = useState(none);
   useEffect(() => {
     const stop = new AbortController();
@@ -205,7 +217,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
     const read = async () => {
       // Retry through any outage. The banner reports it, and the log resumes afterward.
       const retryMs = Infinity;
-      const options = { attempt, follow: isLive, tail, retryMs, signal: stop.signal };
+      const options = { attempt, step, follow: isLive, tail, retryMs, signal: stop.signal };
       for await (const record of client.logs(job, task, options)) {
         if (record.missing) gathered.miss(record.stream, new TextDecoder().decode(record.bytes));
         else gathered.add(record.stream, record.bytes);
@@ -221,7 +233,7 @@ function useLog(job: string, task: number, attempt: number, isLive: boolean): Lo
     };
     // `isLive` is left out on purpose: a followed log ends by itself, and a reload would lose the scroll
     // position.
-  }, [job, task, attempt]);
+  }, [job, task, attempt, step]);
   return state;
 }
 

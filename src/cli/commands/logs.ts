@@ -8,7 +8,7 @@ import { parseServiceName, versionNumber } from "../services/service-name.ts";
 import { parseSince } from "../past/moment-flag.ts";
 import { usageError } from "../text/errors.ts";
 import { attemptOf, followTask, isMissing, writeRecord } from "../task-output/follow-task.ts";
-import type { TaskAddress } from "../task-output/follow-task.ts";
+import { printedNothing, startedAttempts, type TaskAddress } from "../task-output/follow-task.ts";
 import { hasNoLog, lostItsWorker } from "../../protocol/summary-text.ts";
 import { shortId } from "../../protocol/text.ts";
 import { showJobLines } from "../task-output/job-lines.ts";
@@ -19,6 +19,7 @@ interface LogsOptions extends ClusterOptions {
   readonly follow?: boolean;
   readonly attempt?: number;
   readonly version?: number;
+  readonly step?: string;
   readonly stdout?: boolean;
   readonly stderr?: boolean;
   readonly grep?: string;
@@ -31,6 +32,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
   described(logs, "Print a task's output: its stdout on stdout, its stderr on stderr.", [
     "skein logs 4f2a -f",
     "skein logs 4f2a/17 --attempt 1",
+    "skein logs 4f2a --step charge",
     "skein logs 4f2a --grep error --since 10m",
     "skein logs 4f2a/17 --stderr --tail 20",
     "skein logs web -f               follow a service across deploys",
@@ -46,6 +48,7 @@ export function defineLogs(logs: Command, cli: Cli): void {
         "show this version of a service (default: all running versions)",
         versionNumber,
       )
+      .option("--step <name>", "only what this step printed, in all attempts")
       .option("--stdout", "only the task's stdout")
       .option("--stderr", "only the task's stderr, printed on stdout")
       .option("--grep <text>", "only lines that contain this exact text (case-sensitive)")
@@ -60,6 +63,8 @@ export function defineLogs(logs: Command, cli: Cli): void {
     const lines = { attempt, follow, grep, limit, tail, since, stream: streamOf(options) };
     const service = parseServiceName(text);
     if (service) {
+      if (options.step !== undefined)
+        throw usageError("A service has no steps.", "Omit --step, or specify a job.");
       const { showServiceLines } = await import("../services/service-logs.ts");
       // A service never ends, so only a limit that the user has typed ends following it.
       const isEndless = follow && command.getOptionValueSource("limit") === "default";
@@ -79,6 +84,10 @@ export function defineLogs(logs: Command, cli: Cli): void {
     const job = await client.job(name.job, { signal });
     if (job.tasks === 1) {
       return showOne(client, { job: job.id, task: 0 }, { ...options, since }, cli);
+    }
+    if (options.step !== undefined) {
+      const hint = `Specify one, as in \`skein logs ${shortId(job.id)}/0 --step NAME\`.`;
+      throw usageError(`--step needs one task, but the job has ${job.tasks}.`, hint);
     }
     await showJobLines(client, job.id, lines, cli);
   });
@@ -100,17 +109,20 @@ async function show(
   cli: Cli,
 ): Promise<boolean> {
   const { signal } = cli.io;
-  const { attempt, follow = false, grep, tail, since } = options;
+  const { attempt, follow = false, grep, tail, since, step } = options;
   const stream = streamOf(options);
-  const searches = grep !== undefined || tail !== undefined || since !== undefined;
-  if (follow && attempt === undefined && stream === "both" && !searches) {
+  if (step !== undefined && attempt === undefined)
+    return showAttempts(client, { job, task }, options, cli);
+  if (follow && attempt === undefined && stream === "both" && !isSearch(options)) {
     await followTask(client, { job, task }, cli, signal);
     return true;
   }
   let some = false;
   try {
-    const wanted = { attempt, follow, stream, signal, grep, tail, since } as const;
+    const wanted = { attempt, follow, stream, signal, grep, tail, since, step } as const;
     for await (const record of client.logs(job, task, wanted)) {
+      if (record.missing && !some && (await printedNothing(client, { job, task }, attempt, signal)))
+        continue;
       some = true;
       // A stream requested on its own is data and goes to stdout. Notices about missing output do not.
       const asData = stream !== "both" && !record.missing;
@@ -123,6 +135,29 @@ async function show(
   return some;
 }
 
+/** A step may have run in any attempt, and in several. */
+async function showAttempts(
+  client: Client,
+  address: TaskAddress,
+  options: LogSelection,
+  cli: Cli,
+): Promise<boolean> {
+  const { signal } = cli.io;
+  const attempts = options.follow
+    ? startedAttempts(client, address, cli, signal)
+    : (await client.task(address.job, address.task, { signal })).attempts;
+  let some = false;
+  for await (const one of attempts) {
+    if (one.state === "given_back") continue;
+    if (await show(client, address, { ...options, attempt: one.attempt }, cli)) some = true;
+  }
+  return some;
+}
+
+function isSearch({ grep, tail, since, step }: LogSelection): boolean {
+  return (grep ?? tail ?? since ?? step) !== undefined;
+}
+
 async function showOne(
   client: Client,
   address: TaskAddress,
@@ -130,8 +165,7 @@ async function showOne(
   cli: Cli,
 ): Promise<void> {
   if (await show(client, address, options, cli)) return;
-  const { grep, tail, since } = options;
-  const searches = grep !== undefined || tail !== undefined || since !== undefined;
+  const searches = isSearch(options);
   const name = `${shortId(address.job)}/${address.task}`;
   const say = (text: string) => cli.say(cli.err.dim(text));
   const one = await attemptOf(client, address, options.attempt, cli.io.signal);

@@ -38,6 +38,17 @@ export async function followTask(
   cli: Cli,
   signal: AbortSignal,
 ): Promise<void> {
+  for await (const { attempt } of startedAttempts(client, { job, task }, cli, signal))
+    await followAttempt(client, { job, task }, attempt, cli, signal);
+}
+
+/** Yields each attempt as it begins, until the task ends. Meanwhile it shows why the task waits. */
+export async function* startedAttempts(
+  client: Client,
+  { job, task }: TaskAddress,
+  cli: Cli,
+  signal: AbortSignal,
+): AsyncGenerator<AttemptView> {
   let shown = 0;
   let askedAfter: number | undefined;
   let lookMs = lookMsFirst;
@@ -47,7 +58,7 @@ export async function followTask(
     const next = view.attempts.find((one) => one.attempt > shown && one.state !== "given_back");
     if (next) {
       cli.progress("");
-      await followAttempt(client, { job, task }, next.attempt, cli, signal);
+      yield next;
       shown = next.attempt;
       lookMs = lookMsFirst;
       continue;
@@ -107,7 +118,7 @@ export function isMissing(error: unknown): error is SkeinError {
 }
 
 /** Whether the attempt was given back or ended without a log. */
-async function printedNothing(
+export async function printedNothing(
   client: Client,
   { job, task }: TaskAddress,
   attempt: number | undefined,

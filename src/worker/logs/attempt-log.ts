@@ -36,7 +36,10 @@ export class AttemptLog {
   hasRetried = false;
   #pending: Uint8Array[] = [];
   #markedAt = 0;
-  #printedBytes = 0;
+  /** The step that the last mark names. */
+  #step: string | undefined;
+  /** What counts against the size limit. */
+  #usedBytes = 0;
 
   constructor(address: AttemptAddress, key: string) {
     this.address = address;
@@ -45,14 +48,11 @@ export class AttemptLog {
   }
 
   /** Returns how many bytes were kept. At the size limit, a final record says that the log was cut. */
-  add({ stream, bytes }: LogRecord, wall: number, bytesMax: number): number {
-    const room = this.address.rolls ? Infinity : bytesMax - this.#printedBytes;
+  add({ stream, bytes, step }: LogRecord, wall: number, bytesMax: number): number {
+    if (step !== this.#step || Math.abs(wall - this.#markedAt) >= markMs) this.#mark(wall, step);
+    const room = this.address.rolls ? Infinity : Math.max(0, bytesMax - this.#usedBytes);
     const kept = bytes.length > room ? bytes.subarray(0, room) : bytes;
-    this.#printedBytes += kept.length;
-    if (kept.length > 0 && Math.abs(wall - this.#markedAt) >= markMs) {
-      this.#markedAt = wall;
-      this.#push(encodeLogTime(wall));
-    }
+    this.#usedBytes += kept.length;
     for (let from = 0; from < kept.length; from += recordBytesMax) {
       const part = kept.length > recordBytesMax ? kept.subarray(from, from + recordBytesMax) : kept;
       this.#push(encodeLogRecord(stream, part));
@@ -62,6 +62,15 @@ export class AttemptLog {
       this.#push(note(`output truncated: an attempt's log is limited to ${bytesMax} bytes`));
     }
     return kept.length;
+  }
+
+  #mark(wall: number, step: string | undefined): void {
+    const mark = encodeLogTime(wall, step);
+    // Parallel steps may need a mark for every byte that they print.
+    if ((step ?? this.#step) !== undefined) this.#usedBytes += mark.length;
+    this.#markedAt = wall;
+    this.#step = step;
+    this.#push(mark);
   }
 
   #push(record: Uint8Array): void {

@@ -1,4 +1,4 @@
-// Filters a log by stream, text, time or tail length. It takes log records and writes one record per line
+// Filters a log by stream, step, text, time or tail length. It takes log records and writes one record per line
 // (kinds 5 and 6 in protocol/log-record.ts), each with the position at which a search can resume.
 
 import {
@@ -16,6 +16,7 @@ export interface LogFilter {
   readonly since: number;
   /** The number of last lines to send. Undefined means all lines. */
   readonly tail: number | undefined;
+  readonly step: string | undefined;
 }
 
 /** The memory limit for the tail. */
@@ -27,6 +28,7 @@ export class LogSearch implements LogBody {
   readonly #filter: LogFilter;
   readonly #text: Uint8Array;
   readonly #body: LogBody;
+  readonly #from: number;
   readonly #reader: LogRecordReader;
   readonly #cutter = new LineCutter();
   readonly #kept: RawLogLine[] = [];
@@ -40,7 +42,8 @@ export class LogSearch implements LogBody {
     this.#filter = filter;
     this.#text = Buffer.from(filter.grep);
     this.#body = body;
-    this.#reader = new LogRecordReader(from);
+    this.#from = from;
+    this.#reader = new LogRecordReader(searchStart(filter, from));
     this.#collecting = filter.tail !== undefined;
   }
 
@@ -81,7 +84,7 @@ export class LogSearch implements LogBody {
   }
 
   async end(): Promise<void> {
-    for (const line of this.#cutter.rest()) this.#keep(line, undefined);
+    for (const line of this.#cutter.rest()) if (line.end > this.#from) this.#keep(line, undefined);
     const out: Uint8Array[] = [];
     if (!this.#collecting) for (const line of this.#kept.splice(0)) out.push(recordOf(line));
     await this.#flush(out);
@@ -89,8 +92,11 @@ export class LogSearch implements LogBody {
   }
 
   #take(record: FoundRecord, out: Uint8Array[]): void {
-    if (record.missing) return void out.push(encodeLogMissing(record.end, record.bytes));
-    for (const line of this.#cutter.push(record)) this.#keep(line, out);
+    const { missing, end, bytes, step } = record;
+    if (missing) return void (end >= this.#from && out.push(encodeLogMissing(end, bytes)));
+    // This comes before the lines are cut, because parallel steps may interrupt each other's.
+    if (this.#filter.step !== undefined && step !== this.#filter.step) return;
+    for (const line of this.#cutter.push(record)) if (end > this.#from) this.#keep(line, out);
   }
 
   #keep(line: RawLogLine, out: Uint8Array[] | undefined): void {
@@ -122,6 +128,11 @@ function recordOf({ stream, end, bytes }: RawLogLine): Uint8Array {
   return encodeLogPicked(stream, end, bytes);
 }
 
-export function isSearch({ stream, grep, since, tail }: LogFilter): boolean {
-  return stream !== "both" || grep !== "" || since > 0 || tail !== undefined;
+export function isSearch({ stream, grep, since, tail, step }: LogFilter): boolean {
+  return stream !== "both" || grep !== "" || since > 0 || (tail ?? step) !== undefined;
+}
+
+/** Where the log must be read from. Only the marks before a position tell which step prints there. */
+export function searchStart({ step }: LogFilter, from: number): number {
+  return step === undefined ? from : 0;
 }

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
-import { encodeLogRecord, LogRecordReader } from "../../../protocol/log-record.ts";
+import { encodeLogRecord, encodeLogTime, LogRecordReader } from "../../../protocol/log-record.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -94,6 +94,31 @@ describe("logs that workers have pushed", () => {
     expect((await read("?tail=0")).text).toBe("");
     expect((await read("?grep=nothing")).status).toBe(200);
     expect((await read("?tail=10001")).status).toBe(400);
+  });
+
+  test("are filtered by step, also where steps interrupt each other's lines, and from any position", async () => {
+    const mark = (step?: string) => encodeLogTime(1_000, step);
+    const start = Buffer.concat([
+      ...[stdout("outside\n"), mark("a"), stdout("a1 begins"), mark("b ü"), stdout("b1\n")],
+      ...[mark("a"), stdout(" and ends\n")],
+    ]);
+    const rest = Buffer.concat([stderr("a2\n"), mark(), stdout("raw\n")]);
+    await push(Buffer.concat([start, rest]), 0, pieceFlags.ends);
+    expect((await read("?step=a")).text).toBe("a1 begins and ends\na2\n");
+    expect((await read(`?step=${encodeURIComponent("b ü")}`)).text).toBe("b1\n");
+    expect((await read(`?step=a&from=${start.length}`)).text).toBe("a2\n");
+    expect((await read("?step=a&tail=1&follow=1")).text).toBe("a2\n");
+    expect(await read("?step=c")).toMatchObject({ status: 200, text: "" });
+    expect((await read("?step=")).status).toBe(400);
+  });
+
+  test("attribute nothing to a step after a gap, which may have had another step's mark", async () => {
+    await push(Buffer.concat([encodeLogTime(1_000, "a"), stdout("a1\n")]));
+    await push(stdout("whose?\n"), 100, pieceFlags.ends);
+    expect(await read("?step=a")).toMatchObject({
+      text: "a1\n",
+      missing: expect.stringContaining("bytes are missing"),
+    });
   });
 
   test("of a job are pages of lines, by a cursor of their own query", async () => {

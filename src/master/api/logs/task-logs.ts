@@ -14,7 +14,7 @@ import { findJob, seeJob } from "../jobs/lookup.ts";
 import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
-import { isSearch, LogSearch, type LogFilter } from "./log-search.ts";
+import { isSearch, LogSearch, searchStart, type LogFilter } from "./log-search.ts";
 
 export async function handleLogs(
   context: ApiContext,
@@ -24,8 +24,8 @@ export async function handleLogs(
   const job = await findJob(context, params.job);
   const ran = await whereItRan(context, job, params.task, query.attempt);
   const worker = await readState(context.master, (state) => state.workerNumbers.get(ran.worker));
-  const { stream: which, grep = "", since = 0, tail } = query;
-  const filter: LogFilter = { stream: which, grep, since, tail };
+  const { stream: which, grep = "", since = 0, tail, step } = query;
+  const filter: LogFilter = { stream: which, grep, since, tail, step };
   const mayCome = () => readState(context.master, (state) => isComing(state, worker));
   const deliver = (from: number, follow: boolean) => {
     const wasBehind = context.master.database?.logs.isBehind;
@@ -51,12 +51,14 @@ export async function handleLogs(
   };
   const follow = query.follow === "1";
   // The tail is known only after the existing log has been read, so following starts after that.
-  const first = deliver(query.from, follow && tail === undefined);
+  const first = deliver(searchStart(filter, query.from), follow && tail === undefined);
   const lacks = await first.begin(reply.raw);
   const type = "application/octet-stream";
   const headers = {
     "skein-attempt": ran.attempt,
     "x-accel-buffering": "no",
+    // An older master ignores `step`, and would pass off the entire log as that of the step.
+    ...(step !== undefined && { "skein-log-step": "1" }),
     ...(lacks !== undefined && { "skein-log-missing": lacks }),
   };
   return streamResponse(context, { reply, type, headers }, async (body) => {

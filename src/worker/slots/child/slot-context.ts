@@ -144,7 +144,7 @@ export class SlotTaskContext {
   }
 
   get isLastAttempt(): boolean {
-    return this.#attempt.steps?.isLastTry ?? isLastAttempt(this.#attempt);
+    return this.#attempt.steps?.currentStep?.isLastTry ?? isLastAttempt(this.#attempt);
   }
 
   retryAfter(when: RetryTime, options?: RetryAfterOptions): Error {

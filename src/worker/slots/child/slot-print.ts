@@ -1,10 +1,11 @@
 // Captures task output and sends it to the worker. Output from console.log and process.stdout.write shares a
 // message stream with the outcomes, so it is attributed to the right attempt. Native code and a function's
 // child processes write directly to fd 1 or 2. The worker attributes that output to the attempt it believes
-// is running.
+// is running, but to none of its steps.
 
 import type { Socket } from "node:net";
 import { limits } from "../../../protocol/limits.ts";
+import type { RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import type { SlotScope } from "./slot-scope.ts";
 
@@ -17,7 +18,9 @@ interface Printer {
   readonly outbox: SlotOutbox;
   /** The number of the attempt that the output belongs to. */
   readonly printing: number;
-  readonly running: { readonly isAmongJobs: boolean } | undefined;
+  readonly running: Pick<RunnerAttempt, "isAmongJobs" | "steps"> | undefined;
+  /** Whether attempts of other jobs may run beside it. */
+  readonly isShared?: boolean;
 }
 
 const aliveMs = 100;
@@ -39,8 +42,11 @@ export function createPrint(runner: Printer): Print {
       // Send one byte over the limit, so the worker can tell that the output was truncated.
       const kept = bytes.length > left ? bytes.subarray(0, left + 1) : bytes;
       left -= kept.length;
-      if (runner.running?.isAmongJobs) runner.outbox.printLater(seq, stream, kept);
-      else runner.outbox.send({ kind: "log", seq, stream, bytes: kept });
+      const { running, outbox } = runner;
+      const step = running?.steps?.currentStep?.name;
+      if (step !== undefined) outbox.send({ kind: "log", seq, stream, bytes: kept, step });
+      else if (runner.isShared ?? running?.isAmongJobs) outbox.printLater(seq, stream, kept);
+      else outbox.send({ kind: "log", seq, stream, bytes: kept });
       return;
     }
     const now = performance.now();

@@ -258,6 +258,8 @@ export interface SlotLog {
   readonly seq: number;
   readonly stream: "stdout" | "stderr";
   readonly bytes: Uint8Array;
+  /** The step whose function printed it. */
+  readonly step?: string;
 }
 
 export interface SlotProgress {

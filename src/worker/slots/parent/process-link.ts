@@ -8,6 +8,7 @@
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { sampleKey } from "../../../protocol/compute/slot-samples.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { LogRecord } from "../../../protocol/log-record.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { FromSlot, SharedNews, ToSlot } from "../common/wire.ts";
@@ -18,7 +19,7 @@ import { memoryLimitMiB, type WatchedSlot } from "./memory-watch.ts";
 import type { ChildExit } from "./slot-child.ts";
 import type { LinkedSlot, SlotLink } from "./slot-link.ts";
 import { SlotProcess } from "./slot-process.ts";
-import type { SlotServices, Stream } from "./slot-services.ts";
+import type { SlotServices } from "./slot-services.ts";
 import type { SlotSupport } from "./slot-support.ts";
 
 export class ProcessLink implements SlotLink {
@@ -49,8 +50,8 @@ export class ProcessLink implements SlotLink {
     this.#process = new SlotProcess(job, id, support, {
       ...slot,
       onMessages: (messages) => this.#onMessages(messages),
-      onRaw: (stream, bytes) => this.#print(0, stream, bytes),
-      onPrinted: (seq, stream, bytes) => this.#print(seq, stream, bytes),
+      onRaw: (stream, bytes) => this.#print(0, { stream, bytes }),
+      onPrinted: (seq, record) => this.#print(seq, record),
       onExit: (exit) => void this.#onExit(exit),
     });
     this.services = this.#process.services;
@@ -146,10 +147,10 @@ export class ProcessLink implements SlotLink {
     } else this.#slot.onMessage(message);
   }
 
-  #print(seq: number, stream: Stream, bytes: Uint8Array): void {
-    if (this.#slot.open.has(seq)) return this.#slot.onPrinted(seq, stream, bytes);
+  #print(seq: number, record: LogRecord): void {
+    if (this.#slot.open.has(seq)) return this.#slot.onPrinted(seq, record);
     if (this.#process.app?.onOutput) return;
-    const text = Buffer.from(bytes).toString("utf8").trimEnd();
+    const text = Buffer.from(record.bytes).toString("utf8").trimEnd();
     this.#support.log.info("output from a shared slot outside any attempt", {
       slot: this.#id,
       text,

@@ -8,6 +8,7 @@
 // - The process has attempts of several jobs at once, unless their output could not be told apart.
 // - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
+import type { LogRecord } from "../../../protocol/log-record.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import { uploadsMax } from "../executor.ts";
@@ -68,7 +69,7 @@ export class ProcessSlot implements Slot {
     this.#process = new SlotProcess(job, id, support, {
       onMessages: (messages) => this.#onMessages(messages),
       onRaw: (stream, bytes) => this.#onRaw(stream, bytes),
-      onPrinted: (seq, stream, bytes) => this.#print(this.#queue.find(seq), stream, bytes),
+      onPrinted: (seq, record) => this.#print(this.#queue.find(seq), record),
       onRow: (row) => this.#onRow(row),
       onUncacheable: handlers.onUncacheable,
       onInterrupted: handlers.onInterrupted,
@@ -262,15 +263,15 @@ export class ProcessSlot implements Slot {
       this.#printsRaw = true;
       if (this.#queue.isMixed) this.#handlers.onMixedOutput?.();
     }
-    if (entry || this.#process.app) return this.#print(entry, stream, bytes);
+    if (entry || this.#process.app) return this.#print(entry, { stream, bytes });
     const text = Buffer.from(bytes).toString("utf8").trimEnd();
     this.#support.log.debug("output from an idle slot", { slot: this.id, text });
   }
 
-  #print(entry: SentAttempt | undefined, stream: Stream, bytes: Uint8Array): void {
+  #print(entry: SentAttempt | undefined, record: LogRecord): void {
     if (!entry) return;
     this.#timers.moved();
-    this.#process.services.print(entry, stream, bytes);
+    this.#process.services.print(entry, record);
   }
 
   #onStored(message: Extract<FromSlot, { kind: "value" | "outputs" }>): void {

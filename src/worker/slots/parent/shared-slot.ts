@@ -3,6 +3,7 @@
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { LogRecord } from "../../../protocol/log-record.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import type { Row } from "../common/rows.ts";
@@ -13,7 +14,6 @@ import { LoopWatch } from "./loop-watch.ts";
 import { rowItem } from "./outcome-items.ts";
 import { SharedTimeouts } from "./shared-timeouts.ts";
 import type { LinkedSlot, SlotLink } from "./slot-link.ts";
-import type { Stream } from "./slot-services.ts";
 
 interface Entry extends SentAttempt {
   readonly sentAt: number;
@@ -59,7 +59,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
       isLoading: () => this.#timeouts.isLoading,
       onReady: handlers.onReady,
       onMessage: (message) => this.#onMessage(message),
-      onPrinted: (seq, stream, bytes) => this.#print(seq, stream, bytes),
+      onPrinted: (seq, record) => this.#print(seq, record),
       onRow: (row) => this.#onRow(row),
       onUncacheable: handlers.onUncacheable,
       onInterrupted: handlers.onInterrupted,
@@ -216,11 +216,11 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     this.#handlers.onProgress(entry.given, percent, text);
   }
 
-  #print(seq: number, stream: Stream, bytes: Uint8Array): void {
+  #print(seq: number, record: LogRecord): void {
     const entry = this.#open.get(seq);
     if (!entry) return;
     this.#timeouts.moved(entry);
-    this.link.services.print(entry, stream, bytes);
+    this.link.services.print(entry, record);
   }
 
   #end(seq: number): Entry | undefined {

@@ -2,6 +2,7 @@
 // output, stores their results, and follows their stalls and suspensions.
 
 import { limits } from "../../../protocol/limits.ts";
+import type { LogRecord } from "../../../protocol/log-record.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import { decodeRows, printCode, type Row } from "../common/rows.ts";
@@ -26,7 +27,7 @@ export interface ServiceSupport
 
 export interface ServiceHandlers extends Omit<AnswerHandlers, "send" | "onStall" | "isApp"> {
   readonly onStalled: OnStalled;
-  readonly onPrinted: (seq: number, stream: Stream, bytes: Uint8Array) => void;
+  readonly onPrinted: (seq: number, record: LogRecord) => void;
   /** An outcome that may have come before. */
   readonly onRow: (row: Row) => void;
   readonly onCopying?: ((given: SlotAttempt) => void) | undefined;
@@ -94,23 +95,24 @@ export class SlotServices {
       else if (row.micros === this.#printedRows + 1) {
         this.#printedRows++;
         const stream = row.code === printCode.stdout ? "stdout" : "stderr";
-        this.printed({ seq: row.seq, stream, bytes: row.value });
+        this.#handlers.onPrinted(row.seq, { stream, bytes: row.value });
       }
     }
   }
 
   /** Handles output that the slot has captured. */
-  printed({ seq, stream, bytes }: Omit<SlotLog, "kind">): void {
-    this.#handlers.onPrinted(seq, stream, bytes);
+  printed(message: SlotLog): void {
+    this.#handlers.onPrinted(message.seq, message);
   }
 
-  print(entry: SentAttempt, stream: Stream, bytes: Uint8Array): void {
+  print(entry: SentAttempt, record: LogRecord): void {
+    const { stream, bytes } = record;
     if (bytes.length === 0) return;
     if (this.#support.divert) return this.#support.divert(stream, bytes);
     const { job, given } = entry;
     const logs = this.#support.logs;
     entry.log ??= logs.of({ job: job.id, task: given.task, attempt: given.attempt });
-    entry.logBytes += logs.print(entry.log, { stream, bytes });
+    entry.logBytes += logs.print(entry.log, record);
     if (entry.done) logs.ended(job.id, given.task, given.attempt);
     this.#slot.afterPrint?.();
   }

@@ -92,9 +92,9 @@ export class StepRun {
     return this.#work.running.size > 0;
   }
 
-  /** Whether the running step is on its last try. Undefined outside a step. */
-  get isLastTry(): boolean | undefined {
-    return this.#work.isLastTry;
+  /** The step whose code is being executed. */
+  get currentStep(): StepWork["currentStep"] {
+    return this.#work.currentStep;
   }
 
   /** The JSON of the input's defaults that an earlier attempt has recorded. Never rejects. */

@@ -82,9 +82,9 @@ export class StepWork {
     return call && this.running.has(call) ? call : undefined;
   }
 
-  get isLastTry(): boolean | undefined {
+  get currentStep(): { readonly name: string; readonly isLastTry: boolean } | undefined {
     const call = this.runningStep;
-    return call && this.#isLastTry(call.name);
+    return call && { name: call.name, isLastTry: this.#isLastTry(call.name) };
   }
 
   /** The error for the waits that are open when the function ends while a step runs. */
