@@ -14,6 +14,7 @@ import "./style/shell.css";
 import "./style/parts.css";
 import "./style/screens.css";
 import "./style/jobs.css";
+import "./style/timeline.css";
 import "./style/schedules.css";
 import "./style/services.css";
 import "./style/past.css";

@@ -144,18 +144,15 @@ export function cacheText(counts: Record<"reused" | "computed" | "unstored", num
 }
 
 interface NotedStep {
-  readonly state: string;
-  readonly failures?: number | undefined;
   readonly stopped?: boolean | undefined;
   readonly skipped?: boolean | undefined;
+  readonly inherited?: boolean | undefined;
 }
 
 /** The words that the command line and the dashboard add to the state of a step. */
-export function stepNotes({ state, failures = 0, stopped, skipped }: NotedStep): string[] {
-  // One failure is all that the state `failed` says by itself.
-  const hasFailures = failures > (state === "failed" ? 1 : 0);
+export function stepNotes({ stopped, skipped, inherited }: NotedStep): string[] {
   return [
-    ...(hasFailures ? [plural(failures, "failure")] : []),
+    ...(inherited ? ["inherited"] : []),
     ...(stopped ? ["stopped by the task"] : []),
     ...(skipped ? ["skipped in a replay"] : []),
   ];

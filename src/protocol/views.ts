@@ -148,6 +148,8 @@ const attemptSchema = z.object({
   started: z.string().nullable(),
   ended: z.string().nullable(),
   runMs: z.number().nullable(),
+  /** Except in lists: how long an attempt ran before it was suspended or handed over. Its `runMs` is null. */
+  haltedAfterMs: z.number().optional(),
   /** Absent in lists, and if it was not measured. */
   use: attemptUseSchema.optional(),
   /** Until the attempt has ended, only the leader knows them. */

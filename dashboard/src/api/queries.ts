@@ -320,6 +320,15 @@ export const useSteps = (job: string, task: number) =>
     refetchInterval: fallbackMs,
   });
 
+/** A child or an undo of the job that the page shows. Its row is useful without it, so an error is not shown. */
+export const useLinkedJob = (job: string | undefined) =>
+  useQuery({
+    queryKey: ["linked job", job],
+    enabled: job !== undefined,
+    queryFn: ({ signal }) => client.job(job ?? "", { signal }),
+    refetchInterval: ({ state }) => !state.data?.ended && !state.error && pollMs,
+  }).data;
+
 export const useSchedules = (prefix: string) =>
   usePagedRead({
     key: ["schedules", prefix],

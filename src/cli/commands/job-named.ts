@@ -3,7 +3,7 @@
 import type { Command } from "commander";
 import type { JobView, Client } from "../../client/index.ts";
 import { pathOf } from "../../client/paths.ts";
-import { fromNow, shortId, plural, stepNotes } from "../../protocol/text.ts";
+import { duration, fromNow, shortId, plural, stepNotes } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
@@ -17,10 +17,11 @@ import {
 import { usageError } from "../text/errors.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
+import { durationOf } from "../../protocol/apps/step-durations.ts";
 import type { StepView, WaitView } from "../../protocol/apps/step-views.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { table } from "../text/render.ts";
+import { table, type Column } from "../text/render.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
@@ -169,14 +170,21 @@ export function sendSteps({ id, tasks, suspended }: JobView): readonly Suggestio
 /** The latest steps. The JSON of `skein job get` has all. */
 export function stepsTable(steps: readonly StepView[], cli: Cli): string {
   const earlier = steps.length - shownMax;
+  const shown = steps.slice(-shownMax);
+  const measures: readonly Column<StepView>[] = [
+    { title: "TOOK", cell: (step) => tookOf(step, cli.now()), align: "right" },
+    { title: "TRIES", cell: ({ tries }) => String(tries?.length ?? ""), align: "right" },
+    { title: "VERSION", cell: versionsOf, shrinks: true },
+  ];
   const rows = table<StepView>(
     [
       { title: "STEP", cell: ({ name }) => name, shrinks: true },
       { title: "KIND", cell: ({ kind }) => kind },
       { title: "STATE", cell: stateOf },
+      ...measures.filter(({ cell }) => shown.some((step) => cell(step) !== "")),
       { title: "DETAIL", cell: detailOf, shrinks: true },
     ],
-    steps.slice(-shownMax),
+    shown,
     cli.out,
   );
   return earlier > 0
@@ -185,9 +193,19 @@ export function stepsTable(steps: readonly StepView[], cli: Cli): string {
 }
 
 function stateOf(step: StepView): string {
-  const state = step.state.replace("_", " ");
+  // The wait for a child is done even if the child has failed.
+  const state = step.childState ?? step.state.replace("_", " ");
   const notes = stepNotes(step);
   return notes.length > 0 ? `${state} (${notes.join(", ")})` : state;
+}
+
+function tookOf(step: StepView, now: number): string {
+  const ms = durationOf(step, now);
+  return ms === undefined ? "" : duration(ms);
+}
+
+function versionsOf({ tries = [] }: StepView): string {
+  return [...new Set(tries.flatMap(({ version }) => version ?? []))].join(", ");
 }
 
 function detailOf({ state, until, child, value, stored, unrecorded, error }: StepView): string {

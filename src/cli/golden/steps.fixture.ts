@@ -22,12 +22,18 @@ const order = fakeJob({
 
 const ended = { began: null, ended: created };
 const declined = { name: "Error", message: "the card was declined" };
+const tried = { attempt: 1, version: "v7", started: created, recorded: created };
+const reserves = [{ ...tried, runMs: 42 }];
+const charges = [
+  { ...tried, runMs: 1_200, error: declined },
+  { ...tried, attempt: 2, version: "v8", runMs: 900, error: declined },
+];
 const steps: StepsView = {
   job: id,
   task: 0,
   items: [
-    { name: "reserve", kind: "step", state: "done", ...ended, value: { seats: 2 } },
-    { name: "charge", kind: "step", state: "failed", ...ended, error: declined },
+    { name: "reserve", kind: "step", state: "done", ...ended, value: { seats: 2 }, tries: reserves },
+    { name: "charge", kind: "step", state: "failed", ...ended, error: declined, tries: charges },
     { name: "paid", kind: "event", state: "waiting", began: created, ended: null, until },
   ],
 };

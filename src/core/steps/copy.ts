@@ -21,7 +21,7 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
   const ended = lastByName(all.filter(isChildsEnd));
   // Jobs from before 0.8.0 have no `invoked` records.
   const children = new Map([...began, ...lastByName(all.filter(({ type }) => type === "invoked"))]);
-  return rewritten(all, (record) => {
+  const kept = rewritten(all, (record) => {
     const { type, name, value } = record;
     const outcome = outcomes.get(name) ?? [];
     if (isChildsEnd(record)) return outcome.map((one) => withCallOf(began.get(name), one));
@@ -33,6 +33,14 @@ export function recordsForRetry(all: readonly StepRecord[]): StepRecord[] {
       return outcome.includes(record) && !ended.has(name) ? [record] : [];
     return type === "failed" || type === "reset" || type === "woken" ? [] : [record];
   });
+  return kept.map(withoutAttempt);
+}
+
+/** The retry numbers its own attempts from 1. */
+function withoutAttempt(record: StepRecord): StepRecord {
+  const { call } = record;
+  if (!call?.timing) return record;
+  return { ...record, call: { ...call, timing: { ...call.timing, attempt: 0 } } };
 }
 
 /** Replaces each record by any number of others, and renumbers the positions that their calls name. */

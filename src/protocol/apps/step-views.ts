@@ -1,7 +1,7 @@
 // The views of steps, waits and undos.
 
 import { z } from "zod";
-import { jobStates } from "../model.ts";
+import { endStates, jobStates } from "../model.ts";
 
 /** A wait that has not ended. It is a `ctx.sleep`, a `ctx.waitFor` or a `ctx.invoke`. */
 export const waitSchema = z.object({
@@ -11,6 +11,25 @@ export const waitSchema = z.object({
   until: z.string().nullable(),
 });
 export type WaitView = z.infer<typeof waitSchema>;
+
+const errorSchema = z.object({ name: z.string(), message: z.string() });
+
+/** One run of a step's function that was recorded. */
+const trySchema = z.object({
+  /** The attempt that ran it, and the version of its app. Both are absent for an inherited step. */
+  attempt: z.int().optional(),
+  version: z.string().optional(),
+  /** When the function began, by the masters' clock. Absent for an inherited step, and without `runMs`. */
+  started: z.string().optional(),
+  /** Absent if the worker or the cluster's feature level was older than 0.8.0. */
+  runMs: z.int().optional(),
+  recorded: z.string(),
+  /** Only the error of a step's last try has a stack and a cause. */
+  error: errorSchema
+    .extend({ stack: z.string().optional(), cause: errorSchema.optional() })
+    .optional(),
+});
+export type TryView = z.infer<typeof trySchema>;
 
 export const stepSchema = z.object({
   name: z.string(),
@@ -30,25 +49,23 @@ export const stepSchema = z.object({
   /** Why the step's value could not be recorded. */
   unrecorded: z.string().optional(),
   /** The error of its latest try. A step that has tries left is `failed` until the next one ends. */
-  error: z.object({ name: z.string(), message: z.string() }).optional(),
+  error: errorSchema.optional(),
   /** How often the step has thrown. */
   failures: z.int().optional(),
   /** The task has closed this wait with `ctx.stopWaiting`. */
   stopped: z.literal(true).optional(),
   /** A replay of the same code did not reach this call, or gave up waiting for it. */
   skipped: z.literal(true).optional(),
+  /** For a step: its tries, oldest first. */
+  tries: z.array(trySchema).optional(),
+  /** The step that this one is nested in. */
+  parent: z.string().optional(),
+  /** How the child has ended. Absent until then, and if it is no longer retained. */
+  childState: z.enum(endStates).optional(),
+  /** It ended in the job that this one retries. Its times are those of the retry's creation. */
+  inherited: z.literal(true).optional(),
 });
 export type StepView = z.infer<typeof stepSchema>;
-
-export const stepsSchema = z.object({
-  job: z.string(),
-  task: z.int(),
-  /** In the order in which they were first recorded. */
-  items: z.array(stepSchema),
-  /** The reason that the items may be incomplete. */
-  partial: z.string().optional(),
-});
-export type StepsView = z.infer<typeof stepsSchema>;
 
 export const undoSchema = z.object({
   task: z.int(),
@@ -59,3 +76,16 @@ export const undoSchema = z.object({
   waitsFor: z.string().optional(),
 });
 export type UndoView = z.infer<typeof undoSchema>;
+
+export const stepsSchema = z.object({
+  job: z.string(),
+  task: z.int(),
+  /** In the order in which they were first recorded. */
+  items: z.array(stepSchema),
+  /** The times at which the task was held and then retried manually. Absent if there are none. */
+  released: z.array(z.string()).optional(),
+  undo: undoSchema.optional(),
+  /** The reason that the items may be incomplete. */
+  partial: z.string().optional(),
+});
+export type StepsView = z.infer<typeof stepsSchema>;

@@ -71,6 +71,20 @@ export interface CallFacts {
   readonly tries?: number | undefined;
   /** With `value`: why the step's value could not be recorded. */
   readonly unusable?: string | undefined;
+  /** With `value`, `failed` and `exhausted` of a step. Only views read it, so it cannot change a replay. */
+  readonly timing?: StepTiming | undefined;
+}
+
+/**
+ * When a step's function ran, by its process's monotonic clock. A time of day would depend on the worker's clock, and
+ * the time of the record is late if the record had to wait out an outage.
+ */
+export interface StepTiming {
+  /** It is 0 in a record that a retry has inherited, because that attempt belongs to another job. */
+  readonly attempt: number;
+  /** From the attempt's start to the function's start. */
+  readonly afterMs: number;
+  readonly runMs: number;
 }
 
 /** Why a task was woken: its abandoned function made a late call, or its process did not confirm that it was idle. */

@@ -13,6 +13,8 @@ import { waitQuery } from "./time-queries.ts";
 
 const name = z.string().refine(isStepName, stepNameRule);
 const task = z.coerce.number().int().min(0);
+/** The bound keeps every time that a view derives from it a valid date. */
+const elapsed = z.int().min(0).max(limits.stepWaitMaxMs);
 
 const call = z
   .strictObject({
@@ -26,6 +28,7 @@ const call = z
     parent: name.optional(),
     tries: z.int().min(1).optional(),
     unusable: z.string().max(1_000).optional(),
+    timing: z.strictObject({ attempt: z.int().min(0), afterMs: elapsed, runMs: elapsed }).optional(),
   })
   .optional();
 

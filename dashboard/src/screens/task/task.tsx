@@ -5,7 +5,6 @@ import { useState } from "react";
 import { devicesText } from "../../../../src/protocol/compute/devices.ts";
 import { placeholderText } from "../../../../src/protocol/data/command-input.ts";
 import type { AnyView, TaskDetailView } from "../../../../src/client/index.ts";
-import { plainParsed } from "../../../../src/protocol/data/decode.ts";
 import { count, duration, shortId } from "../../../../src/protocol/text.ts";
 import { masterNow } from "../../api/clock.ts";
 import { useLiveJob } from "../../api/live.ts";
@@ -23,7 +22,8 @@ import { Answers } from "./answers.tsx";
 import { saysMore, Why } from "./task-why.tsx";
 import { Waited } from "./waited.tsx";
 import { TaskFiles } from "./task-files.tsx";
-import { TaskSteps } from "./task-steps.tsx";
+import { Timeline } from "./timeline/timeline.tsx";
+import { jsonOf, Value } from "./value.tsx";
 import { cpuText, peakText } from "../../../../src/protocol/compute/use-text.ts";
 
 type Attempt = TaskDetailView["attempts"][number];
@@ -79,7 +79,7 @@ export function TaskDetails(props: {
     <>
       {error === undefined || error === null ? null : <ErrorCard error={error} task={task} />}
       {isPast || isReplica || task.command !== undefined ? null : (
-        <TaskSteps job={job} task={task.task} />
+        <Timeline job={job} task={task.task} />
       )}
       <div className="columns">
         {saysMore(why) ? (
@@ -237,7 +237,7 @@ function Attempts(props: {
         const start = one.started === null ? from : Date.parse(one.started);
         const end = one.ended === null ? masterNow() : Date.parse(one.ended);
         const left = ((start - from) / long) * 100;
-        const ran = one.runMs ?? Math.max(0, end - start);
+        const ran = one.runMs ?? one.haltedAfterMs ?? Math.max(0, end - start);
         return (
           <li key={one.attempt} className={one.attempt === chosen ? "chosen" : ""}>
             <button
@@ -338,37 +338,14 @@ function Values({ task }: { readonly task: AnyView<"task"> }) {
   const isPast = useIsPast();
   // The state of a moment has no results, and the inputs only of unfinished tasks.
   if (isPast && task.input === undefined) return null;
+  const json = jsonOf(task.input);
+  const input = (task.command !== undefined && placeholderText(json)) || json;
   return (
     <Card title={isPast ? "Its input" : "Input and result"}>
       <div className="columns">
-        <Value name="Input" value={task.input} isOfCommand={task.command !== undefined} />
-        {isPast ? null : <Value name="Result" value={task.result} />}
+        <Value name="Input" text={input} />
+        {isPast ? null : <Value name="Result" text={jsonOf(task.result)} />}
       </div>
     </Card>
-  );
-}
-
-function Value(props: {
-  readonly name: string;
-  readonly value: unknown;
-  readonly isOfCommand?: boolean;
-}) {
-  const { name, value, isOfCommand } = props;
-  const json =
-    value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)), null, 2);
-  const text = (isOfCommand && placeholderText(json)) || json;
-  return (
-    <div className="task-value">
-      <h3>
-        {name} {text === "" ? null : <Copy text={text} label={`Copy the ${name.toLowerCase()}`} />}
-      </h3>
-      {text === "" ? (
-        <p className="dim">None.</p>
-      ) : (
-        <pre tabIndex={0} aria-label={name} dir="auto">
-          {text}
-        </pre>
-      )}
-    </div>
   );
 }

@@ -1,35 +1,62 @@
 // GET /v1/jobs/:job/steps: folds the records of a task into one item for each step, wait and event.
 
 import { isEnded } from "../../../core/columns.ts";
-import type { StepsView, StepView } from "../../../protocol/apps/step-views.ts";
+import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import type { TaskError } from "../../../protocol/model.ts";
-import type { StepType } from "../../../protocol/model/steps.ts";
+import { isWaitType, type StepType } from "../../../protocol/model/steps.ts";
+import type { Archive } from "../../storage/archive/archive.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { findJob, lackingPart, seeJob } from "../jobs/lookup.ts";
-import { viewOfRow } from "../jobs/view.ts";
+import { jobView, viewOfRow } from "../jobs/view.ts";
+import { undoOfTask } from "../records/undo-views.ts";
+import { readTask } from "../tasks/get.ts";
 import { noSuchTask } from "../tasks/view.ts";
+import { recordedAt, StepTimes } from "./step-times.ts";
 
 export async function handleSteps(context: ApiContext, call: Call<"steps">): Promise<StepsView> {
-  const { archive } = context.master;
+  const { master } = context;
   const { task } = call.query;
   const number = await findJob(context, call.params.job);
-  const { job, tasks, hasEnded } = await seeJob(
+  const { view, hasEnded } = await seeJob(
     context,
     number,
-    ({ id, tasks: all }) => ({ job: id, tasks: all.count, hasEnded: isEnded(all, task) }),
-    (row) => ({ job: row.id, tasks: viewOfRow(row).tasks, hasEnded: true }),
+    (job) => ({ view: jobView(job), hasEnded: isEnded(job.tasks, task) }),
+    (row) => ({ view: viewOfRow(row), hasEnded: true }),
   );
-  if (task >= tasks) throw noSuchTask(job, task);
-  const items = itemsOf(await archive.steps(number, task, 0));
+  if (task >= view.tasks) throw noSuchTask(view.id, task);
+  const records = await master.archive.steps(number, task, 0);
+  // The attempts are read second, so that they include the attempt of every record.
+  const attempts = records.length > 0 ? (await readTask(context, number, task)).attempts : [];
+  const items = itemsOf(records, new StepTimes(view, records, attempts));
   for (const item of items) if (hasEnded && item.state === "waiting") item.state = "abandoned";
-  const partial = lackingPart(archive);
-  return { job, task, items, ...(partial !== undefined && { partial }) };
+  await addChildStates(master.archive, items);
+  const released = records.filter(({ type }) => type === "reset").map(recordedAt);
+  const undo = hasEnded ? await undoOfTask(master, { job: number, task }) : undefined;
+  const partial = lackingPart(master.archive);
+  return {
+    job: view.id,
+    task,
+    items,
+    ...(released.length > 0 && { released }),
+    ...(undo && { undo }),
+    ...(partial !== undefined && { partial }),
+  };
 }
 
-function itemsOf(records: readonly ArchivedStep[]): StepView[] {
+/** The records say only that a child has ended, until its parent has continued past it. */
+async function addChildStates(archive: Archive, items: readonly StepView[]): Promise<void> {
+  for (const item of items) {
+    if (item.child === undefined || item.state === "waiting") continue;
+    const hasResult = item.value !== undefined || item.stored !== undefined;
+    const state = hasResult ? "succeeded" : (await archive.job(item.child))[0]?.state;
+    if (state) item.childState = state;
+  }
+}
+
+function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[] {
   const items = new Map<string, StepView>();
   for (const record of records) {
     const { type, name, value } = record;
@@ -41,7 +68,9 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
     const key = `${kind} ${name}`;
     const item = items.get(key) ?? { name, kind, state: "waiting", began: null, ended: null };
     items.set(key, item);
-    const at = new Date(record.wall).toISOString();
+    const at = recordedAt(record);
+    if (kind === "step") addTry(item, record, times);
+    if (item.ended === null && !isWaitType(type) && times.isInherited(record)) item.inherited = true;
     if (type === "child") Object.assign(item, { began: at, child: value });
     else if (type === "sleep" || type === "wait") {
       Object.assign(item, { began: at, until: new Date(Number(value)).toISOString() });
@@ -58,6 +87,15 @@ function itemsOf(records: readonly ArchivedStep[]): StepView[] {
   return [...items.values()];
 }
 
+function addTry(item: StepView, record: ArchivedStep, times: StepTimes): void {
+  const { type, value, call } = record;
+  // This repeats the last try's error. Version 0.7.0 recorded no tries, but only this.
+  if (type === "error" && item.tries) return;
+  if (call?.parent !== undefined) item.parent = call.parent;
+  const error = type === "value" ? undefined : errorOf(value);
+  (item.tries ??= []).push({ ...times.tryOf(record), ...(error && { error }) });
+}
+
 /** Returns undefined for a record that is no item of its own. */
 function kindOf({ type, value }: ArchivedStep, isInvoke: boolean): StepView["kind"] | undefined {
   if (stepEnds.includes(type)) return isInvoke ? "child" : "step";
@@ -70,14 +108,27 @@ const stepEnds: readonly StepType[] = ["value", "error", "failed", "exhausted"];
 
 function endOf({ type, value, call }: ArchivedStep): Partial<StepView> {
   if (type === "over") return { state: value === "wait" ? "timed_out" : "done" };
-  if (type !== "value" && type !== "event") {
-    // A slot has written it.
-    const { name = "Error", message = "" } = (parsed(value) ?? {}) as Partial<TaskError>;
-    return { state: "failed", error: { name: String(name), message: String(message) } };
-  }
+  if (type !== "value" && type !== "event") return { state: "failed", error: titleOf(parsed(value)) };
   if (call?.unusable !== undefined) return { state: "done", unrecorded: call.unusable };
   const { stored } = readLine(value);
   return { state: "done", ...(stored ? { stored } : { value: parsed(value) }) };
+}
+
+function errorOf(json: string): TryView["error"] {
+  const error = parsed(json);
+  // A slot has written it.
+  const { stack, cause } = (error ?? {}) as { stack?: unknown; cause?: unknown };
+  return {
+    ...titleOf(error),
+    ...(typeof stack === "string" && { stack }),
+    ...(cause !== undefined && { cause: titleOf(cause) }),
+  };
+}
+
+function titleOf(error: unknown): { name: string; message: string } {
+  // A slot has written it.
+  const { name = "Error", message = "" } = (error ?? {}) as Partial<TaskError>;
+  return { name: String(name), message: String(message) };
 }
 
 function parsed(json: string): unknown {

@@ -30,10 +30,17 @@ interface Live {
 }
 
 export async function handleTask(context: ApiContext, call: Call<"task">): Promise<TaskDetailView> {
-  const { archive } = context.master;
-  const number = call.params.task;
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
+  return readTask(context, job, call.params.task);
+}
+
+export async function readTask(
+  context: ApiContext,
+  job: number,
+  number: number,
+): Promise<TaskDetailView> {
+  const { archive } = context.master;
   const { id, code, live } = await seeJob<{ id: string; code: Code; live: Live | undefined }>(
     context,
     job,
@@ -122,6 +129,7 @@ function attemptView(job: string, task: number, record: AttemptRecord): AttemptV
     started: iso(record.started),
     ended: iso(record.ended),
     runMs: ran ? runMsOf(record) : null,
+    ...(!ran && record.micros > 0 && { haltedAfterMs: runMsOf(record) }),
     log: logBytes === 0 ? null : { worker, file: logFile(job, task, attempt), length: logBytes },
     error: record.error === null || record.error.length === 0 ? null : parsed(record.error),
   };

@@ -31,7 +31,8 @@ export interface ArchivedStep extends StepRecord {
 /** What these records add to the archive's size. */
 export function bytesOfRecords({ records }: StepsRecorded): number {
   return records.reduce(
-    (sum, { name, value, call }) => sum + (call ? 128 : 48) + name.length + value.length,
+    (sum, { name, value, call }) =>
+      sum + (call ? 128 : 48) + (call?.timing ? 48 : 0) + name.length + value.length,
     0,
   );
 }

@@ -33,6 +33,11 @@ export function beginSteps(
   attempt.context = context;
   const steps = new StepRun({
     port: skeinOf(host, attempt).stepPort(),
+    stopwatch: {
+      attempt: attempt.attempt,
+      // An application's tests may replace the clock under a hosted worker.
+      elapsedMs: () => Math.max(0, Math.round(performance.now() - attempt.startedAt)),
+    },
     code: isCurrent ? host.scope.codeOf(job) : undefined,
     encode: (value) => (codec ? codec.encode(value) : serialise(value)),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),

@@ -64,6 +64,8 @@ export interface StepHost {
   readonly port: StepPort;
   /** The simulator has its own. */
   readonly timers?: StepTimers;
+  /** Without it, steps are not timed. `elapsedMs` is a non-negative integer that counts from the attempt's start. */
+  readonly stopwatch?: { readonly attempt: number; elapsedMs(): number };
   /** From `codeDigest`. It is undefined below feature level 8, where only the records of 0.7.0 can be written. */
   readonly code: string | undefined;
   readonly encode: (value: unknown) => string;

@@ -5,7 +5,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { CallFacts, StepAsk } from "../../../protocol/model/steps.ts";
+import type { CallFacts, StepAsk, StepTiming } from "../../../protocol/model/steps.ts";
 import { isFinalError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
@@ -39,6 +39,8 @@ export interface Call {
   hasNested?: boolean;
   hasRecord?: boolean;
   isConcurrent?: true;
+  /** Set once a step's function has ended. */
+  timing?: StepTiming | undefined;
   /** Set for a new child. It may end soon, unless it needs what this attempt holds. */
   child?: "quick" | "heldUp";
 }
@@ -137,6 +139,7 @@ export class StepWork {
     const scope: { call: Call | undefined } = { call };
     let value: unknown;
     let thrown: { readonly error: unknown } | undefined;
+    const stopTiming = this.#startTiming();
     this.running.add(call);
     try {
       value = await inStep.run(scope, (): unknown => act());
@@ -145,9 +148,18 @@ export class StepWork {
     }
     scope.call = undefined;
     this.running.delete(call);
+    call.timing = stopTiming();
     if (thrown) return this.#threw(call, thrown.error);
     await this.#recordValue(call, value);
     return true;
+  }
+
+  #startTiming(): () => StepTiming | undefined {
+    const { stopwatch } = this.#o.host;
+    if (!stopwatch) return () => undefined;
+    const { attempt } = stopwatch;
+    const afterMs = stopwatch.elapsedMs();
+    return () => ({ attempt, afterMs, runMs: Math.max(0, stopwatch.elapsedMs() - afterMs) });
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
@@ -182,7 +194,8 @@ export class StepWork {
       other.hasRecord = true;
       log.addLater({ type: "began", name: other.name, value: "", call: this.#factsOf(other) });
     }
-    return log.add({ ...ask, call: this.#factsOf(call, more) });
+    const { timing } = call;
+    return log.add({ ...ask, call: this.#factsOf(call, timing ? { ...more, timing } : more) });
   }
 
   #factsOf({ name, burst, parent, isConcurrent }: Call, more?: Partial<CallFacts>): CallFacts {

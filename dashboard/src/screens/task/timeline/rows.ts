@@ -1,0 +1,91 @@
+// Builds the rows of a timeline. This file has the calls and the undo, and attempt-rows.ts has what lies between them.
+
+import { durationOf } from "../../../../../src/protocol/apps/step-durations.ts";
+import type { StepView, TryView } from "../../../../../src/protocol/apps/step-views.ts";
+import { isEndState } from "../../../../../src/protocol/model.ts";
+import { stepNotes } from "../../../../../src/protocol/text.ts";
+import { attemptRows } from "./attempt-rows.ts";
+import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./row.ts";
+import type { Span } from "./time-scale.ts";
+
+export interface FlowRows {
+  /** In the order of their beginnings. */
+  readonly rows: readonly Row[];
+  /** From the job's creation to the task's end, or to the present. */
+  readonly life: Span;
+}
+
+export function rowsOf(flow: Flow): FlowRows {
+  const { job, task, steps, now } = flow;
+  const attempts = new Map<number, Attempt>();
+  // A task that is cancelled between two attempts lists its last attempt twice.
+  for (const one of task.attempts) if (!attempts.has(one.attempt)) attempts.set(one.attempt, one);
+  const end = isEndState(task.state) ? timeOf(task.attempts.at(-1)?.ended ?? job.ended, now) : now;
+  const life = lasting(Date.parse(job.created), end);
+  const calls = steps.items.flatMap((step) =>
+    step.kind === "step" ? tryRows(step, attempts) : waitRow(step, life.to),
+  );
+  const between = attemptRows(flow, { attempts: [...attempts.values()], calls, life });
+  const inherited = calls.filter(({ step }) => step?.inherited);
+  const own = [...between, ...calls.filter(({ step }) => !step?.inherited)];
+  const sorted = own.toSorted((a, b) => a.from - b.from);
+  return { rows: [...inherited, ...sorted, ...undoRows(flow, life.to)], life };
+}
+
+function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] {
+  // A master of 0.7.0 lists no tries.
+  const tries: readonly TryView[] = step.tries ?? [{ recorded: step.ended ?? "", error: step.error }];
+  return tries.map(({ attempt = 0, version, started, runMs, recorded, error }, index) => {
+    const from = Date.parse(started ?? recorded);
+    const notes = [...(tries.length > 1 ? [`try ${index + 1}`] : []), ...stepNotes(step)];
+    return {
+      key: `step ${index} ${step.name}`,
+      kind: error ? "failure" : "step",
+      name: step.name,
+      from,
+      to: started === undefined ? from : from + (runMs ?? 0),
+      ms: runMs,
+      state: error ? "failed" : "done",
+      note: notes.join(", "),
+      version,
+      error,
+      step,
+      attempt: attempts.get(attempt),
+    };
+  });
+}
+
+function waitRow(step: StepView, end: number): Row {
+  const { kind, name, began, ended, state, childState, child, error } = step;
+  const to = timeOf(ended, end);
+  const isMoment = state !== "abandoned" && durationOf(step, end) === undefined;
+  const isEarly = kind === "event" && began === null && state === "done" && !step.inherited;
+  return {
+    key: `${kind} ${name}`,
+    kind,
+    name,
+    ...(isMoment ? moment(to) : lasting(timeOf(began, to), to)),
+    state: childState ?? (step.stopped && state === "timed_out" ? "stopped" : state),
+    isOpen: state === "waiting",
+    note: [isEarly ? "event, not awaited when it arrived" : kind, ...stepNotes(step)].join(", "),
+    error,
+    step,
+    job: child,
+  };
+}
+
+function undoRows({ steps, undo, now }: Flow, end: number): Row[] {
+  if (!steps.undo) return [];
+  const { job, state, waitsFor } = steps.undo;
+  const row: Row = {
+    key: "undo",
+    kind: "undo",
+    name: "Undo",
+    ...(undo ? lasting(Date.parse(undo.created), timeOf(undo.ended, now)) : moment(end)),
+    state,
+    isOpen: undo?.ended === null,
+    about: waitsFor ? `It waits for ${waitsFor}.` : "A separate job compensates for the task’s steps.",
+    job: job ?? undefined,
+  };
+  return [row];
+}

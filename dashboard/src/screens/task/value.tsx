@@ -1,0 +1,26 @@
+// Shows an input, a result, or the value or error of a step.
+
+import { plainParsed } from "../../../../src/protocol/data/decode.ts";
+import { Copy } from "../../ui/parts.tsx";
+
+/** It is empty for undefined. */
+export function jsonOf(value: unknown): string {
+  return value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)), null, 2);
+}
+
+export function Value({ name, text }: { readonly name: string; readonly text: string }) {
+  return (
+    <div className="task-value">
+      <h3>
+        {name} {text === "" ? null : <Copy text={text} label={`Copy the ${name.toLowerCase()}`} />}
+      </h3>
+      {text === "" ? (
+        <p className="dim">None.</p>
+      ) : (
+        <pre tabIndex={0} aria-label={name} dir="auto">
+          {text}
+        </pre>
+      )}
+    </div>
+  );
+}

@@ -1,0 +1,64 @@
+// Places the recorded tries of steps in their attempts, and on the masters' clock.
+//
+// A worker measures only durations, which count from the attempt's start. Every record of the attempt, and its end,
+// reached the leader some time after the measurement, so each gives a latest possible start. The earliest of these is
+// the best estimate: a record that has waited out an outage does not move its step.
+
+import { latestStartOf } from "../../../protocol/apps/step-durations.ts";
+import type { TryView } from "../../../protocol/apps/step-views.ts";
+import type { JobView, TaskDetailView } from "../../../protocol/views.ts";
+import type { ArchivedStep } from "../../storage/archive/step-records.ts";
+
+type Attempt = TaskDetailView["attempts"][number];
+
+export class StepTimes {
+  readonly #attempts = new Map<number, Attempt>();
+  readonly #ends: readonly { readonly attempt: number; readonly ended: number }[];
+  readonly #starts = new Map<number, number>();
+  /** The time of the batch in which a retry got its records. */
+  readonly #inheritedAt: number;
+
+  constructor(job: JobView, records: readonly ArchivedStep[], attempts: readonly Attempt[]) {
+    // A task that is cancelled between two attempts lists its last attempt twice. The first entry is the real one.
+    for (const one of attempts.toReversed()) this.#attempts.set(one.attempt, one);
+    for (const [attempt, one] of this.#attempts) this.#starts.set(attempt, latestStartOf(one));
+    this.#ends = attempts.map(({ attempt, ended }) => ({
+      attempt,
+      ended: ended === null ? Infinity : Date.parse(ended),
+    }));
+    for (const { wall, call } of records) {
+      if (!call?.timing) continue;
+      const { attempt, afterMs, runMs } = call.timing;
+      const known = this.#starts.get(attempt) ?? Infinity;
+      this.#starts.set(attempt, Math.min(known, wall - runMs - afterMs));
+    }
+    // The later parts of a large retry are added after its creation.
+    const copied = records.find(({ call }) => call?.timing?.attempt === 0)?.wall;
+    this.#inheritedAt = copied ?? (job.retryOf === null ? -Infinity : Date.parse(job.created));
+  }
+
+  isInherited({ wall, call }: ArchivedStep): boolean {
+    return call?.timing ? call.timing.attempt === 0 : wall <= this.#inheritedAt;
+  }
+
+  tryOf(record: ArchivedStep): TryView {
+    const timing = record.call?.timing;
+    const known = { ...(timing && { runMs: timing.runMs }), recorded: recordedAt(record) };
+    if (this.isInherited(record)) return known;
+    // Only the current attempt can record, so the time of a record identifies its attempt.
+    const attempt = (timing ?? this.#ends.find(({ ended }) => ended >= record.wall))?.attempt;
+    if (attempt === undefined) return known;
+    const version = this.#attempts.get(attempt)?.version;
+    const started = timing && new Date((this.#starts.get(attempt) ?? 0) + timing.afterMs);
+    return {
+      attempt,
+      ...(version !== undefined && { version }),
+      ...(started && { started: started.toISOString() }),
+      ...known,
+    };
+  }
+}
+
+export function recordedAt({ wall }: ArchivedStep): string {
+  return new Date(wall).toISOString();
+}
