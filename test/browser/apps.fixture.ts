@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import type { Dashboard } from "./dashboard.fixture.ts";
-import { until } from "../processes/process-cluster.ts";
+import { endProcess, until } from "../processes/process-cluster.ts";
 
 const app = fileURLToPath(new URL("./shop-app.mjs", import.meta.url));
 
@@ -24,4 +24,19 @@ export async function openShop({ cluster, client }: Dashboard, customer: string)
   await until(async () => (await client.job(order)).suspended !== undefined);
   await client.job(charge, { waitMs: 60_000 });
   return { order, charge, remind };
+}
+
+/** Call this after `openShop`. It deploys v8 in the middle of a trip, which then waits for the event "boarded". */
+export async function openTrip({ cluster, client }: Dashboard, customer: string): Promise<string> {
+  const { items } = await client.enqueue({ jobs: [{ task: "trip", id: "595", input: customer }] });
+  const [trip = ""] = items.map((one) => ("jobId" in one ? one.jobId : ""));
+  const waitsFor = (name: string) =>
+    until(async () => (await client.job(trip)).suspended?.waits[0]?.name === name);
+  await waitsFor("approved");
+  await endProcess(cluster.worker("shop-1"), "SIGTERM");
+  cluster.startWorker("shop-2", ["--app", app, "--app-version", "v8"]);
+  await until(async () => JSON.stringify(await client.apps()).includes("shop-2"));
+  await client.sendEvent(trip, "approved", { value: { by: customer } });
+  await waitsFor("boarded");
+  return trip;
 }

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { openShop } from "./apps.fixture.ts";
+import { openShop, openTrip } from "./apps.fixture.ts";
 import {
   chromiumFound,
   Dashboard,
@@ -40,7 +40,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
       const page = await dashboard.page(look);
       for (const [path, ...shown] of [
         ["/apps", "v7", "shop-1", "5 attempts"],
-        [`/jobs/${jobs.order}`, "suspended", "Waiting for event", "Tenant", '"shelf":"B4"'],
+        [`/jobs/${jobs.order}`, "suspended", "Waiting for event", "Tenant", "So far it has"],
         [`/jobs/${jobs.charge}`, "The card was declined", "402"],
       ]) {
         await page.goto(dashboard.cluster.url + path);
@@ -84,5 +84,52 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await expect.poll(isInArchive).toBe(false);
     const again = await client.enqueue({ jobs: [{ task: "charge", id: "7", delay: "1d" }] });
     expect(again.items).toMatchObject([{ created: true }]);
+  });
+
+  test("a flow's timeline shows its tries, child, deploy and logs, and follows it to its undo", async () => {
+    const trip = await openTrip(dashboard, customer);
+    const page = await dashboard.page({ width: 390 });
+    await page.goto(`${dashboard.cluster.url}/jobs/${trip}`);
+    const timeline = page.getByRole("region", { name: "Timeline" });
+    const row = (text: string) => timeline.getByRole("listitem").filter({ hasText: text });
+    await row("try 1").getByText(`Error: The bank did not respond for ${customer}`).waitFor();
+    await row("confirm").getByText("succeeded").waitFor();
+    await row("Version changed").getByText("v7 → v8").waitFor();
+    await row("boarded").getByRole("button", { name: "Send" }).waitFor();
+    await timeline.getByRole("button", { name: "hotel" }).click();
+    await timeline.getByLabel("Value", { exact: true }).getByText("ana@example.com").waitFor();
+    await timeline.getByText("booking the hotel").waitFor();
+    expect(await timeline.getByText("booking the flight").count()).toBe(0);
+    expect([await violations(page), await scrollsSideways(page)]).toEqual([[], false]);
+    expect(await page.locator("main img").count()).toBe(0);
+
+    await dashboard.client.cancelJob(trip);
+    await timeline.getByLabel("Find a step").fill("undo");
+    await row("Undo").getByText("succeeded").waitFor();
+  });
+
+  test("a timeline of 1,000 steps draws few rows, and reaches any by keyboard, name or failure", async () => {
+    const { items } = await dashboard.client.enqueue({ jobs: [{ task: "crawl" }] });
+    const [crawl = ""] = items.map((one) => ("jobId" in one ? one.jobId : ""));
+    await dashboard.ended(crawl);
+    const page = await dashboard.page();
+    await page.goto(`${dashboard.cluster.url}/jobs/${crawl}`);
+    const timeline = page.getByRole("region", { name: "Timeline" });
+    const rows = timeline.getByRole("list", { name: "Steps" }).getByRole("listitem");
+    await timeline.getByRole("button", { name: "Next failure" }).click();
+    await timeline.getByText("Caused by RangeError: no space left").waitFor();
+    await timeline.getByRole("button", { name: "Retry from here" }).waitFor();
+    expect(await rows.count()).toBeLessThan(100);
+
+    await timeline.getByRole("button", { name: /^index/ }).press("Home");
+    await expect
+      .poll(() => page.locator("li:focus-within").getAttribute("aria-posinset"))
+      .toBe("1");
+    await page.keyboard.press("PageDown");
+    await page.keyboard.press("Enter");
+    await page.locator("[aria-posinset='16']").getByLabel("Value", { exact: true }).waitFor();
+
+    await timeline.getByLabel("Find a step").fill("Page 595");
+    await expect.poll(() => rows.allInnerTexts()).toEqual([expect.stringContaining("page 595")]);
   });
 });

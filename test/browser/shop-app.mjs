@@ -1,5 +1,6 @@
 // The app of apps.fixture.ts.
 
+import { setTimeout as sleep } from "node:timers/promises";
 import { defineTask } from "skein";
 
 export const order = defineTask({
@@ -20,3 +21,36 @@ export const charge = defineTask({
 });
 
 export const remind = defineTask({ name: "remind", queue: "mail", run: () => "sent" });
+
+export const trip = defineTask({
+  name: "trip",
+  retry: { attempts: 2, backoff: 200 },
+  run: async (customer, ctx) => {
+    const book = (what, ms) =>
+      ctx.step(what, () => {
+        console.log(`booking the ${what}`);
+        return sleep(ms, { customer });
+      });
+    await Promise.all([book("flight", 240), book("hotel", 150)]);
+    await ctx.step("pay", async () => {
+      await sleep(80);
+      if (ctx.attempt === 1) throw new Error(`The bank did not respond for ${customer}`);
+    });
+    await ctx.invoke("confirm", remind, null);
+    await ctx.waitFor("approved", { timeout: "3d" });
+    await book("seat", 120);
+    await ctx.waitFor("boarded", { timeout: "30d" });
+  },
+  undo: (_customer, ctx) => ctx.step("refund", () => "refunded"),
+});
+
+export const crawl = defineTask({
+  name: "crawl",
+  retry: { attempts: 1 },
+  run: async (_input, ctx) => {
+    await Promise.all(Array.from({ length: 999 }, (_, n) => ctx.step(`page ${n}`, () => n)));
+    await ctx.step("index", () => {
+      throw new Error("The index is full", { cause: new RangeError("no space left") });
+    });
+  },
+});

@@ -28,6 +28,9 @@ export async function expectShopToContinue(cluster: ProcessCluster): Promise<voi
   expect(await order.send("paid", { sum: 42 })).toBe("accepted");
   expect(await order.result()).toBe("old|old|60000|old hello buyer 7|42|new");
   expect(await order.view()).toMatchObject({ children: 1 });
+  const [reserve] = (await skein.client.steps((await order.view()).id)).items;
+  expect(reserve?.tries).toMatchObject([{ attempt: 1 }]);
+  expect(reserve?.tries?.[0]).not.toHaveProperty("runMs");
 
   const charge = skein.job("charge", "c1");
   await expect(charge.result()).rejects.toThrow("declined");

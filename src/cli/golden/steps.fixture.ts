@@ -32,7 +32,14 @@ const steps: StepsView = {
   job: id,
   task: 0,
   items: [
-    { name: "reserve", kind: "step", state: "done", ...ended, value: { seats: 2 }, tries: reserves },
+    {
+      name: "reserve",
+      kind: "step",
+      state: "done",
+      ...ended,
+      value: { seats: 2 },
+      tries: reserves,
+    },
     { name: "charge", kind: "step", state: "failed", ...ended, error: declined, tries: charges },
     { name: "paid", kind: "event", state: "waiting", began: created, ended: null, until },
   ],

@@ -28,7 +28,9 @@ const call = z
     parent: name.optional(),
     tries: z.int().min(1).optional(),
     unusable: z.string().max(1_000).optional(),
-    timing: z.strictObject({ attempt: z.int().min(0), afterMs: elapsed, runMs: elapsed }).optional(),
+    timing: z
+      .strictObject({ attempt: z.int().min(0), afterMs: elapsed, runMs: elapsed })
+      .optional(),
   })
   .optional();
 

@@ -71,7 +71,7 @@ function filesOf(value: unknown): FileRef[] {
   return file ? [file] : Object.values(value).flatMap(filesOf);
 }
 
-function Download({ file }: { readonly file: FileRef }) {
+export function Download({ file }: { readonly file: FileRef }) {
   const ending = file.encoding === "bytes" ? "" : `.${file.encoding}`;
   const name = file.name.endsWith(ending) ? file.name : file.name + ending;
   const [received, setReceived] = useState(0);

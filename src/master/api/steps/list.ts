@@ -70,7 +70,8 @@ function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[]
     items.set(key, item);
     const at = recordedAt(record);
     if (kind === "step") addTry(item, record, times);
-    if (item.ended === null && !isWaitType(type) && times.isInherited(record)) item.inherited = true;
+    if (item.ended === null && !isWaitType(type) && times.isInherited(record))
+      item.inherited = true;
     if (type === "child") Object.assign(item, { began: at, child: value });
     else if (type === "sleep" || type === "wait") {
       Object.assign(item, { began: at, until: new Date(Number(value)).toISOString() });
@@ -108,7 +109,8 @@ const stepEnds: readonly StepType[] = ["value", "error", "failed", "exhausted"];
 
 function endOf({ type, value, call }: ArchivedStep): Partial<StepView> {
   if (type === "over") return { state: value === "wait" ? "timed_out" : "done" };
-  if (type !== "value" && type !== "event") return { state: "failed", error: titleOf(parsed(value)) };
+  if (type !== "value" && type !== "event")
+    return { state: "failed", error: titleOf(parsed(value)) };
   if (call?.unusable !== undefined) return { state: "done", unrecorded: call.unusable };
   const { stored } = readLine(value);
   return { state: "done", ...(stored ? { stored } : { value: parsed(value) }) };

@@ -214,3 +214,43 @@ test("a nearly full journal still takes records, and says when no further step s
     blocked: expect.stringContaining("95 % full"),
   });
 });
+
+const timed = (ask: StepAsk, afterMs: number, runMs: number): StepAsk => ({
+  ...ask,
+  call: { code: "c", after: 0, timing: { attempt: 1, afterMs, runMs } },
+});
+
+test("a record that has waited out an outage keeps its step's duration and place", async () => {
+  await add(0, timed(value("a"), 0, 0));
+  skipAhead(60_000);
+  const error = { name: "E", message: "no", stack: "at x", cause: { name: "C", message: "why" } };
+  const thrown = { name: "b", value: JSON.stringify(error) };
+  await add(1, timed({ type: "exhausted", ...thrown }, 10, 20), { type: "error", ...thrown });
+  const [a, b, ...others] = (await stepsOf(id)).flatMap(({ tries = [] }) => tries);
+  expect(others).toEqual([]);
+  expect(b).toMatchObject({ attempt: 1, version: expect.any(String), runMs: 20, error });
+  expect(Date.parse(b?.started ?? "") - Date.parse(a?.started ?? "")).toBe(10);
+});
+
+test("the run time of a suspended attempt places its steps if all of its records were late", async () => {
+  skipAhead(60_000);
+  await add(0, timed(value("a"), 0, 20), waitForPay);
+  const said = Buffer.from(JSON.stringify({ seen: 2, name: "suspended", message: "it waited" }));
+  await world.report(w1, id, [{ code: endReasons.suspended.code, value: said, micros: 60e6 }]);
+  const { started = "", recorded = "" } = (await stepsOf(id))[0]?.tries?.[0] ?? {};
+  expect(Date.parse(recorded) - Date.parse(started)).toBeGreaterThan(30_000);
+});
+
+test("a retry marks the steps that it has inherited, and puts them in none of its attempts", async () => {
+  await add(0, timed(value("a"), 5, 20), value("old"));
+  await fail(world, id);
+  const next = String((await world.post(`${named}/retry`, {})).json["id"]);
+  const own = { after: 2, request: 1, add: [timed(value("b"), 0, 1)] };
+  await exchange(own, await running(world, next));
+  const recorded = expect.any(String);
+  expect((await stepsOf(next)).map(({ inherited, tries }) => [inherited, tries])).toEqual([
+    [true, [{ runMs: 20, recorded }]],
+    [true, [{ recorded }]],
+    [undefined, [expect.objectContaining({ attempt: 1, runMs: 1 })]],
+  ]);
+});

@@ -21,7 +21,10 @@ interface Run extends Span {
 const gaps = {
   queue: { name: "Queue", about: "The task was waiting for a worker." },
   delay: { name: "Delay", about: "The job was not due yet." },
-  backoff: { name: "Backoff", about: "The delay before a retry, and the wait for a worker after it." },
+  backoff: {
+    name: "Backoff",
+    about: "The delay before a retry, and the wait for a worker after it.",
+  },
   held: { name: "Held", about: "The task had failed, and was waiting for a manual retry." },
   handOver: {
     name: "Hand-over",

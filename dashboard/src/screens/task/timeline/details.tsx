@@ -3,11 +3,13 @@
 import { Link } from "@tanstack/react-router";
 import type { JobView } from "../../../../../src/client/index.ts";
 import type { StepView } from "../../../../../src/protocol/apps/step-views.ts";
-import { shortId, sizeText } from "../../../../../src/protocol/text.ts";
+import { fileOf } from "../../../../../src/protocol/data/values.ts";
+import { shortId } from "../../../../../src/protocol/text.ts";
 import { exactTime } from "../../../ui/format.ts";
 import { LogView } from "../../../ui/log-view.tsx";
-import { Command, Fact, Name } from "../../../ui/parts.tsx";
+import { Fact, Name } from "../../../ui/parts.tsx";
 import { RetryFromStep } from "../../actions/retry-from-step.tsx";
+import { Download } from "../task-files.tsx";
 import { jsonOf, Value } from "../value.tsx";
 import type { Row } from "./row.ts";
 
@@ -102,13 +104,15 @@ function Thrown({ row, error }: { readonly row: Row; readonly error: NonNullable
 
 function Recorded({ step }: { readonly step: StepView }) {
   const { kind, state, value, stored, unrecorded } = step;
-  if (unrecorded !== undefined) return <p dir="auto">Its value could not be recorded: {unrecorded}</p>;
+  if (unrecorded !== undefined)
+    return <p dir="auto">Its value could not be recorded: {unrecorded}</p>;
   if (stored) {
+    const file = fileOf({ $skein: "File", name: "value", encoding: "json", ...stored });
     return (
-      <p>
-        Its value of {sizeText(stored.size)} is stored separately.{" "}
-        <Command text={`skein data get ${stored.hash}`} />
-      </p>
+      <>
+        <h3>Value, which is too large to show</h3>
+        <ul className="files">{file ? <Download file={file} /> : null}</ul>
+      </>
     );
   }
   if (value === undefined && (kind !== "step" || state !== "done")) return null;

@@ -63,7 +63,9 @@ export function RowList(props: Props) {
                   owner={owner}
                   isFocused={index === focused}
                   isOpened={isOpened}
-                  onToggle={() => onMove({ focused: row.key, opened: isOpened ? undefined : row.key })}
+                  onToggle={() =>
+                    onMove({ focused: row.key, opened: isOpened ? undefined : row.key })
+                  }
                 />
                 {isOpened ? <Details row={row} owner={owner} /> : null}
               </li>

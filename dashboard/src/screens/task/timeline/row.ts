@@ -53,7 +53,8 @@ export interface Row extends Span {
   readonly job?: string | undefined;
 }
 
-export const isFailure = ({ kind, state }: Row): boolean => kind === "failure" || state === "failed";
+export const isFailure = ({ kind, state }: Row): boolean =>
+  kind === "failure" || state === "failed";
 
 export const timeOf = (iso: string | null | undefined, otherwise: number): number =>
   iso ? Date.parse(iso) : otherwise;

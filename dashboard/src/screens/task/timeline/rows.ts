@@ -34,7 +34,9 @@ export function rowsOf(flow: Flow): FlowRows {
 
 function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] {
   // A master of 0.7.0 lists no tries.
-  const tries: readonly TryView[] = step.tries ?? [{ recorded: step.ended ?? "", error: step.error }];
+  const tries: readonly TryView[] = step.tries ?? [
+    { recorded: step.ended ?? "", error: step.error },
+  ];
   return tries.map(({ attempt = 0, version, started, runMs, recorded, error }, index) => {
     const from = Date.parse(started ?? recorded);
     const notes = [...(tries.length > 1 ? [`try ${index + 1}`] : []), ...stepNotes(step)];
@@ -84,7 +86,9 @@ function undoRows({ steps, undo, now }: Flow, end: number): Row[] {
     ...(undo ? lasting(Date.parse(undo.created), timeOf(undo.ended, now)) : moment(end)),
     state,
     isOpen: undo?.ended === null,
-    about: waitsFor ? `It waits for ${waitsFor}.` : "A separate job compensates for the task’s steps.",
+    about: waitsFor
+      ? `It waits for ${waitsFor}.`
+      : "A separate job compensates for the task’s steps.",
     job: job ?? undefined,
   };
   return [row];

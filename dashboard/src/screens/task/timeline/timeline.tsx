@@ -1,7 +1,7 @@
 // The timeline of a task's steps, waits, children and undo.
 
 import { useMemo, useState } from "react";
-import type { JobView } from "../../../../../src/client/index.ts";
+import type { AnyView, JobView, TaskDetailView } from "../../../../../src/client/index.ts";
 import { isEndState } from "../../../../../src/protocol/model.ts";
 import { count, plural } from "../../../../../src/protocol/text.ts";
 import { masterNow } from "../../../api/clock.ts";
@@ -20,8 +20,14 @@ export function Timeline(props: { readonly job: string; readonly task: number })
   const task = useTask(props.job, props.task).data;
   const undo = useLinkedJob(steps?.undo?.job ?? undefined);
   if (error && !steps) return <Trouble error={error} what="Its timeline" />;
-  if (!steps || !job || !task?.attempts || (steps.items.length === 0 && !steps.undo)) return null;
+  if (!steps || !job || !hasAttempts(task)) return null;
+  if (steps.items.length === 0 && !steps.undo) return null;
   return <Chart job={job} task={task} steps={steps} undo={undo} />;
+}
+
+/** Only the view of a past moment lacks them. */
+function hasAttempts(task: AnyView<"task"> | undefined): task is TaskDetailView {
+  return task?.attempts !== undefined;
 }
 
 function Chart({ job, task, steps, undo }: Omit<Flow, "now"> & { readonly job: JobView }) {
@@ -43,7 +49,9 @@ function Chart({ job, task, steps, undo }: Omit<Flow, "now"> & { readonly job: J
     const key = (rows.slice(at + 1).find(isFailure) ?? rows.find(isFailure))?.key;
     setCursor({ focused: key, opened: key, takes: "view" });
   };
-  const isUntimed = flow.rows.some(({ step, ms }) => step?.kind === "step" && !step.inherited && ms === undefined);
+  const isUntimed = flow.rows.some(
+    ({ step, ms }) => step?.kind === "step" && !step.inherited && ms === undefined,
+  );
   return (
     <Card title="Timeline" wide note={steps.partial ?? plural(steps.items.length, "step")}>
       <Summary {...flow} isLive={isLive} />
