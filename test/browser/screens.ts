@@ -137,6 +137,8 @@ async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: re
       if (wanted.length > 0 && !wanted.includes(name)) continue;
       await page.goto(dashboard.cluster.url + path);
       await page.getByText(shown).first().waitFor({ state: "attached" });
+      if (name === "app-timeline")
+        await page.getByRole("region", { name: "Timeline" }).scrollIntoViewIfNeeded();
       await picture(page, `${name}-${look}`);
     }
     await page.close();

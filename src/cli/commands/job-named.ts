@@ -168,11 +168,12 @@ export function sendSteps({ id, tasks, suspended }: JobView): readonly Suggestio
 }
 
 /** The latest steps. The JSON of `skein job get` has all. */
-export function stepsTable(steps: readonly StepView[], cli: Cli): string {
+export function stepsTable(steps: readonly StepView[], { ended }: JobView, cli: Cli): string {
+  const end = ended === null ? cli.now() : Date.parse(ended);
   const earlier = steps.length - shownMax;
   const shown = steps.slice(-shownMax);
   const measures: readonly Column<StepView>[] = [
-    { title: "TOOK", cell: (step) => tookOf(step, cli.now()), align: "right" },
+    { title: "TOOK", cell: (step) => tookOf(step, end), align: "right" },
     { title: "TRIES", cell: ({ tries }) => String(tries?.length ?? ""), align: "right" },
     { title: "VERSION", cell: versionsOf, shrinks: true },
   ];
@@ -199,8 +200,8 @@ function stateOf(step: StepView): string {
   return notes.length > 0 ? `${state} (${notes.join(", ")})` : state;
 }
 
-function tookOf(step: StepView, now: number): string {
-  const ms = durationOf(step, now);
+function tookOf(step: StepView, end: number): string {
+  const ms = durationOf(step, end);
   return ms === undefined ? "" : duration(ms);
 }
 

@@ -35,7 +35,7 @@ export async function showJob(
   const use = present && (await useOfJob(job, present, cli));
   if (options.json) cli.json({ ...job, ...(done.length > 0 && { steps: done }), use });
   else {
-    const table = done.length > 0 ? `${stepsTable(done, cli)}\n` : "";
+    const table = done.length > 0 ? `${stepsTable(done, job, cli)}\n` : "";
     const failure = await failureFields(job, reader, cli);
     const from = present && done.length > 0 ? await retryFromOf(job, present, cli) : undefined;
     const next = cli.steps([

@@ -14,13 +14,16 @@ export function latestStartOf({ ended, runMs, haltedAfterMs }: TimedAttempt): nu
   return ended === null || !ms ? Infinity : Date.parse(ended) - ms;
 }
 
-/** The run time of all tries of a step, or the length of a wait so far. It is undefined if it is not known. */
-export function durationOf(step: StepView, now: number): number | undefined {
-  const { tries, began, ended, state, inherited } = step;
+/**
+ * The run time of all tries of a step, or the length of a wait. It is undefined if it is not known. A wait without an
+ * end of its own lasts until `end`, which is the task's end or the present.
+ */
+export function durationOf(step: StepView, end: number): number | undefined {
+  const { tries, began, ended, inherited } = step;
   if (tries) {
     if (tries.some(({ runMs }) => runMs === undefined)) return undefined;
     return tries.reduce((sum, { runMs = 0 }) => sum + runMs, 0);
   }
-  if (began === null || inherited || state === "abandoned") return undefined;
-  return Math.max(0, (ended === null ? now : Date.parse(ended)) - Date.parse(began));
+  if (began === null || inherited) return undefined;
+  return Math.max(0, (ended === null ? end : Date.parse(ended)) - Date.parse(began));
 }

@@ -103,6 +103,9 @@ describe("a hosted worker", () => {
     await job.send("paid", 2);
     expect(await job.result()).toBe(`8${"x".repeat(200_000)}`);
     expect([ran, other.seen.started.length, parent.seen.failed]).toEqual([["large"], 2, []]);
+    const { items } = await stage.admin.steps((await job.view()).id);
+    const measured = { attempt: 1, version: expect.any(String), runMs: expect.any(Number) };
+    expect(items[0]?.tries).toMatchObject([measured]);
   });
 
   test("lends the place of a parent to its child, and runs an undo", async () => {

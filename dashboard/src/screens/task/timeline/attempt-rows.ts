@@ -154,7 +154,14 @@ function endRow(run: Run, waits: readonly Row[]): Row | undefined {
   const span = lasting(from, run.to);
   if (ended === null) {
     const about = "A step is recorded when it ends, and appears under its name from then on.";
-    return { ...common, ...span, kind: "run", note: "since its last record", about, isOpen: true };
+    return {
+      ...common,
+      ...span,
+      kind: "running",
+      note: "since its last record",
+      about,
+      isOpen: true,
+    };
   }
   const { text = "it ended" } = Object.values(endReasons).find((one) => one.name === reason) ?? {};
   const about = `The attempt ended because ${text}. The bar begins at its last record.`;

@@ -97,7 +97,9 @@ function Thrown({ row, error }: { readonly row: Row; readonly error: NonNullable
   const lines = [
     ...(stack.includes(message) && stack !== "" ? [] : [title]),
     ...(stack === "" ? [] : [stack]),
-    ...(cause ? [`Caused by ${cause.name}: ${cause.message}`] : []),
+    ...(cause && !stack.includes(cause.message)
+      ? [`caused by: ${cause.name}: ${cause.message}`]
+      : []),
   ];
   return <Value name="Error" text={lines.join("\n")} />;
 }

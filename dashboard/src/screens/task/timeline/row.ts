@@ -27,6 +27,7 @@ export const uses = [
   "child",
   "event",
   "sleep",
+  "running",
   "run",
 ] as const;
 export type Use = (typeof uses)[number];

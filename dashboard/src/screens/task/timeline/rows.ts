@@ -28,7 +28,9 @@ export function rowsOf(flow: Flow): FlowRows {
   const between = attemptRows(flow, { attempts: [...attempts.values()], calls, life });
   const inherited = calls.filter(({ step }) => step?.inherited);
   const own = [...between, ...calls.filter(({ step }) => !step?.inherited)];
-  const sorted = own.toSorted((a, b) => a.from - b.from);
+  // The end of an attempt begins at its last call, which may have taken no time.
+  const isEnd = ({ step, state }: Row) => Number(!step && state !== undefined);
+  const sorted = own.toSorted((a, b) => a.from - b.from || isEnd(a) - isEnd(b));
   return { rows: [...inherited, ...sorted, ...undoRows(flow, life.to)], life };
 }
 
@@ -60,7 +62,7 @@ function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] 
 function waitRow(step: StepView, end: number): Row {
   const { kind, name, began, ended, state, childState, child, error } = step;
   const to = timeOf(ended, end);
-  const isMoment = state !== "abandoned" && durationOf(step, end) === undefined;
+  const isMoment = durationOf(step, end) === undefined;
   const isEarly = kind === "event" && began === null && state === "done" && !step.inherited;
   return {
     key: `${kind} ${name}`,

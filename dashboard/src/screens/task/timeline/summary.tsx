@@ -18,6 +18,7 @@ const phrases: Readonly<Record<Use, string>> = {
   child: "waiting for children",
   event: "waiting for events",
   sleep: "in sleeps",
+  running: "running since its last record",
   run: "in other run time",
 };
 

@@ -18,8 +18,9 @@ export interface TimeScale extends Span {
   readonly at: (time: number) => number;
 }
 
-/** An idle stretch is compressed if it is at least this long, and longer than all busy time. */
+/** An idle stretch is compressed if it is at least this long, and this many times as long as all busy time. */
 const breakMsMin = 1_000;
+const breakFactor = 3;
 const breakShare = 0.1;
 const allBreaksShareMax = 0.4;
 
@@ -30,7 +31,9 @@ export function timeScale(all: readonly Span[], busy: readonly Span[]): TimeScal
   const to = times.at(-1) ?? 0;
   const idle = gapsIn({ from, to }, [...busy, ...times.map((time) => ({ from: time, to: time }))]);
   const busyMs = to - from - lengthOf(idle);
-  const long = idle.filter((gap) => gap.to - gap.from >= Math.max(breakMsMin, busyMs));
+  const long = idle.filter(
+    (gap) => gap.to - gap.from >= Math.max(breakMsMin, breakFactor * busyMs),
+  );
   const linearMs = to - from - lengthOf(long);
   const breaksShare = linearMs === 0 ? 1 : Math.min(allBreaksShareMax, long.length * breakShare);
   const width = breaksShare / long.length;

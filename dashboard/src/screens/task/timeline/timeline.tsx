@@ -36,7 +36,7 @@ function Chart({ job, task, steps, undo }: Omit<Flow, "now"> & { readonly job: J
   const tick = isLive || undo?.ended === null ? second : 0;
   const { flow, scale } = useMemo(() => {
     const built = rowsOf({ job, task, steps, undo, now: masterNow() });
-    const busy = built.rows.filter(({ step }) => step?.kind === "step");
+    const busy = built.rows.filter(({ step, attempt }) => step?.kind === "step" || attempt);
     return { flow: built, scale: timeScale([built.life, ...built.rows], busy) };
   }, [job, task, steps, undo, tick]);
   const [find, setFind] = useState("");
