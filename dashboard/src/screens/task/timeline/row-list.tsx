@@ -94,7 +94,9 @@ function useRows({ rows, order, cursor }: Props) {
         .filter((index) => index >= 0)
         .toSorted((a, b) => a - b),
   });
-  useEffect(() => void scroller.current?.scrollTo({ top: 0 }), [order]);
+  useEffect(() => {
+    scroller.current?.scrollTo({ top: 0 });
+  }, [order]);
   // Only a move of the cursor scrolls. New rows do not.
   useEffect(() => {
     if (!cursor.takes) return;
