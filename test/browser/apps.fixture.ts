@@ -26,17 +26,24 @@ export async function openShop({ cluster, client }: Dashboard, customer: string)
   return { order, charge, remind };
 }
 
-/** Call this after `openShop`. It deploys v8 in the middle of a trip, which then waits for the event "boarded". */
-export async function openTrip({ cluster, client }: Dashboard, customer: string): Promise<string> {
-  const { items } = await client.enqueue({ jobs: [{ task: "trip", id: "595", input: customer }] });
-  const [trip = ""] = items.map((one) => ("jobId" in one ? one.jobId : ""));
+/** Enqueues another order in an open shop, and returns its job once it waits for the payment. */
+export async function suspendedOrder({ client }: Dashboard, id: string): Promise<string> {
+  await client.enqueue({ jobs: [{ task: "order", id, input: { customer: "bo" } }] });
+  await until(async () => (await client.namedJob("order", id)).suspended !== undefined);
+  return (await client.namedJob("order", id)).id;
+}
+
+/** Call this after `openShop`. It deploys v8 in the middle of a tour, which then waits for the event "boarded". */
+export async function openTour({ cluster, client }: Dashboard, customer: string): Promise<string> {
+  const { items } = await client.enqueue({ jobs: [{ task: "tour", id: "595", input: customer }] });
+  const [tour = ""] = items.map((one) => ("jobId" in one ? one.jobId : ""));
   const waitsFor = (name: string) =>
-    until(async () => (await client.job(trip)).suspended?.waits[0]?.name === name);
+    until(async () => (await client.job(tour)).suspended?.waits[0]?.name === name);
   await waitsFor("approved");
   await endProcess(cluster.worker("shop-1"), "SIGTERM");
   cluster.startWorker("shop-2", ["--app", app, "--app-version", "v8"]);
   await until(async () => JSON.stringify(await client.apps()).includes("shop-2"));
-  await client.sendEvent(trip, "approved", { value: { by: customer } });
+  await client.sendEvent(tour, "approved", { value: { by: customer } });
   await waitsFor("boarded");
-  return trip;
+  return tour;
 }

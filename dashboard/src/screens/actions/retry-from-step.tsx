@@ -12,7 +12,8 @@ import { client } from "../../api/client.ts";
 import { useSteps, useTasks } from "../../api/queries.ts";
 import { Name } from "../../ui/parts.tsx";
 import { ActionButton } from "./action-dialog.tsx";
-import { ActionForm, commandOf, Outcome } from "./action-form.tsx";
+import { ActionForm, Outcome } from "./action-form.tsx";
+import { commandOf } from "./commands.ts";
 import { useJobForAction } from "./job-for-action.ts";
 import { forgetKey, keyFor, useSending } from "./sending.ts";
 
@@ -35,7 +36,7 @@ export function RetryFromStep({ job: id, step }: { readonly job: string; readonl
 }
 
 export function RetryFromAnyStep({ job }: { readonly job: JobView }) {
-  const isOffered = useAccess().mayChange(job) && hasOneTaskToRetry(job) && !job.undos;
+  const isOffered = useAccess().mayChange(job) && hasOneTaskToRetry(job);
   const found = useTasks(job.id, "state:failed,cancelled", isOffered && job.tasks > 1);
   const task = job.tasks === 1 ? 0 : found.data?.pages[0]?.items[0]?.task;
   return isOffered && task !== undefined ? <StepsOfTask job={job} task={task} /> : null;
@@ -74,11 +75,16 @@ function RetryForm(props: {
   // An undo may finish while the dialog is open.
   const job = useJobForAction(props.job.id, true) ?? props.job;
   const [from, setFrom] = useState(first);
-  const [asked, setAsked] = useState<{ readonly steps: readonly string[]; readonly later?: Later }>();
+  const [asked, setAsked] = useState<{
+    readonly steps: readonly string[];
+    readonly later?: Later;
+  }>();
   const sending = useSending<Retried>();
   if (sending.outcome) return <RetryOutcome {...sending.outcome} />;
   const undo = job.undos?.items[0];
-  const mode: Mode = undo ? { fromStart: true } : { from, ...(asked?.later && { later: asked.later }) };
+  const mode: Mode = undo
+    ? { fromStart: true }
+    : { from, ...(asked?.later && { later: asked.later }) };
   const send = () =>
     retry(job, mode).catch((error: unknown) => {
       const later = laterStepsIn(error);
@@ -89,7 +95,10 @@ function RetryForm(props: {
     command: commandOf("job retry", [job.id], optionsOf(mode)),
     send: () => sending.send(send),
   };
-  const isComplete = undo ? undo.state === "succeeded" : !asked || asked.later !== undefined;
+  const isUndecided = asked !== undefined && asked.later === undefined;
+  const isComplete = undo ? undo.state === "succeeded" : !isUndecided;
+  // Another choice would create a second retry beside the one that may exist.
+  const isFixed = sending.isBusy || (sending.isInDoubt && !isUndecided);
   return (
     <ActionForm
       verb={undo ? "Retry from the start" : "Retry"}
@@ -98,8 +107,7 @@ function RetryForm(props: {
       doubt="The retry may exist. It is safe to send the same request again, because it creates only one job."
     >
       {undo ? <Undone undo={undo} /> : null}
-      {/* Another choice would create a second retry beside the one that may exist. */}
-      <fieldset hidden={undo !== undefined} disabled={sending.isBusy || sending.isInDoubt}>
+      <fieldset hidden={undo !== undefined} disabled={isFixed}>
         <StepChoice
           steps={steps}
           from={from}
@@ -108,7 +116,9 @@ function RetryForm(props: {
             setAsked(undefined);
           }}
         />
-        {asked ? <LaterChoice {...asked} onChoose={(later) => setAsked({ ...asked, later })} /> : null}
+        {asked ? (
+          <LaterChoice {...asked} onChoose={(later) => setAsked({ ...asked, later })} />
+        ) : null}
       </fieldset>
     </ActionForm>
   );
@@ -177,7 +187,7 @@ function LaterChoice(props: {
   readonly onChoose: (later: Later) => void;
 }) {
   const { steps, later, onChoose } = props;
-  const question = `Nothing was retried yet, because ${plural(steps.length, "later step")} succeeded:`;
+  const question = `The retry needs a decision, because ${plural(steps.length, "later step")} succeeded:`;
   return (
     <div className="doubt later" role="radiogroup" aria-label="Later steps">
       <b role="alert">{question}</b>
@@ -236,9 +246,12 @@ function RetryOutcome({ job, mode, subject, existed }: Retried) {
   return (
     <Outcome tone="ok" headline="The retry was created." job={job.id}>
       <p>
-        Job <code>{shortId(job.id)}</code> runs from {"from" in mode ? `“${mode.from}”` : "the start"}.
+        Job <code>{shortId(job.id)}</code> runs from{" "}
+        {"from" in mode ? `“${mode.from}”` : "the start"}.
       </p>
-      {job.state === "cancelled" ? <p className="tone-warn">It was cancelled: {job.reason}</p> : null}
+      {job.state === "cancelled" ? (
+        <p className="tone-warn">It was cancelled: {job.reason}</p>
+      ) : null}
       {warnings.map((text) => (
         <p key={text} className="tone-warn">
           {text}
