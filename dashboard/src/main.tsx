@@ -15,6 +15,7 @@ import "./style/parts.css";
 import "./style/screens.css";
 import "./style/actions.css";
 import "./style/jobs.css";
+import "./style/timeline.css";
 import "./style/schedules.css";
 import "./style/services.css";
 import "./style/past.css";

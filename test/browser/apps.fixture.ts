@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import type { Dashboard } from "./dashboard.fixture.ts";
-import { until } from "../processes/process-cluster.ts";
+import { endProcess, until } from "../processes/process-cluster.ts";
 
 const app = fileURLToPath(new URL("./shop-app.mjs", import.meta.url));
 
@@ -31,4 +31,19 @@ export async function suspendedOrder({ client }: Dashboard, id: string): Promise
   await client.enqueue({ jobs: [{ task: "order", id, input: { customer: "bo" } }] });
   await until(async () => (await client.namedJob("order", id)).suspended !== undefined);
   return (await client.namedJob("order", id)).id;
+}
+
+/** Call this after `openShop`. It deploys v8 in the middle of a tour, which then waits for the event "boarded". */
+export async function openTour({ cluster, client }: Dashboard, customer: string): Promise<string> {
+  const { items } = await client.enqueue({ jobs: [{ task: "tour", id: "595", input: customer }] });
+  const [tour = ""] = items.map((one) => ("jobId" in one ? one.jobId : ""));
+  const waitsFor = (name: string) =>
+    until(async () => (await client.job(tour)).suspended?.waits[0]?.name === name);
+  await waitsFor("approved");
+  await endProcess(cluster.worker("shop-1"), "SIGTERM");
+  cluster.startWorker("shop-2", ["--app", app, "--app-version", "v8"]);
+  await until(async () => JSON.stringify(await client.apps()).includes("shop-2"));
+  await client.sendEvent(tour, "approved", { value: { by: customer } });
+  await waitsFor("boarded");
+  return tour;
 }

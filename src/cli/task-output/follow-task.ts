@@ -41,6 +41,17 @@ export async function followTask(
   { hidesBuilds = false } = {},
 ): Promise<void> {
   const follow = hidesBuilds ? followAttemptBriefly : followAttempt;
+  for await (const { attempt } of startedAttempts(client, { job, task }, cli, signal))
+    await follow(client, { job, task }, attempt, cli, signal);
+}
+
+/** Yields each attempt as it begins, until the task ends. Meanwhile it shows why the task waits. */
+export async function* startedAttempts(
+  client: Client,
+  { job, task }: TaskAddress,
+  cli: Cli,
+  signal: AbortSignal,
+): AsyncGenerator<AttemptView> {
   let shown = 0;
   let askedAfter: number | undefined;
   let lookMs = lookMsFirst;
@@ -50,7 +61,7 @@ export async function followTask(
     const next = view.attempts.find((one) => one.attempt > shown && one.state !== "given_back");
     if (next) {
       cli.progress("");
-      await follow(client, { job, task }, next.attempt, cli, signal);
+      yield next;
       shown = next.attempt;
       lookMs = lookMsFirst;
       continue;
@@ -124,7 +135,7 @@ export function isMissing(error: unknown): error is SkeinError {
 }
 
 /** Whether the attempt was given back or ended without a log. */
-async function printedNothing(
+export async function printedNothing(
   client: Client,
   { job, task }: TaskAddress,
   attempt: number | undefined,
