@@ -184,6 +184,7 @@ function serviceCallsOf(client: Client) {
     removeService: () => client.removeService("web"),
     whatIf: () => client.whatIf({ workers: 1 }),
     apps: () => client.apps(),
+    appActivity: () => client.appActivity(),
     schedules: () => client.schedules(),
     schedule: () => client.schedule("nightly"),
     setSchedule: () =>

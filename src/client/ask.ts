@@ -142,3 +142,9 @@ export function explainNoSummaries(error: unknown): never {
   const message = "A master is older than 0.7.0, so it cannot summarize jobs and their errors.";
   throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
 }
+
+export function explainNoActivity(error: unknown): never {
+  if (!lacksRoute(error)) throw error;
+  const message = "A master is older than 0.8.0, so it has no figures for each task.";
+  throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
+}

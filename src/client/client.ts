@@ -74,6 +74,7 @@ type LaterCall =
   | keyof NamedClient
   | keyof HookClient
   | "apps"
+  | "appActivity"
   | "removeApp"
   | "createToken"
   | "demand"

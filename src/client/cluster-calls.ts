@@ -11,12 +11,13 @@ import type { MastersView } from "../protocol/masters/master-views.ts";
 import type { EventView, ListedAttemptView, StatusView } from "../protocol/views.ts";
 import type { QueueDetailView, QueueView } from "../protocol/views.ts";
 import type { WorkerDetailView, WorkerView } from "../protocol/views.ts";
-import { explainNoSummaries } from "./ask.ts";
+import { explainNoActivity, explainNoSummaries } from "./ask.ts";
 import type { Answer, AskRoute, Page, Query, RouteBody, UncountedPage } from "./ask.ts";
 import type { Caller, CallOptions } from "./calls.ts";
 import { eventsType, pathOf } from "./paths.ts";
 import { clusterEvents, type ClusterEvent, type EventsOptions } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
+import type { AppActivityView } from "../protocol/apps/task-activity.ts";
 import type { AppView } from "../protocol/apps/app-routes.ts";
 
 export type VersionView = Answer<"version">;
@@ -63,6 +64,8 @@ export interface ClusterClient extends Added<AddedClusterCalls> {
   endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
   /** The apps that workers have loaded, with their versions and tasks. */
   apps(options?: CallOptions): Promise<{ readonly items: readonly AppView[] }>;
+  /** The figures of named tasks over 15 minutes or 24 hours, worst first. */
+  appActivity(query?: Partial<Query<"appActivity">>, options?: CallOptions): Promise<AppActivityView>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
   worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
   workerAttempts(
@@ -146,6 +149,7 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
     beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
     endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
     apps: (options) => ask("apps", {}, options),
+    appActivity: (query, options) => ask("appActivity", { query }, options).catch(explainNoActivity),
     removeApp: (app, options) => ask("removeApp", { params: { app } }, options),
     workers: (query, options) => ask("workers", { query }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),

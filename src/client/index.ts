@@ -43,6 +43,7 @@ export type { ErrorCode, ErrorDetails } from "../protocol/errors.ts";
 export type { FoundRecord, LogRecord } from "../protocol/log-record.ts";
 export { decodeOutcomes, outcomeItem } from "../protocol/outcome-block.ts";
 export type { OutcomeColumns, OutcomeItem } from "../protocol/outcome-block.ts";
+export type { AppActivityView } from "../protocol/apps/task-activity.ts";
 export type { AppView } from "../protocol/apps/app-routes.ts";
 export type { JobSpecInput, SubmitInput } from "../protocol/job-spec.ts";
 export type {

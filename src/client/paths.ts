@@ -108,6 +108,7 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   removeService: ["DELETE", "/v1/services/:service"],
   whatIf: ["POST", "/v1/what-if"],
   apps: ["GET", "/v1/apps"],
+  appActivity: ["GET", "/v1/apps:activity"],
   removeApp: ["DELETE", "/v1/apps/:app"],
   schedules: ["GET", "/v1/schedules"],
   schedule: ["GET", "/v1/schedules/:schedule"],

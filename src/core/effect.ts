@@ -27,6 +27,8 @@ export type Effect =
       readonly count: number;
       readonly attempt: number;
       readonly fence: number;
+      /** How long the first of these tasks was ready. Null if the state does not know. */
+      readonly waitedMs: number | null;
     }
   /** Orders a worker to stop attempts whose tasks have ended. */
   | {

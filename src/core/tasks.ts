@@ -10,6 +10,7 @@ import { book, unbook } from "./accounting.ts";
 import { readyAssigned, readyChanged } from "./classes.ts";
 import {
   attemptOf,
+  dueOf,
   growColumns,
   isHeld,
   runColumns,
@@ -23,7 +24,7 @@ import {
 import { assert, broken, present } from "./invariants.ts";
 import { isAsking } from "./flows/asks.ts";
 import { flowOf } from "./flows/families.ts";
-import { dropInput } from "./parts.ts";
+import { dropInput, partOf } from "./parts.ts";
 import { setSaves } from "./saves/replace.ts";
 import { stopWaiting } from "./flows/sleep.ts";
 import { countStarts } from "./rates/rates.ts";
@@ -65,6 +66,9 @@ export function wake(state: State, job: Job, first: number, count: number): numb
     if (before !== taskState.waiting && before !== taskState.backoff) continue;
     if (job.steps) leaveSuspension(state, job, task);
     move(job, task, before, taskState.ready);
+    // A suspension or a hold has no date, so only now is it known when the wait for a worker begins.
+    if (attemptOf(job.tasks, task) > 0 && !job.spec.serves)
+      runOf(state, job).since[task] = state.time - job.createdTime;
     woken++;
   }
   becameReady(state, job, first, woken);
@@ -120,6 +124,14 @@ export function noteReady(state: State, job: Job, first: number, count: number):
     if (stateOf(job.tasks, task) !== taskState.ready || run.attempt[task] !== 0) continue;
     run.since[task] = state.time - job.createdTime;
   }
+}
+
+/** How long a ready task has been ready. Before its first attempt, that is unknown for one with dependencies. */
+export function readyForMs(state: State, job: Job, task: number): number | null {
+  if (attemptOf(job.tasks, task) > 0) return Math.max(0, state.time - dueOf(job, task));
+  if (job.pairedWith.length > 0 || job.spec.after.length > 0) return null;
+  const created = partOf(job, task)?.createdTime ?? job.createdTime;
+  return Math.max(0, state.time - Math.max(created, job.wakeTime));
 }
 
 /** Assigns a range to a worker. All its tasks must be ready and have the same latest attempt. */

@@ -21,7 +21,7 @@ import { firstOf, frontOf, jobsIn } from "../job-line.ts";
 import { holdsStarts, isFirstStart } from "../memory-limits.ts";
 import { rateRoom } from "../rates/rates.ts";
 import type { Job, Queue, State, TaskClass } from "../state.ts";
-import { assign } from "../tasks.ts";
+import { assign, readyForMs } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
@@ -258,6 +258,7 @@ export function applyAssigned(state: State, entry: Assigned, effects: Effect[]):
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const own = state.classes.get(keyOfClass(job));
   if (own?.reserved === worker.number) reserve(state, own, 0);
+  const waitedMs = readyForMs(state, job, entry.first);
   assign(state, job, entry, worker);
   effects.push({
     kind: "start",
@@ -267,6 +268,7 @@ export function applyAssigned(state: State, entry: Assigned, effects: Effect[]):
     count: entry.count,
     attempt: entry.attempt,
     fence: state.index,
+    waitedMs,
   });
   noteService(job.spec, effects);
 }

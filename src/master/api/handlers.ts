@@ -90,6 +90,7 @@ import { handleHookWork } from "./hooks/work.ts";
 import { handleAttemptSteps } from "./steps/attempt.ts";
 import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
+import { handleAppActivity } from "./apps/activity.ts";
 import { handleApps } from "./apps/list.ts";
 import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
@@ -200,6 +201,7 @@ const handlers = {
   beginDrill: handleBeginDrill,
   endDrill: handleEndDrill,
   apps: handleApps,
+  appActivity: handleAppActivity,
   removeApp: handleRemoveApp,
   schedules: handleSchedules,
   schedule: handleSchedule,

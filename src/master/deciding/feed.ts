@@ -9,6 +9,7 @@ import type { State } from "../../core/state.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "../storage/archive/archive.ts";
 import { factsOf } from "../storage/archive/job-json.ts";
+import { measuresOf } from "../storage/archive/named/measures.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
 import type { OutcomeHub } from "./hub.ts";
 
@@ -28,6 +29,8 @@ export function feedArchive(state: State, batch: FedBatch, archive: Pick<Archive
     const event = toEvent(state, effect, n);
     if (event) events.push(event);
   }
+  const measures = measuresOf(state, batch.effects);
+  if (measures.length > 0) events.push({ kind: "measures", measures });
   archive.add(batch.index, batch.wall, events);
 }
 

@@ -45,6 +45,7 @@ import { adopted, perform } from "../deciding/perform.ts";
 import { readInStep } from "../deciding/recovery/load-state.ts";
 import { PeerFiles } from "../deciding/recovery/peer-files.ts";
 import type { LoadedState } from "../deciding/state-machine/state-machine.ts";
+import { backlogSampler } from "../health/metrics/backlogs.ts";
 import { Metrics } from "../health/metrics/metrics.ts";
 import { traceQueued } from "../health/metrics/queued-spans.ts";
 import { Series } from "../health/metrics/series.ts";
@@ -660,6 +661,7 @@ function wireTroubles(wiring: Wiring, peers: Peers): Troubles {
     own: identity.id,
     dataDir: workersDir === undefined ? dir : dirname(workersDir),
     ownDir: dir,
+    sample: backlogSampler(systemClock, wiring.stores.archive),
     live: () => peers.live(),
     problems: (state) => watchedProblems(parts(), state, loop.time()),
   });

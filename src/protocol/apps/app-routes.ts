@@ -4,7 +4,9 @@ import { z } from "zod";
 import { may } from "../access/may.ts";
 import { jobUseSchema, slotUseSchema } from "../compute/use-view.ts";
 import { appLabel } from "../fields.ts";
+import { limits } from "../limits.ts";
 import type { Route } from "../route.ts";
+import { appActivitySchema } from "./task-activity.ts";
 
 const labels = z.record(z.string(), z.string());
 
@@ -79,6 +81,19 @@ export const appRoutes = {
     may: may.view,
     summary: "The apps that workers have loaded, with their versions and tasks, sorted by name",
     answer: z.object({ items: z.array(appSchema) }),
+  },
+  appActivity: {
+    method: "GET",
+    path: "/v1/apps:activity",
+    may: may.view,
+    summary: "The rate, failures, backlog, wait and run times of named tasks, worst first",
+    query: z.strictObject({
+      /** Defaults to all apps. */
+      app: appLabel.optional(),
+      span: z.enum(["15m", "24h"]).default("15m"),
+      limit: z.coerce.number().int().min(0).max(limits.activeTasksMax).default(limits.activeTasksMax),
+    }),
+    answer: appActivitySchema,
   },
   removeApp: {
     method: "DELETE",

@@ -13,6 +13,20 @@ export const apiLimits = {
    */
   queuesShownMax: 100,
   /**
+   * Maximum number of named tasks that `/metrics` reports by name, to limit label cardinality.
+   * @reached The rest are aggregated as `other`.
+   * @user
+   */
+  tasksShownMax: 200,
+  /**
+   * Maximum number of named tasks that have figures in one time bucket of a chart, or whose recent jobs are
+   * remembered. This bounds their space in the archive.
+   * @reached Further tasks are not counted in that bucket, and the page says so. The recent jobs of the idlest task are
+   * forgotten.
+   * @user
+   */
+  activeTasksMax: 1_000,
+  /**
    * Maximum live data buffered per stream reader.
    * @reached A slower reader continues from disk at its own pace.
    */

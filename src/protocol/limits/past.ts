@@ -119,6 +119,22 @@ export const pastLimits = {
    */
   failuresQuietMs: 30_000,
   /**
+   * Number of recent jobs by which a named task is judged. It is failing if more than half of them are.
+   * @reached Older jobs no longer count.
+   */
+  failingJobsMax: 20,
+  /**
+   * Number of failing jobs that a named task needs to be reported, since one or two may only have bad inputs.
+   * @reached `TaskFailing` is raised if they are the majority of its recent jobs.
+   */
+  failingJobsMin: 3,
+  /**
+   * How long a named task counts as failing after its last failure, if no job succeeds. A failure at night must
+   * still be visible in the morning.
+   * @reached `TaskFailing` ends.
+   */
+  failingQuietMs: 86_400_000,
+  /**
    * Disk usage that triggers a warning, before submits are rejected. This limit and the next four are also the alert
    * thresholds in deploy/prometheus (X14).
    * @reached `DiskFull` is raised.

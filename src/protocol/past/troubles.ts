@@ -59,6 +59,8 @@ export interface FactsOf {
     /** The job with which the failures began, and whether it brought new code. */
     readonly job: string;
     readonly hasNewCode: boolean;
+    /** The task belongs to an app, and most of its recent jobs fail. The workers below are all that have it. */
+    readonly isNamed?: boolean;
     /** If the failures began with another version of an app than the one that worked: "version 3f2a of shop". */
     readonly deploy?: string;
     /** The task fails on `failing` of the `workers` that run it. `firstWorker` is one on which it fails. */

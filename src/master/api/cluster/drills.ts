@@ -14,7 +14,8 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { notLeading } from "../http/not-leading.ts";
 import { checkCapacity } from "../jobs/submit.ts";
-import { problemsOf } from "../../health/troubles/cluster-problems.ts";
+import type { Trouble } from "../../../core/troubles/trouble.ts";
+import { shownProblems } from "../../health/troubles/cluster-problems.ts";
 
 const lookMs = 20;
 
@@ -34,11 +35,19 @@ export async function handleBeginDrill(
   return { lostAfterMs, term: await readState(master, ({ term }) => term), standby };
 }
 
+/** A failing task of an app can stay reported for a day, and makes no hand-over risky. */
+function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
+  return name === "TaskFailing" && facts?.["isNamed"] === true;
+}
+
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */
 async function successorOf(master: Master): Promise<string> {
   const { index, isAlone, texts } = await readState(master, (state, time) => {
-    const present = problemsOf(master, state, time);
-    const all = present.length > 0 ? present : [...state.troubles.values()];
+    const present = shownProblems(master, state, time).filter(
+      ({ troubles = [] }) => !troubles.some(isOfApp),
+    );
+    const open = [...state.troubles.values()].filter((trouble) => !isOfApp(trouble));
+    const all = present.length > 0 ? present : open;
     return {
       index: state.index,
       isAlone: state.masters.size < 2,

@@ -22,6 +22,7 @@ import { addServiceMetrics } from "../services/metrics.ts";
 import { askingTasks } from "../../health/troubles/of-asking.ts";
 import { frontOf } from "../../../core/job-line.ts";
 import { addHookMetrics } from "../hooks/get.ts";
+import { addTaskGauges } from "../apps/activity.ts";
 import { addAppMetrics } from "../apps/list.ts";
 import { addStoreMetrics, type StoreSources } from "./store-status.ts";
 
@@ -80,6 +81,7 @@ export function addStateGauges(metrics: Metrics, master: GaugeSources): void {
   addDataMetrics(metrics.registry, master);
   addServiceMetrics(metrics.registry, master);
   addAppMetrics(metrics.registry, master);
+  addTaskGauges(metrics, master);
   addScheduleMetrics(metrics.registry, master);
   addHookMetrics(metrics.registry, master);
 }

@@ -23,7 +23,7 @@ const admitted = {
   pass: "submit submitJobs part close waits attemptSteps undoWork hookWork saved save",
   neither: `probe openapi reference status overview series events incidents report whatIf
     cancelJobs jobErrors findTasks taskImage markTask freeResults findCached stream grid errors graph
-    queues queueActivity apps removeApp schedule pauseSchedule runSchedule
+    queues queueActivity apps appActivity removeApp schedule pauseSchedule runSchedule
     payloadCopies blobs names kept nameInfo keep removeName
     workers worker workerAttempts cordonWorker forgetWorker drainWorker masters stepDown
     services service serviceWhy setService removeService gateways gatewayBeat

@@ -108,6 +108,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/what-if": "SsOAC",
   "GET /v1/demand": people,
   "GET /v1/apps": people,
+  "GET /v1/apps:activity": people,
   "DELETE /v1/apps/:app": "OAC",
   "GET /v1/schedules": people,
   "GET /v1/schedules/:schedule": people,

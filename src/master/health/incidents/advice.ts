@@ -194,14 +194,16 @@ export function firstFailingJob(finding: Finding): string | undefined {
 
 export function aboutTask(finding: Finding, now: Now, facts: SpanFacts | undefined): Advice[] {
   const job = firstFailingJob(finding);
-  const { deploy } = factsOf(finding, "TaskFailing");
+  const { deploy, isNamed } = factsOf(finding, "TaskFailing");
   if (deploy !== undefined) {
     const text = `The likely cause is ${deploy}. Deploy a fix, or roll back to the last working version.`;
     return [say(text, "skein app list")];
   }
   if (!hasNewCode(finding)) {
-    const text =
-      "Check the task's inputs and external dependencies. One of them has probably changed.";
+    // A named task may never have worked, so nothing needs to have changed.
+    const text = isNamed
+      ? "Check the task's errors. The cause may be in its code, its inputs or an external dependency."
+      : "Check the task's inputs and external dependencies. One of them has probably changed.";
     const failed = facts?.blamed.jobs.find(({ task }) => finding.about.includes(task));
     const shown = failed?.id.slice(0, 8) ?? job;
     return [say(text, shown === undefined ? null : `skein why ${shown}`)];

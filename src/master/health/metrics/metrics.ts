@@ -7,15 +7,16 @@
 // Only the leader counts tasks, waits and retries, so the sum over all masters is the cluster's total. If a
 // leader dies between an append and the count, that batch is not counted. Replicas have metrics of their own.
 
-import { partOf } from "../../../core/parts.ts";
 import type { Effect } from "../../../core/effect.ts";
-import type { Job, State } from "../../../core/state.ts";
+import type { State } from "../../../core/state.ts";
 import type { AppendResult } from "../../../journal/journal.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Durable, LoopPorts } from "../../deciding/loop/loop-ports.ts";
+import { measuresOf } from "../../storage/archive/named/measures.ts";
+import { NamedMetrics } from "./named-metrics.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
 import { LatencyWatch } from "./latency-watch.ts";
@@ -70,6 +71,7 @@ export class Metrics {
     help: `Jobs in enqueue requests, by outcome: created, repeated or refused. ${byLeader}`,
     labels: ["outcome"],
   });
+  readonly named = new NamedMetrics(this.registry, longBounds, byLeader);
   readonly #idLookups = this.registry.counter({
     name: "skein_caller_id_lookups_total",
     help: "Caller-assigned ids that this master looked up in its archive, because the job was retired or the id filter could not rule that out.",
@@ -164,6 +166,7 @@ export class Metrics {
       this.snapshotSeenAt = performance.now();
     }
     if (!leads) return;
+    for (const measure of measuresOf(state, durable.effects)) this.named.count(measure);
     let assigned = 0;
     for (const effect of durable.effects) {
       if (effect.kind === "start") {
@@ -196,12 +199,10 @@ export class Metrics {
   }
 
   /** The tasks of a range became ready together, so they waited equally long. */
-  #assigned(state: State, { job: number, first, count, attempt }: Of<"start">): void {
+  #assigned(state: State, { job: number, count, attempt, waitedMs }: Of<"start">): void {
     const job = state.jobs.get(number);
-    if (!job || attempt !== 1 || job.spec.serves) return;
-    if (job.pairedWith.length > 0 || job.spec.after.length > 0) return;
-    const waited = Math.max(0, state.time - readyTime(job, first));
-    this.#wait.at(this.queues.of(job.spec.queue)).observe(waited / 1_000, count);
+    if (!job || attempt !== 1 || job.spec.serves || waitedMs === null) return;
+    this.#wait.at(this.queues.of(job.spec.queue)).observe(waitedMs / 1_000, count);
   }
 
   #outcomes(state: State, { job, block }: Of<"outcomes">): void {
@@ -223,7 +224,3 @@ export class Metrics {
 }
 
 type Of<Kind extends Effect["kind"]> = Extract<Effect, { readonly kind: Kind }>;
-
-function readyTime(job: Job, task: number): number {
-  return Math.max(partOf(job, task)?.createdTime ?? job.createdTime, job.wakeTime);
-}

@@ -25,7 +25,7 @@ export interface HistogramRow {
 }
 
 export interface MetricCounter {
-  /** Labels must have low cardinality. Never label by job or task. */
+  /** Labels must have low cardinality. Never label by job, and bound the names that users choose. */
   add(count: number, ...labels: LabelValues): void;
 }
 

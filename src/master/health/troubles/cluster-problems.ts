@@ -9,6 +9,7 @@ import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader } from "../../masters/leading/known-leader.ts";
 import { archiveLimit } from "../../storage/disk/archive-limit.ts";
 import type { Master } from "../../wiring/parts.ts";
+import { stillFailing } from "./of-apps.ts";
 import { ofCheckpoints } from "./of-checkpoints.ts";
 import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
@@ -37,6 +38,12 @@ const eachMax = 3;
 
 /** Lists the cluster's problems, roughly worst first. */
 export function problemsOf(master: Master, state: State, time: number): ClusterProblem[] {
+  const shown = shownProblems(master, state, time);
+  return shown.map(({ level, text, hint, link }) => ({ level, text, hint, link }));
+}
+
+/** The same problems, with the troubles that they stand for. */
+export function shownProblems(master: Master, state: State, time: number): Problem[] {
   const found = findWatched(master, state, time);
   const { watch } = master.troubles;
   const isShown = ({ isPatient, troubles = [] }: Problem) =>
@@ -74,8 +81,7 @@ export function problemsOf(master: Master, state: State, time: number): ClusterP
     tokens: found.tokens.slice(0, eachMax),
     asking: ofAsking(state),
   };
-  const shown = Object.values(all).flat().filter(isShown);
-  return shown.map(({ level, text, hint, link }) => ({ level, text, hint, link }));
+  return Object.values(all).flat().filter(isShown);
 }
 
 /** The problems that the state alone shows, in the same order. */
@@ -101,6 +107,7 @@ function findWatched(master: Master, state: State, time: number) {
   const { evidence } = master.troubles;
   const ailing = master.sessions.conditions.ailing(state);
   const isScaled = master.pools.isAnyHeard(state);
+  const named = stillFailing(state, master.archive.failingTasks, systemClock.wall());
   const excuseOf = (id: string) => evidence.excuseOf(id);
   return {
     self: ofOwnProcess(master, state),
@@ -127,7 +134,7 @@ function findWatched(master: Master, state: State, time: number) {
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
-    failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now()),
+    failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now(), named),
     queues: ofQueues(state, evidence.pauses),
   };
 }

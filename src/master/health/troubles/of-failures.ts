@@ -1,5 +1,6 @@
 // Decides from the streaks of failures whether a task or a worker is to blame (X13). A task that has never worked,
-// one bad input, and a task that fails now and then everywhere are no trouble: their owner sees them.
+// one bad input, and a task that fails now and then everywhere are no trouble: their owner sees them. Named
+// tasks are judged by their recent jobs instead (of-apps.ts).
 
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
@@ -11,6 +12,8 @@ import {
   workerFailuresMin,
   type OutcomeCounts,
 } from "./failing-worker.ts";
+import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
+import { namedTaskProblem } from "./of-apps.ts";
 import { asTrouble, placeOf, warn, type Ages, type Problem } from "./problem.ts";
 import { tasksMin } from "./recent-attempts.ts";
 import type { Streak, TaskRecord, TaskStreak, WorkerStreak } from "./recent-attempts.ts";
@@ -36,6 +39,7 @@ export function ofFailures(
   state: State,
   failing: readonly (readonly [name: string, record: TaskRecord])[],
   now: number,
+  named: readonly FailingTask[],
 ): Problem[] {
   const problems: Problem[] = [];
   const charges = new Map<Worker, Charge[]>();
@@ -51,7 +55,14 @@ export function ofFailures(
       charges.set(worker, [...(charges.get(worker) ?? []), charge]);
     }
   }
-  return [...[...charges].map(([worker, own]) => workerProblem(worker, own, now)), ...problems];
+  // If a worker is to blame, the task is not. But the first worker of a bad deploy is only its messenger.
+  const charged = new Set([...charges.values()].flat().map(({ task }) => task));
+  const ofApps = named
+    .filter(({ task, deploy }) => deploy !== null || !charged.has(task))
+    .slice(0, pastLimits.troublesEachMax)
+    .map((one) => namedTaskProblem(state, one));
+  const ofWorkers = [...charges].map(([worker, own]) => workerProblem(worker, own, now));
+  return [...ofWorkers, ...problems, ...ofApps];
 }
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
@@ -97,13 +108,14 @@ function runs(
 
 /** With the code that worked, a single failing job most likely has bad inputs (X16). */
 function isTaskTrouble({ jobs }: State, { worked }: TaskRecord, streak: TaskStreak): boolean {
+  if (worked?.kind === "app") return false;
   if (streak.newCode) return true;
   const isOneJob = jobs.get(streak.lastJob)?.id === streak.firstJob;
   return worked !== undefined && !isOneJob && shareOf(streak) >= alwaysShare;
 }
 
 function taskProblem(
-  { jobs, definitions }: State,
+  { jobs }: State,
   task: string,
   streak: TaskStreak,
   { failing, all }: Spread,
@@ -111,9 +123,7 @@ function taskProblem(
 ): Problem {
   const id = streak.newCode?.id ?? streak.firstJob;
   const spread = { failing: failing.length, workers: all, firstWorker: failing[0] ?? "" };
-  const app = definitions.get(task)?.app.name;
-  const deploy = streak.deploy && app ? { deploy: `version ${streak.deploy} of ${app}` } : {};
-  const facts = { job: id, hasNewCode: streak.newCode !== undefined, ...deploy, ...spread };
+  const facts = { job: id, hasNewCode: streak.newCode !== undefined, ...spread };
   const text = `${failingTaskText(task, facts)} ${ratioText(untilLastFailure(streak))} attempts failed.`;
   const cancels = streak.newCode && jobs.get(streak.newCode.number)?.ended === "";
   const problem = warn(

@@ -39,8 +39,6 @@ export interface WorkerStreak extends Streak {
 export interface TaskStreak extends Streak {
   /** The first failing job whose code differs from the code that worked. */
   newCode?: { readonly number: JobNumber; readonly id: string } | undefined;
-  /** For a named task: the version with which the streak began, if the task last worked with another. */
-  readonly deploy: string | undefined;
   /** The workers on which the task has succeeded during this streak. */
   readonly sound: Set<WorkerNumber>;
 }
@@ -49,8 +47,6 @@ export interface TaskStreak extends Streak {
 export interface TaskRecord extends OutcomeCounts {
   /** The code of the last job that succeeded. */
   worked: Code | undefined;
-  /** For a named task: the version of its app with which it last succeeded. */
-  workedWith?: string;
   streak: TaskStreak | undefined;
   readonly workers: Map<WorkerNumber, WorkerStreak>;
 }
@@ -119,17 +115,17 @@ export class RecentAttempts {
     countEnds(block, (code, micros, times) => {
       if (code === 0 || code === storedBit) succeeded += times;
       else if (endReason(code & ~storedBit).charged && tellsOfWorker(code)) {
-        this.#succeeded(state, job, worker, succeeded);
+        this.#succeeded(job, worker, succeeded);
         succeeded = 0;
         tasks ??= decodeOutcomes(block).tasks;
         this.#failed(state, { job, worker, task: tasks[at] ?? 0, micros });
       }
       at += times;
     });
-    this.#succeeded(state, job, worker, succeeded);
+    this.#succeeded(job, worker, succeeded);
   }
 
-  #succeeded(state: State, job: Job, worker: WorkerNumber, count: number): void {
+  #succeeded(job: Job, worker: WorkerNumber, count: number): void {
     if (count === 0) return;
     this.#heard.add(worker);
     const record = this.#recordOf(job.spec.task);
@@ -137,8 +133,6 @@ export class RecentAttempts {
     // Jobs from before the new code say nothing about it.
     if (streak?.newCode && job.number < streak.newCode.number) return;
     record.succeeded += count;
-    const version = currentVersionOn(state, job, worker);
-    if (version !== undefined) record.workedWith = version;
     const own = record.workers.get(worker);
     if (own && calmAfter(own, count) >= calmMax) record.workers.delete(worker);
     if (!streak) return;
@@ -159,10 +153,7 @@ export class RecentAttempts {
       record.workers.set(worker, (own = { ...newStreak(job, now), before }));
     }
     if (!record.streak || isOver(record.streak, now)) {
-      const version = currentVersionOn(state, job, worker);
-      const isNew = record.workedWith !== undefined && record.workedWith !== version;
-      const deploy = isNew ? version : undefined;
-      record.streak = { ...newStreak(job, now), deploy, sound: new Set() };
+      record.streak = { ...newStreak(job, now), sound: new Set() };
     }
     const { streak, worked } = record;
     // The code of a named job says nothing about the version that runs it.
@@ -198,12 +189,6 @@ export class RecentAttempts {
     }
     this.#tasks.delete(this.#tasks.keys().next().value ?? "");
   }
-}
-
-/** The version that runs a named job on this worker, unless a deploy has left it behind. */
-function currentVersionOn(state: State, job: Job, worker: WorkerNumber): string | undefined {
-  const app = job.spec.code.kind === "app" ? state.workers.get(worker)?.info.app : undefined;
-  return app && state.apps.get(app.name)?.current === app.version ? app.version : undefined;
 }
 
 /** After a restart, only the finished jobs in the state show that a task has worked. */

@@ -13,6 +13,11 @@ export function failingTaskText(
   isOver = false,
 ): string {
   const { job, hasNewCode, deploy, failing, workers, firstWorker } = facts;
+  if (facts.isNamed) {
+    if (!deploy) return `Task ${task} ${isOver ? "was" : "is"} failing.`;
+    const failed = isOver ? "was failing after" : "has been failing since";
+    return `Task ${task} ${failed} the deploy of ${deploy}.`;
+  }
   const every = workers === 2 ? "both workers" : `all ${workers} workers`;
   const many = failing === workers ? every : `${failing} of ${workers} workers`;
   const where = workers === 1 ? `${firstWorker}, the only worker that ran it,` : many;

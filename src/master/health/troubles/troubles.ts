@@ -23,6 +23,8 @@ export interface Troubles {
 export interface TroublesOptions extends Folders, Pick<WatchPorts, "loop" | "log" | "own"> {
   readonly clock: Clock;
   readonly metrics: Pick<Metrics, "lookAtSpeed">;
+  /** Is called once per second, so that its caller needs no timer of its own. */
+  readonly sample: (state: State) => void;
   readonly live: () => readonly Standby[];
   /** The problems that may be troubles. `skein status` shows the same ones. */
   readonly problems: (state: State) => readonly Problem[];
@@ -37,6 +39,7 @@ export function watchTroubles(options: TroublesOptions): Troubles {
   const disk = new DiskSpace(options, clock);
   const find = (state: State) => {
     metrics.lookAtSpeed();
+    options.sample(state);
     evidence.standBy(live());
     const found = problems(state).flatMap(({ troubles = [] }) => troubles);
     disk.look(found.some(({ name, about }) => name === "DiskFull" && about === own));

@@ -11,6 +11,9 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { createLog } from "../../../lib/log.ts";
 import { endReasons, taskState } from "../../../protocol/model.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
+import { measuresOf } from "../../storage/archive/named/measures.ts";
+import { MemoryTasks } from "../../storage/archive/named/memory-tasks.fixture.ts";
+import { stillFailing } from "./of-apps.ts";
 import { Evidence } from "./evidence.ts";
 import { ofFailures } from "./of-failures.ts";
 import { ofStandbys } from "./of-standbys.ts";
@@ -34,6 +37,8 @@ export class WatchedCluster extends Cluster {
     throw new Error(line);
   };
   readonly ailing = new Map<number, string>();
+  /** Stands for the archive, and so outlasts a restart. */
+  readonly named = new MemoryTasks();
   evidence: Evidence;
   stalls!: Stalls; // made with each watch
   countsSleep = true;
@@ -62,6 +67,7 @@ export class WatchedCluster extends Cluster {
     this.time = 1_000 + this.clock.now();
     const answer = super.ask(request);
     this.evidence.performed(this.state, this.effects);
+    this.named.countMeasures(this.clock.wall(), measuresOf(this.state, this.effects));
     this.stalls.performed(this.state);
     this.written.push(...this.entries.filter((entry) => entry.kind === "troubleSet"));
     return answer;
@@ -129,13 +135,14 @@ export class WatchedCluster extends Cluster {
   problems(state: State = this.state): Problem[] {
     const { evidence, ailing, isScaled, time } = this;
     if (!this.leads) return this.own;
+    const named = stillFailing(state, this.named.failingTasks, this.clock.wall());
     return [
       ...this.own,
       ...ofStandbys(state, this.live, (id) => evidence.excuseOf(id)),
       ...ofWorkers(state, time, isScaled),
       ...ofAiling(state, ailing),
       ...ofStuck(state, time, ailing, isScaled),
-      ...ofFailures(state, evidence.attempts.failing(state), this.clock.now()),
+      ...ofFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
       ...ofQueues(state, evidence.pauses),
     ];
   }

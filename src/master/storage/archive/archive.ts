@@ -32,8 +32,9 @@ import type { EventView } from "../../../protocol/views.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { StepReads, StepsRecorded } from "./step-records.ts";
 import type { FactReads, FactsRecorded } from "./attempt-facts.ts";
+import type { TaskActivityReads, TaskFigures, TasksMeasured } from "./named/task-activity.ts";
 
-export interface Archive extends ArchiveReads {
+export interface Archive extends ArchiveReads, TaskFigures {
   add(index: number, wall: number, events: readonly ArchiveEvent[]): void;
   /** Continues after `index` without the batches in between. `lacks` records the gap. */
   skipTo(index: number): void;
@@ -65,7 +66,7 @@ export interface Archive extends ArchiveReads {
 }
 
 /** Every read. The archive's thread serves them, and sends `results` as one block (sqlite/wire.ts). */
-export interface ArchiveReads extends FactReads, StepReads {
+export interface ArchiveReads extends FactReads, StepReads, TaskActivityReads {
   /** The blocks after a position, in recorded order. The first is returned even if it exceeds `bytesMax`. */
   blocks(job: JobNumber, after: Position, bytesMax: number): Promise<readonly RecordedBlock[]>;
   results(job: JobNumber, query: ResultsQuery): Promise<ResultsPage>;
@@ -136,6 +137,7 @@ export type ArchiveEvent =
   | AttemptEnded
   | StepsRecorded
   | FactsRecorded
+  | TasksMeasured
   | JobEnded
   | JobRetired
   | JobTakenOver

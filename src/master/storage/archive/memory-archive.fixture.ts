@@ -55,6 +55,7 @@ import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import type { CallerJob } from "./archive.ts";
 import { bytesOfRecords } from "./step-records.ts";
 import { MemoryStepRecords } from "./memory-steps.fixture.ts";
+import { MemoryTasks } from "./named/memory-tasks.fixture.ts";
 import { MemoryFacts } from "./memory-facts.fixture.ts";
 
 export class MemoryArchiveDisk {
@@ -64,7 +65,7 @@ export class MemoryArchiveDisk {
   readonly timeline = new MemoryTimelineDisk();
 }
 
-export class MemoryArchive implements Archive {
+export class MemoryArchive extends MemoryTasks implements Archive {
   readonly #disk: MemoryArchiveDisk;
   readonly #autoCommit: boolean;
   readonly #jobs = new Map<number, Job>();
@@ -92,6 +93,7 @@ export class MemoryArchive implements Archive {
 
   /** `autoCommit: false`: nothing is durable before `flush` or `commit`. */
   constructor(disk = new MemoryArchiveDisk(), { autoCommit = true } = {}) {
+    super();
     this.#disk = disk;
     this.#autoCommit = autoCommit;
     this.#timeline = new MemoryTimeline(disk.timeline, (job) => this.#jobs.get(job)?.row);
@@ -174,6 +176,8 @@ export class MemoryArchive implements Archive {
         this.#attempts.push({ seq: ++this.#seq, job, task, record: { ...record, ended: wall } });
         return this.#grow(job, 64 + (event.error?.length ?? 0));
       }
+      case "measures":
+        return this.countMeasures(wall, event.measures);
       case "steps":
         this.#steps.add(event, wall);
         return this.#grow(event.job, bytesOfRecords(event));

@@ -38,6 +38,7 @@ import { takeBack } from "./take-back.ts";
 import { plainError, StoreError } from "../../store-error.ts";
 import type { ArchiveCalls, ArchiveNotice, Pack } from "./wire.ts";
 import { CallerIndex } from "./caller-index.ts";
+import type { Backlogs } from "../named/task-activity.ts";
 import { readUse } from "./use-reads.ts";
 
 const commitMs = 100;
@@ -55,7 +56,10 @@ const slicePages = 64;
 const sliceJobs = 512;
 const sliceMs = 5;
 
-type Pending = Pack | { readonly skip: IndexRange };
+type Pending =
+  | Pack
+  | { readonly skip: IndexRange }
+  | { readonly wall: number; readonly backlogs: Backlogs };
 
 interface Database {
   readonly store: ArchiveStore;
@@ -83,6 +87,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   open,
   add: accept,
   skip: (range) => accept({ skip: range }),
+  sampleBacklogs: (wall, backlogs) => accept({ wall, backlogs }),
   flush,
   prune,
   async copyStill(path) {
@@ -160,6 +165,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
     const { lists, store } = await withAllJobs();
     return store.activity.activity(query, lists.countsByQueue());
   },
+  taskActivity: (query) => readable().store.tasks.activity(query),
   async usage() {
     const { lists, store } = await withAllJobs();
     const jobs = sumOf(await lists.counts([]));
@@ -196,7 +202,7 @@ function open(options: ArchiveOptions) {
         // The archive was closed, or has reported a trouble. The next list or pruning does the rest.
       });
     eraseSoon();
-    return { watermark: store.added, lacks, extent: store.extent };
+    return { watermark: store.added, lacks, extent: store.extent, failingTasks: store.tasks.failing };
   } catch (cause) {
     closeArchiveConnection(connection);
     throw cause;
@@ -209,8 +215,10 @@ function accept(piece: Pending): void {
   pending.push(piece);
   if ("bytes" in piece) pendingBytes += sizeOf(piece);
   if (trouble || !tryWrite(() => write(opened().store, piece))) return;
+  const { uncommitted, tasks } = opened().store;
+  const isQuiet = uncommitted < quietBatchesMax && !tasks.hasNews;
   if (pendingBytes >= commitBytes) commit();
-  else commitSoon(opened().store.uncommitted < quietBatchesMax ? quietCommitGapMs : commitGapMs);
+  else commitSoon(isQuiet ? quietCommitGapMs : commitGapMs);
   eraseSoon();
 }
 
@@ -232,6 +240,7 @@ function commitSoon(gapMs: number): void {
 
 function write(store: ArchiveStore, piece: Pending): void {
   if ("skip" in piece) return store.skip(piece.skip);
+  if ("backlogs" in piece) return store.sampleBacklogs(piece.wall, piece.backlogs);
   for (const added of new PackReader(piece, specs).batches()) store.add(added);
 }
 
@@ -244,7 +253,8 @@ function commit(): void {
 }
 
 function committed(store: ArchiveStore): void {
-  notify({ kind: "committed", watermark: store.added, extent: store.extent, bytes: pendingBytes });
+  const known = { watermark: store.added, extent: store.extent, failingTasks: store.tasks.failing };
+  notify({ kind: "committed", ...known, bytes: pendingBytes });
   committedSpecs = [...specs];
   committedAt = performance.now();
   pending = [];

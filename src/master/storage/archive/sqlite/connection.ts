@@ -23,6 +23,7 @@ import {
   narrowTables,
   stepRecords,
   factTables,
+  taskTables,
 } from "./layouts.ts";
 import { describeCause, StoreError } from "../../store-error.ts";
 
@@ -131,6 +132,7 @@ function createOrCheck(db: DatabaseSyncInstance, { path, journalId }: ArchiveOpt
       db.exec(`ALTER TABLE ${table} ADD COLUMN ${name} TEXT NOT NULL DEFAULT ''`);
     }
     db.exec(factTables);
+    db.exec(taskTables);
     if (version < narrowLayout) prepareNarrow(db);
     db.exec("COMMIT");
   } catch (error) {

@@ -184,3 +184,11 @@ export const factTables = `
   ) STRICT;
   CREATE INDEX IF NOT EXISTS cache_keys_job ON cache_keys (job);
 `;
+
+/** The figures of named tasks (task-activity-table.ts). Old versions ignore them, which only leaves a gap in the charts. */
+export const taskTables = `
+  CREATE TABLE IF NOT EXISTS task_steps (
+    ms INTEGER NOT NULL, step INTEGER NOT NULL, json TEXT NOT NULL, PRIMARY KEY (ms, step)
+  ) STRICT;
+  CREATE TABLE IF NOT EXISTS task_recent (task TEXT PRIMARY KEY, json TEXT NOT NULL) STRICT;
+`;

@@ -14,6 +14,7 @@ import { describeCause, fromPlain, StoreError, type PlainStoreError } from "../.
 import type { ArchiveOptions } from "./connection.ts";
 import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
+import type { Backlogs } from "../named/task-activity.ts";
 import { IdFilter } from "../id-filter.ts";
 
 /** An archive that can be copied and replaced. */
@@ -75,6 +76,7 @@ class SqliteArchive implements ArchiveFile {
   added = 0;
   watermark = 0;
   extent = { bytes: 0, unretiredBytes: 0, fileBytes: 0, usedBytes: 0, prunedUntil: 0 };
+  failingTasks: Archive["failingTasks"] = [];
   trouble: StoreError | undefined;
 
   readonly blocks = this.#remote("blocks");
@@ -103,6 +105,7 @@ class SqliteArchive implements ArchiveFile {
   readonly jobPreviews = this.#remote("jobPreviews");
   readonly jobErrors = this.#remote("jobErrors");
   readonly queueActivity = this.#remote("queueActivity");
+  readonly taskActivity = this.#remote("taskActivity");
   readonly usage = this.#remote("usage");
   readonly flush = this.#remote("flush");
   readonly prune = this.#remote("prune");
@@ -122,10 +125,11 @@ class SqliteArchive implements ArchiveFile {
   }
 
   async open(options: ArchiveOptions): Promise<void> {
-    const { watermark, lacks, extent } = await this.#thread.call("open", options);
+    const { watermark, lacks, extent, failingTasks } = await this.#thread.call("open", options);
     this.added = this.watermark = watermark;
     this.lacks = lacks;
     this.extent = extent;
+    this.failingTasks = failingTasks;
   }
 
   copyTo(path: string): Promise<void> {
@@ -200,6 +204,13 @@ class SqliteArchive implements ArchiveFile {
     if (!this.#isDead()) this.#thread.send("skip", [range]);
   }
 
+  sampleBacklogs(wall: number, backlogs: Backlogs): void {
+    // Samples must not pile up while the disk is full, and a missing one only leaves a dip in a chart.
+    if (this.trouble || this.#replacing || this.#closing) return;
+    this.#send();
+    this.#thread.send("sampleBacklogs", [wall, backlogs]);
+  }
+
   /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */
   #isDead(): boolean {
     return this.trouble !== undefined && this.trouble.trouble !== "full";
@@ -236,6 +247,7 @@ class SqliteArchive implements ArchiveFile {
     }
     this.#sentBytes -= notice.bytes;
     this.extent = notice.extent;
+    this.failingTasks = notice.failingTasks;
     if (notice.watermark <= this.watermark) return;
     this.watermark = notice.watermark;
     for (const listener of this.#onWatermark) listener(this.watermark);

@@ -7,6 +7,7 @@ import type { StatementSyncInstance } from "@photostructure/sqlite";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { JobTable } from "./job-table.ts";
 import { QueueActivityTable } from "./queue-activity-table.ts";
+import { TaskActivityTable } from "./task-activity-table.ts";
 import { blockAt, inputAt, TaskReads } from "./task-reads.ts";
 import type { AddedBatch, ArchiveEvent, ArchiveExtent, IndexRange } from "../archive.ts";
 import { binOf } from "./bins.ts";
@@ -18,6 +19,7 @@ import { Eraser } from "./eraser.ts";
 import { bytesOfRecords } from "../step-records.ts";
 import { StepTable } from "./step-table.ts";
 import { bytesOfFacts } from "../attempt-facts.ts";
+import type { Backlogs } from "../named/task-activity.ts";
 import { FactTables } from "./fact-tables.ts";
 
 export class ArchiveStore {
@@ -25,6 +27,7 @@ export class ArchiveStore {
   readonly jobs: JobTable;
   readonly reads: TaskReads;
   readonly activity: QueueActivityTable;
+  readonly tasks: TaskActivityTable;
   readonly timeline: TimelineTable;
   readonly steps: StepTable;
   readonly facts: FactTables;
@@ -37,6 +40,7 @@ export class ArchiveStore {
   constructor(connection: ArchiveConnection) {
     this.connection = connection;
     this.activity = new QueueActivityTable(connection);
+    this.tasks = new TaskActivityTable(connection);
     this.jobs = new JobTable(connection, {
       errorOf: (job) => firstFailure(this.reads.failures(job).blocks())?.group ?? null,
       onState: (queue, state, wall) => this.activity.count(queue, state, wall),
@@ -114,6 +118,11 @@ export class ArchiveStore {
     this.#added = last;
   }
 
+  sampleBacklogs(wall: number, backlogs: Backlogs): void {
+    this.begin();
+    this.tasks.sample(wall, backlogs);
+  }
+
   begin(): void {
     begin(this.connection);
   }
@@ -133,6 +142,7 @@ export class ArchiveStore {
     this.begin();
     this.jobs.commit();
     this.activity.flush();
+    this.tasks.commit();
     this.#statements.setMeta.run(this.#added, "watermark");
     this.#statements.setMeta.run(this.#added, "narrow_at");
     this.timeline.commit(this.#maker.memory());
@@ -145,6 +155,7 @@ export class ArchiveStore {
     if (this.connection.db.isTransaction) this.connection.db.exec("ROLLBACK");
     this.jobs.drop();
     this.activity.drop();
+    this.tasks.drop();
     this.timeline.drop();
     this.eraser.drop();
     this.#maker.recall(this.timeline.memory);
@@ -183,6 +194,8 @@ export class ArchiveStore {
       case "facts":
         this.facts.insert(event, index, wall);
         return this.jobs.spill(event.job, bytesOfFacts(event));
+      case "measures":
+        return this.tasks.count(wall, event.measures);
       case "jobEnded":
         return this.jobs.end(event, index, wall);
       case "retried":

@@ -23,6 +23,7 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
   store.activity.takeBack(to.wall);
+  store.tasks.takeBack(to.wall);
   const undoTakeovers = (field: string) => {
     const sql =
       `UPDATE job_rows SET own = json_remove(own, '$.${field}') ` +

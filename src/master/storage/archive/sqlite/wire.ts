@@ -24,15 +24,18 @@ import type {
 import type { JobFacts } from "../job-json.ts";
 import type { PlainStoreError } from "../../store-error.ts";
 import type { ArchiveOptions } from "./connection.ts";
+import { measureKinds, type Measure } from "../named/measures.ts";
 import type { FilterBits } from "../id-filter.ts";
 
 export interface ArchiveCalls
   extends Omit<ArchiveReads, "results">, Pick<Archive, "flush" | "prune"> {
-  open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent">;
+  open(options: ArchiveOptions): Pick<Archive, "watermark" | "lacks" | "extent" | "failingTasks">;
   /** One-way. */
   add(pack: Pack): void;
   /** One-way. */
   skip(range: IndexRange): void;
+  /** One-way. */
+  sampleBacklogs: Archive["sampleBacklogs"];
   /** The items travel as one outcome block, which can be transferred instead of cloned. */
   results(
     job: number,
@@ -45,8 +48,10 @@ export interface ArchiveCalls
   close(): void;
 }
 
+type Committed = Pick<Archive, "watermark" | "extent" | "failingTasks">;
+
 export type ArchiveNotice =
-  | ({ readonly kind: "committed"; readonly bytes: number } & Pick<Archive, "watermark" | "extent">)
+  | ({ readonly kind: "committed"; readonly bytes: number } & Committed)
   | { readonly kind: "trouble"; readonly trouble: PlainStoreError | undefined };
 
 const kinds = [
@@ -62,6 +67,7 @@ const kinds = [
   "retried",
   "idReused",
   "note",
+  "measures",
 ] as const;
 
 /** Encoded batches. `text` is all their texts, one after the other. */
@@ -107,6 +113,7 @@ export class PackWriter {
     const out = this.#out;
     out.byte(kinds.indexOf(event.kind));
     if (event.kind === "note") return this.#note(event);
+    if (event.kind === "measures") return this.#measures(event.measures);
     out.varint(event.job);
     switch (event.kind) {
       case "job":
@@ -158,6 +165,19 @@ export class PackWriter {
     this.#string(JSON.stringify({ trouble, facts }));
   }
 
+  #measures(measures: readonly Measure[]): void {
+    this.#out.varint(measures.length);
+    for (const { kind, task, job, count, micros, version, id } of measures) {
+      this.#out.byte(measureKinds.indexOf(kind));
+      this.#string(task);
+      this.#out.varint(job);
+      this.#out.varint(count);
+      this.#whole(micros);
+      this.#string(version);
+      this.#string(id);
+    }
+  }
+
   #facts(facts: JobFacts): void {
     this.#spec(facts.spec);
     this.#string(facts.id);
@@ -196,6 +216,9 @@ export class PackWriter {
   }
 }
 
+/** V8 copies shorter slices of a string. */
+const slicedLengthMin = 13;
+
 export class PackReader {
   readonly #in: ByteReader;
   readonly #text: string;
@@ -223,6 +246,7 @@ export class PackReader {
     const from = this.#in;
     const kind = kinds[from.byte()];
     if (kind === "note") return this.#note();
+    if (kind === "measures") return { kind, measures: this.#measures() };
     const job = from.varint();
     switch (kind) {
       case "job":
@@ -284,6 +308,30 @@ export class PackReader {
     const fields = JSON.parse(this.#string()) as Pick<Noted, "trouble" | "facts">;
     const more = { ...(by && { by }), ...fields };
     return { kind: "note", about, level, text, job, worker, queue, master, ...more };
+  }
+
+  #measures(): Measure[] {
+    const measures: Measure[] = [];
+    for (let left = this.#in.varint(); left > 0; left--) {
+      const kind = measureKinds[this.#in.byte()];
+      if (!kind) throw new RangeError("unknown kind of a measure");
+      measures.push({
+        kind,
+        task: this.#name(),
+        job: this.#in.varint(),
+        count: this.#in.varint(),
+        micros: this.#in.varint(),
+        version: this.#name(),
+        id: this.#name(),
+      });
+    }
+    return measures;
+  }
+
+  /** A text that its reader may keep. A long slice would keep the text of its entire pack alive. */
+  #name(): string {
+    const text = this.#string();
+    return text.length < slicedLengthMin ? text : Buffer.from(text).toString();
   }
 
   #facts(): JobFacts {

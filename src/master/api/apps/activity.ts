@@ -1,0 +1,118 @@
+// GET /v1/apps:activity, and the gauges of named tasks.
+
+import { byText } from "../../../core/classes.ts";
+import { workOfNamedTask } from "../../../core/jobs/phases.ts";
+import type { State } from "../../../core/state.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import type { AppActivityView } from "../../../protocol/apps/task-activity.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
+import { count } from "../../../protocol/text.ts";
+import { readState } from "../../deciding/loop/propose.ts";
+import type { Metrics } from "../../health/metrics/metrics.ts";
+import type { GaugeSample } from "../../health/metrics/registry.ts";
+import { stillFailing } from "../../health/troubles/of-apps.ts";
+import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
+import type { TaskActivityQuery } from "../../storage/archive/named/task-activity.ts";
+import type { Master } from "../../wiring/parts.ts";
+import type { ApiContext, Call } from "../http/handler.ts";
+
+export async function handleAppActivity(
+  { master, clock }: ApiContext,
+  { query: { app, span, limit } }: Call<"appActivity">,
+): Promise<AppActivityView> {
+  const now = clock.wall();
+  const { tasks, deploys, isKnown } = await readState(master, (state) => ({
+    tasks: tasksOf(state, app, stillFailing(state, master.archive.failingTasks, now)),
+    deploys: deploysOf(state, app),
+    isKnown: app === undefined || state.apps.has(app),
+  }));
+  if (!isKnown) {
+    const hint = "`skein app list` shows the names.";
+    throw new SkeinError("not_found", `There is no app ${app}.`, { hint });
+  }
+  const series = await master.archive.taskActivity({ tasks, span, now, limit });
+  const { from, stepMs, items, attempts, failedAttempts, isCut } = series;
+  const failing = tasks.filter((one) => one.failing).length;
+  const cut = `More than ${count(limits.activeTasksMax)} tasks were active at the same time, so some figures are too low.`;
+  return {
+    from,
+    stepMs,
+    items,
+    total: { tasks: tasks.length, failing, attempts, failedAttempts },
+    deploys: deploys
+      .filter(({ at }) => at >= from)
+      .map((one) => ({ ...one, at: new Date(one.at).toISOString() })),
+    partial: isCut ? cut : null,
+  };
+}
+
+/** Sorted by name. An undo or a removed task is listed only while it has unfinished jobs or is failing. */
+function tasksOf(
+  state: State,
+  only: string | undefined,
+  failingTasks: readonly FailingTask[],
+): TaskActivityQuery["tasks"] {
+  const failingByName = new Map(failingTasks.map((one) => [one.task, one]));
+  const tasks = [...state.definitions].flatMap(([task, { app, isOffered }]) => {
+    if (only !== undefined && app.name !== only) return [];
+    const unfinished = workOfNamedTask(state, task).jobs;
+    const failing = failingByName.get(task);
+    const isBusy = failing !== undefined || Object.values(unfinished).some((jobs) => jobs > 0);
+    if (!isBusy && (!isOffered || undoneName(task) !== undefined)) return [];
+    return { task, app: app.name, failing: failing ? failingView(failing) : null, unfinished };
+  });
+  return tasks.toSorted((a, b) => byText(a.task, b.task));
+}
+
+function failingView({ since, deploy, jobs, failed, retrying }: FailingTask) {
+  return { since: new Date(since).toISOString(), version: deploy, jobs, failed, retrying };
+}
+
+function deploysOf({ apps }: State, only: string | undefined) {
+  const shown = [...apps.values()].filter(({ name }) => only === undefined || name === only);
+  return shown.flatMap(({ name: app, versions }) =>
+    [...versions.values()].map(({ name, seenWall }) => ({ app, version: name, at: seenWall })),
+  );
+}
+
+export function addTaskGauges(
+  { registry, named }: Metrics,
+  master: Pick<Master, "loop" | "archive">,
+): void {
+  const same = "Identical on all up-to-date masters; aggregate with max.";
+  registry.gauge(
+    {
+      name: "skein_app_unfinished_jobs",
+      help: `Unfinished named jobs, by task and state. Only the ready ones are a backlog. ${same} ${named.bound}`,
+      labels: ["task", "state"],
+    },
+    () => master.loop.peek((state) => unfinishedSamples(state, (task) => named.tasks.of(task))),
+  );
+  registry.gauge(
+    {
+      name: "skein_app_task_failing",
+      help: `1 for each named task whose recent jobs mostly fail. ${same} At most ${limits.tasksShownMax} are reported.`,
+      labels: ["task"],
+    },
+    () =>
+      master.loop
+        .peek((state) => stillFailing(state, master.archive.failingTasks, systemClock.wall()))
+        .slice(0, limits.tasksShownMax)
+        .map(({ task }) => [1, task]),
+  );
+}
+
+function unfinishedSamples(state: State, labelOf: (task: string) => string): GaugeSample[] {
+  const sums = new Map<string, Map<string, number>>();
+  for (const task of state.kinds.byTask.keys()) {
+    const sum = sums.get(labelOf(task)) ?? new Map<string, number>();
+    sums.set(labelOf(task), sum);
+    for (const [phase, jobs] of Object.entries(workOfNamedTask(state, task).jobs))
+      sum.set(phase, (sum.get(phase) ?? 0) + jobs);
+  }
+  return [...sums].flatMap(([task, sum]) =>
+    [...sum].map(([phase, jobs]): GaugeSample => [jobs, task, phase]),
+  );
+}

@@ -1,0 +1,61 @@
+// The metrics of named tasks that the leader counts as events happen.
+
+import { limits } from "../../../protocol/limits.ts";
+import type { Measure } from "../../storage/archive/named/measures.ts";
+import { BoundedNames, other } from "./bounded-names.ts";
+import type { Histogram } from "./histogram.ts";
+import type { MetricCounter, Registry } from "./registry.ts";
+
+const attemptOutcomes = {
+  attemptSucceeded: "succeeded",
+  attemptSuspended: "suspended",
+  attemptFailed: "failed",
+} as const;
+
+export class NamedMetrics {
+  readonly tasks = new BoundedNames(limits.tasksShownMax);
+  readonly bound = `At most ${limits.tasksShownMax} tasks are named; the rest are counted as "${other}".`;
+  readonly #enqueued: MetricCounter;
+  readonly #jobs: MetricCounter;
+  readonly #attempts: MetricCounter;
+  readonly #wait: Histogram;
+  readonly #run: Histogram;
+
+  /** `bounds` are the buckets of the histograms, and `note` ends each help text. */
+  constructor(registry: Registry, bounds: readonly number[], note: string) {
+    const about = (name: string, help: string, ...labels: string[]) => {
+      return { name, help: `${help} ${note} ${this.bound}`, labels: ["task", ...labels] };
+    };
+    this.#enqueued = registry.counter(about("skein_app_enqueued_total", "New named jobs."));
+    this.#jobs = registry.counter(
+      about("skein_app_jobs_total", "Finished named jobs, by outcome.", "outcome"),
+    );
+    const attempts = "Attempts of named jobs that succeeded, were suspended or failed.";
+    this.#attempts = registry.counter(about("skein_app_attempts_total", attempts, "outcome"));
+    const wait = "Time from a named job becoming ready to its assignment, for every attempt.";
+    this.#wait = registry.histogram(about("skein_app_wait_seconds", wait), bounds);
+    const run = "Run time of the attempts of named jobs.";
+    this.#run = registry.histogram(about("skein_app_run_seconds", run), bounds);
+  }
+
+  count({ kind, task: name, count, micros }: Measure): void {
+    const task = this.tasks.of(name);
+    switch (kind) {
+      case "enqueued":
+        return this.#enqueued.add(count, task);
+      case "succeeded":
+      case "failed":
+      case "cancelled":
+        return this.#jobs.add(count, task, kind);
+      case "started":
+        return this.#wait.at(task).observe(micros / 1e6, count);
+      case "attemptSucceeded":
+      case "attemptSuspended":
+      case "attemptFailed":
+        if (micros > 0) this.#run.at(task).observe(micros / 1e6, count);
+        return this.#attempts.add(count, task, attemptOutcomes[kind]);
+      default:
+        return kind satisfies never;
+    }
+  }
+}

@@ -1,0 +1,56 @@
+// Reports the named tasks whose recent jobs mostly fail. The archive finds them (recent-jobs.ts), so a restart
+// forgets nothing and every master agrees. Unlike a submitted job, a named one has no owner who waits for it, so a
+// task that has never worked is reported too (X13).
+
+import { offers, workersOf } from "../../../core/apps/versions.ts";
+import type { Definition } from "../../../core/apps/app.ts";
+import type { State } from "../../../core/state.ts";
+import { failuresFilter, recentJobsText } from "../../../protocol/apps/task-activity-text.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
+import { shortId } from "../../../protocol/text.ts";
+import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
+import { asTrouble, warn, type Problem } from "./problem.ts";
+import { failingTaskText } from "./sentences.ts";
+
+/** Leaves out the tasks that a deploy has removed, and those that have not failed for long. */
+export function stillFailing(
+  { definitions }: State,
+  failing: readonly FailingTask[],
+  wall: number,
+): FailingTask[] {
+  return failing.flatMap((one) => {
+    const definition = definitions.get(one.task);
+    if (!definition?.isOffered || wall - one.lastAt > pastLimits.failingQuietMs) return [];
+    return { ...one, deploy: one.deploy ?? (one.hasWorked ? null : addedBy(definition)) };
+  });
+}
+
+/** The version that added the task to its app. Null if the oldest kept version has it. */
+function addedBy({ app, task }: Definition): string | null {
+  const versions = [...app.versions.values()];
+  const first = versions.findIndex(({ byName }) => byName.has(task.name));
+  return first > 0 ? (versions[first]?.name ?? null) : null;
+}
+
+export function namedTaskProblem(state: State, failing: FailingTask): Problem {
+  const { task, deploy, firstJob, lastJob } = failing;
+  const app = state.definitions.get(task)?.app.name ?? "";
+  const workers = workersOf(state, app).filter((worker) => offers(state, worker, task));
+  const facts = {
+    job: firstJob,
+    hasNewCode: false,
+    isNamed: true,
+    ...(deploy !== null && { deploy: `version ${deploy} of ${app}` }),
+    failing: workers.length,
+    workers: workers.length,
+    firstWorker: workers[0]?.info.id ?? "",
+  };
+  const problem = warn(
+    `${failingTaskText(task, facts)} ${recentJobsText(failing)}`,
+    `skein why ${shortId(lastJob)}`,
+    `/jobs?filter=${encodeURIComponent(failuresFilter(task, failing))}`,
+  );
+  // One of several workers may be to blame, and that takes `troubleAfterMs` to find out.
+  const patienceMs = workers.length > 1 ? pastLimits.troubleReturnMs : pastLimits.troubleAfterMs;
+  return asTrouble(problem, { name: "TaskFailing", about: task, facts, patienceMs });
+}

@@ -1,0 +1,148 @@
+// Counts the measures of named tasks in time buckets (a `step` in the code), and builds their series. It does no I/O.
+// A step has the figures of all tasks, so a write touches two steps and a read a few dozen, however many jobs ran.
+
+import type { TaskActivity } from "../../../../protocol/apps/task-activity.ts";
+import { limits } from "../../../../protocol/limits.ts";
+import { addDuration, addDurations, quantileMs, type Durations } from "./durations.ts";
+import type { Measure } from "./measures.ts";
+import type { FailingTask } from "./recent-jobs.ts";
+
+/** The steps are longer than those of queues, because a page has hundreds of these charts and each is small. */
+export const taskSpans = {
+  "15m": { stepMs: 20_000, points: 45 },
+  "24h": { stepMs: 1_800_000, points: 48 },
+} as const;
+
+export interface TasksMeasured {
+  readonly kind: "measures";
+  readonly measures: readonly Measure[];
+}
+
+/** The number of ready jobs of each task that has any. */
+export type Backlogs = readonly (readonly [task: string, ready: number])[];
+
+/** What an archive knows about named tasks, besides their jobs. */
+export interface TaskFigures {
+  /** As of the last commit, which follows soon after a task begins or ceases to fail. */
+  readonly failingTasks: readonly FailingTask[];
+  /** No batch says how many jobs are ready, so each master samples that. */
+  sampleBacklogs(wall: number, backlogs: Backlogs): void;
+}
+
+export interface TaskActivityReads {
+  taskActivity(query: TaskActivityQuery): Promise<TaskSeries>;
+}
+
+export interface TaskActivityQuery {
+  /** Each task comes with what the state knows about it, which decides its rank together with its series. */
+  readonly tasks: readonly Pick<TaskActivity, "task" | "app" | "failing" | "unfinished">[];
+  readonly span: keyof typeof taskSpans;
+  /** Wall-clock time. The last point is the step that contains it. */
+  readonly now: number;
+  readonly limit: number;
+}
+
+export interface TaskSeries extends Pick<TaskActivity, "attempts" | "failedAttempts"> {
+  readonly from: number;
+  readonly stepMs: number;
+  /** The worst `limit` tasks. The columns beside them are the sums of all tasks. */
+  readonly items: TaskActivity[];
+  /** A step had no room for some task. */
+  readonly isCut: boolean;
+}
+
+/** The archive stores these as JSON. */
+export type Step = Map<string, Figures>;
+type Figures = readonly [counts: number[], wait: Durations, run: Durations];
+
+const places = { enqueued: 0, succeeded: 1, failed: 2, attempts: 3, failedAttempts: 4, backlog: 5 };
+/** Stands for the tasks that a step has no room for. No task has this name. */
+const overflow = "";
+
+export function countMeasure(step: Step, { kind, task, count, micros }: Measure): void {
+  if (kind === "cancelled") return;
+  const [counts, wait, run] = figuresIn(step, task);
+  const add = (place: number) => void (counts[place] = (counts[place] ?? 0) + count);
+  if (kind === "enqueued" || kind === "succeeded" || kind === "failed") return add(places[kind]);
+  if (kind === "started") return addDuration(wait, micros, count);
+  add(places.attempts);
+  if (kind === "attemptFailed") add(places.failedAttempts);
+  // An attempt that never began to run, or whose result was cached, has no run time.
+  if (micros > 0) addDuration(run, micros, count);
+}
+
+export function countBacklogs(step: Step, backlogs: Backlogs): void {
+  for (const [task, ready] of backlogs) {
+    const [counts] = figuresIn(step, task);
+    counts[places.backlog] = Math.max(counts[places.backlog] ?? 0, ready);
+  }
+}
+
+function figuresIn(step: Step, task: string): Figures {
+  const known = step.get(task);
+  if (known) return known;
+  if (task !== overflow && step.size >= limits.activeTasksMax) return figuresIn(step, overflow);
+  const figures: Figures = [Object.values(places).map(() => 0), [], []];
+  step.set(task, figures);
+  return figures;
+}
+
+/** `stepAt` takes the wall-clock time divided by the length of a step. */
+export function taskSeriesOf(
+  { tasks, span, now, limit }: TaskActivityQuery,
+  stepAt: (stepMs: number, step: number) => Step,
+): TaskSeries {
+  const { stepMs, points } = taskSpans[span];
+  const first = Math.floor(now / stepMs) - points + 1;
+  const steps = Array.from({ length: points }, (_, point) => stepAt(stepMs, first + point));
+  const [attempts, failedAttempts] = [steps.map(() => 0), steps.map(() => 0)];
+  const ranked = tasks.map((task) => {
+    const own = { enqueued: 0, attempts: 0, failedAttempts: 0 };
+    for (const [point, step] of steps.entries()) {
+      const counts = step.get(task.task)?.[0];
+      if (!counts) continue;
+      const [ended = 0, failed = 0] = [counts[places.attempts], counts[places.failedAttempts]];
+      own.enqueued += counts[places.enqueued] ?? 0;
+      own.attempts += ended;
+      own.failedAttempts += failed;
+      attempts[point] = (attempts[point] ?? 0) + ended;
+      failedAttempts[point] = (failedAttempts[point] ?? 0) + failed;
+    }
+    const { retrying, ready } = task.unfinished;
+    const failingRank = task.failing === null ? 0 : task.failing.version === null ? 1 : 2;
+    const failedShare = own.failedAttempts / Math.max(1, own.attempts);
+    return { task, ranks: [failingRank, failedShare, retrying, ready, own.enqueued] };
+  });
+  const worst = ranked.toSorted((a, b) => byRanks(b.ranks, a.ranks)).slice(0, limit);
+  const items = worst.map(({ task }) => seriesOf(task, steps));
+  const isCut = steps.some((step) => step.has(overflow));
+  return { from: first * stepMs, stepMs, items, attempts, failedAttempts, isCut };
+}
+
+function byRanks(a: readonly number[], b: readonly number[]): number {
+  const at = a.findIndex((rank, place) => rank !== b[place]);
+  return (a[at] ?? 0) - (b[at] ?? 0);
+}
+
+function seriesOf(task: TaskActivityQuery["tasks"][number], steps: readonly Step[]): TaskActivity {
+  const figures = steps.map((step) => step.get(task.task));
+  const column = (place: number) => figures.map((one) => one?.[0][place] ?? 0);
+  return {
+    ...task,
+    enqueued: column(places.enqueued),
+    succeeded: column(places.succeeded),
+    failed: column(places.failed),
+    attempts: column(places.attempts),
+    failedAttempts: column(places.failedAttempts),
+    backlog: column(places.backlog).with(-1, task.unfinished.ready),
+    wait: timesOf(figures.map((one) => one?.[1] ?? [])),
+    run: timesOf(figures.map((one) => one?.[2] ?? [])),
+  };
+}
+
+function timesOf(steps: readonly Durations[]): TaskActivity["wait"] {
+  const all: Durations = [];
+  for (const step of steps) addDurations(all, step);
+  const points = steps.map((step) => quantileMs(step, 0.95));
+  return { p50: quantileMs(all, 0.5), p95: quantileMs(all, 0.95), points };
+}

@@ -1,0 +1,153 @@
+// The tables of named tasks: their figures in each time bucket (a `step` in the code), and their recent jobs. Both
+// change in memory, and are written with the commit that covers their batches. So a replay counts nothing twice.
+
+import { limits } from "../../../../protocol/limits.ts";
+import type { Measure } from "../named/measures.ts";
+import { failingAmong, noRecentJobs, noteMeasure } from "../named/recent-jobs.ts";
+import type { FailingTask, RecentJobs } from "../named/recent-jobs.ts";
+import { countBacklogs, countMeasure, taskSeriesOf, taskSpans } from "../named/task-activity.ts";
+import type { Backlogs, Step, TaskActivityQuery, TaskSeries } from "../named/task-activity.ts";
+import type { ArchiveConnection } from "./connection.ts";
+
+interface OpenStep {
+  readonly stepMs: number;
+  readonly points: number;
+  readonly number: number;
+  readonly step: Step;
+}
+
+/** Every other step is a multiple of this one. */
+const shortestMs = taskSpans["15m"].stepMs;
+
+export class TaskActivityTable {
+  readonly #statements: ReturnType<typeof prepareAll>;
+  /** The latest step of each span, and whether they differ from their rows. */
+  #open: readonly OpenStep[] = [];
+  #from = -Infinity;
+  #isDirty = false;
+  /** The task that has not run for the longest time comes first. */
+  #recent = new Map<string, RecentJobs>();
+  #changed = new Set<string>();
+  /** A task has begun or ceased to fail since the last commit. */
+  hasNews = false;
+
+  constructor(connection: ArchiveConnection) {
+    this.#statements = prepareAll(connection);
+    this.drop();
+  }
+
+  get failing(): FailingTask[] {
+    return failingAmong(this.#recent);
+  }
+
+  count(wall: number, measures: readonly Measure[]): void {
+    const open = this.#openAt(wall);
+    for (const measure of measures) {
+      for (const { step } of open) countMeasure(step, measure);
+      const recent = this.#recent.get(measure.task) ?? this.#begin(measure.task);
+      const { began } = recent;
+      noteMeasure(recent, measure, wall);
+      this.#changed.add(measure.task);
+      if (recent.began !== began) this.hasNews = true;
+    }
+  }
+
+  sample(wall: number, backlogs: Backlogs): void {
+    for (const { step } of this.#openAt(wall)) countBacklogs(step, backlogs);
+  }
+
+  commit(): void {
+    this.#writeSteps();
+    for (const task of this.#changed) {
+      const recent = this.#recent.get(task);
+      if (!recent) continue;
+      this.#statements.setRecent.run(task, JSON.stringify(recent));
+      this.#recent.delete(task);
+      this.#recent.set(task, recent);
+    }
+    this.#changed = new Set();
+    this.hasNews = false;
+  }
+
+  /** Returns to what the tables have. */
+  drop(): void {
+    const rows = this.#statements.recent.all() as { task: string; json: string }[];
+    this.#recent = new Map(rows.map(({ task, json }) => [task, JSON.parse(json) as RecentJobs]));
+    this.#changed = new Set();
+    this.#open = [];
+    this.#from = -Infinity;
+    this.#isDirty = this.hasNews = false;
+  }
+
+  /** Deletes the steps that began after a time. The recent jobs go too, because their numbers will be reused. */
+  takeBack(wall: number): void {
+    this.#statements.removeAfter.run(wall);
+    this.#statements.clearRecent.run();
+    this.drop();
+  }
+
+  activity(query: TaskActivityQuery): TaskSeries {
+    return taskSeriesOf(query, (stepMs, number) => {
+      const open = this.#open.find((one) => one.stepMs === stepMs && one.number === number);
+      return open?.step ?? this.#read(stepMs, number);
+    });
+  }
+
+  #openAt(wall: number): readonly OpenStep[] {
+    if (wall < this.#from || wall >= this.#from + shortestMs) {
+      this.#writeSteps();
+      this.#from = wall - (wall % shortestMs);
+      this.#open = Object.values(taskSpans).map(({ stepMs, points }) => {
+        const number = Math.floor(wall / stepMs);
+        return { stepMs, points, number, step: this.#read(stepMs, number) };
+      });
+    }
+    this.#isDirty = true;
+    return this.#open;
+  }
+
+  #read(stepMs: number, number: number): Step {
+    const row = this.#statements.step.get(stepMs, number) as { json: string } | undefined;
+    return new Map(row && JSON.parse(row.json));
+  }
+
+  #writeSteps(): void {
+    if (!this.#isDirty) return;
+    for (const { stepMs, points, number, step } of this.#open) {
+      this.#statements.setStep.run(stepMs, number, JSON.stringify([...step]));
+      this.#statements.removeBefore.run(stepMs, number - points);
+    }
+    this.#isDirty = false;
+  }
+
+  #begin(task: string): RecentJobs {
+    if (this.#recent.size >= limits.activeTasksMax) this.#forgetOne();
+    const recent = noRecentJobs();
+    this.#recent.set(task, recent);
+    return recent;
+  }
+
+  /** Forgets the idlest task that is not failing, or else the idlest. */
+  #forgetOne(): void {
+    let idlest: string | undefined;
+    for (const [task, { began }] of this.#recent) {
+      if (!began || idlest === undefined) idlest = task;
+      if (!began) break;
+    }
+    this.#recent.delete(idlest ?? "");
+    this.#statements.removeRecent.run(idlest ?? "");
+  }
+}
+
+function prepareAll({ db }: ArchiveConnection) {
+  return {
+    step: db.prepare("SELECT json FROM task_steps WHERE ms = ? AND step = ?"),
+    setStep: db.prepare("INSERT OR REPLACE INTO task_steps VALUES (?, ?, ?)"),
+    removeBefore: db.prepare("DELETE FROM task_steps WHERE ms = ? AND step < ?"),
+    removeAfter: db.prepare("DELETE FROM task_steps WHERE ms * step > ?"),
+    recent: db.prepare("SELECT task, json FROM task_recent ORDER BY rowid"),
+    setRecent: db.prepare("INSERT OR REPLACE INTO task_recent VALUES (?, ?)"),
+    removeRecent: db.prepare("DELETE FROM task_recent WHERE task = ?"),
+    clearRecent: db.prepare("DELETE FROM task_recent"),
+  };
+}

@@ -1,0 +1,49 @@
+// How the master, the dashboard and the command line describe the figures of a named task.
+
+import { isTerm } from "../filter-fields.ts";
+import { count, duration } from "../text.ts";
+import type { AppActivityView, TaskActivity } from "./task-activity.ts";
+
+type Failing = NonNullable<TaskActivity["failing"]>;
+
+export function totalOf(column: readonly number[]): number {
+  return column.reduce((sum, value) => sum + value, 0);
+}
+
+/** The fraction of attempts that failed, or null without attempts. */
+export function failedShare(of: Pick<TaskActivity, "attempts" | "failedAttempts">): number | null {
+  const attempts = totalOf(of.attempts);
+  return attempts === 0 ? null : totalOf(of.failedAttempts) / attempts;
+}
+
+/** Enqueued jobs per second, on average over the span. */
+export function enqueueRate(task: TaskActivity, { stepMs }: Pick<AppActivityView, "stepMs">) {
+  return (totalOf(task.enqueued) * 1_000) / (task.enqueued.length * stepMs);
+}
+
+/** "failing since v8" */
+export function failingText({ version }: Failing): string {
+  return version === null ? "failing" : `failing since ${version}`;
+}
+
+/** "18 of its last 20 jobs failed." */
+export function recentJobsText({ jobs, failed, retrying }: Omit<Failing, "since" | "version">) {
+  const all = failed + retrying;
+  const which = `${all === jobs ? "Its" : `${count(all)} of its`} last ${count(jobs)} jobs`;
+  if (retrying === 0) return `${which} failed.`;
+  return failed === 0 ? `${which} are retrying after an error.` : `${which} failed or are retrying.`;
+}
+
+/** The filter that lists the jobs behind a task's failures. Jobs with attempts left have not failed yet. */
+export function failuresFilter(task: string, has: Pick<Failing, "failed" | "retrying">): string {
+  const term = isTerm("task", task);
+  if (has.failed > 0) return `${term} state:failed`;
+  return has.retrying > 0 ? `${term} phase:retrying` : term;
+}
+
+/** Formats a percentile. */
+export function timeText(ms: number | null): string {
+  if (ms === null) return "–";
+  if (ms < 1) return "<1 ms";
+  return ms < 999.5 ? `${Math.round(ms)} ms` : duration(ms);
+}

@@ -1,0 +1,71 @@
+// The figures of named tasks over time, as `GET /v1/apps:activity` returns them.
+
+import { z } from "zod";
+
+const column = z.array(z.int());
+
+/** In milliseconds, estimated to within 9%. The percentiles are null if nothing was measured. */
+const timesSchema = z.object({
+  p50: z.number().nullable(),
+  p95: z.number().nullable(),
+  /** The 95th percentile in each time bucket. */
+  points: z.array(z.number().nullable()),
+});
+
+const taskSchema = z.object({
+  task: z.string(),
+  app: z.string(),
+  /** Set while most of the task's recent jobs fail, whatever the span. */
+  failing: z
+    .object({
+      /** When the first of these failures happened. */
+      since: z.string(),
+      /** The version whose deploy the failures began with, or null. */
+      version: z.string().nullable(),
+      /** Of the last `jobs` jobs, `failed` have failed, and `retrying` are unfinished after a failed attempt. */
+      jobs: z.int(),
+      failed: z.int(),
+      retrying: z.int(),
+    })
+    .nullable(),
+  /** Its unfinished jobs now. Only the ready ones are a backlog. */
+  unfinished: z.object({
+    ready: z.int(),
+    running: z.int(),
+    delayed: z.int(),
+    retrying: z.int(),
+    suspended: z.int(),
+    held: z.int(),
+    blocked: z.int(),
+    open: z.int(),
+  }),
+  /** The number of jobs in each time bucket. */
+  enqueued: column,
+  succeeded: column,
+  failed: column,
+  /** The attempts that succeeded, were suspended or failed, and the failed ones among them. */
+  attempts: column,
+  failedAttempts: column,
+  /** The most ready jobs that a sample found. The last value is the current number. */
+  backlog: column,
+  /** From becoming ready until the assignment to a worker, for every attempt. */
+  wait: timesSchema,
+  /** The run time of attempts. A suspension ends an attempt. */
+  run: timesSchema,
+});
+export type TaskActivity = z.infer<typeof taskSchema>;
+
+export const appActivitySchema = z.object({
+  /** The wall-clock time at which the first time bucket begins, in ms. The last one is not over yet. */
+  from: z.number(),
+  stepMs: z.int(),
+  /** Worst first: failing tasks, and then by failed attempts, retrying jobs, backlog and rate. */
+  items: z.array(taskSchema),
+  /** All tasks that match, including those beyond `limit`. */
+  total: z.object({ tasks: z.int(), failing: z.int(), attempts: column, failedAttempts: column }),
+  /** The versions that were first seen in this span, as far as the cluster still keeps them. */
+  deploys: z.array(z.object({ app: z.string(), version: z.string(), at: z.string() })),
+  /** The reason that the result is incomplete, or null. */
+  partial: z.string().nullable(),
+});
+export type AppActivityView = z.infer<typeof appActivitySchema>;
