@@ -18,6 +18,7 @@ import "./style/jobs.css";
 import "./style/schedules.css";
 import "./style/services.css";
 import "./style/past.css";
+import "./style/apps.css";
 
 applyTheme(currentTheme());
 // The new session may be another person's, with another role.

@@ -115,6 +115,7 @@ export const router = createRouter({
     job,
     screen("/jobs/$job/$task", Task),
     screen("/apps", Apps, noPast.apps),
+    screen("/apps/$app", Apps, noPast.apps),
     screen("/schedules", Schedules),
     screen("/services", Services),
     screen("/services/$service", Service),

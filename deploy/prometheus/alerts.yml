@@ -157,6 +157,14 @@ groups:
         annotations:
           summary: '{{ $value }} schedules cannot start their runs.'
           runbook_url: docs/runbooks.md#skeinschedulestopped
+      - alert: SkeinTaskFailing
+        expr: max by (task) (skein_app_task_failing{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Most of the recent jobs of task {{ $labels.task }} have failed.'
+          runbook_url: docs/runbooks.md#skeintaskfailing
       - alert: SkeinTokenEnding
         expr: max by (owner) (skein_token_left_seconds{job="skein"}) < 604800
         for: 5m

@@ -158,7 +158,7 @@ const tree: Readonly<Record<string, readonly Entry[]>> = {
     },
     {
       name: "app",
-      summary: "list loaded apps with their versions and tasks",
+      summary: "list apps, and show the health of their tasks",
       load: async () => (await import("./commands/app.ts")).defineAppCommand,
     },
     {

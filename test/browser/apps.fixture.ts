@@ -25,3 +25,19 @@ export async function openShop({ cluster, client }: Dashboard, customer: string)
   await client.job(charge, { waitMs: 60_000 });
   return { order, charge, remind };
 }
+
+/** Deploys v8, with which every job of `remind` fails. */
+export async function breakWithDeploy({ cluster, client }: Dashboard): Promise<void> {
+  const remind = async (jobs: number, input: string) => {
+    const { items } = await client.enqueue({
+      jobs: Array.from({ length: jobs }, () => ({ task: "remind", input })),
+    });
+    for (const one of items) if ("jobId" in one) await client.job(one.jobId, { waitMs: 60_000 });
+  };
+  await remind(1, "text");
+  await client.cordonWorker("shop-1");
+  cluster.startWorker("shop-2", ["--app", app, "--app-version", "v8"]);
+  await until(async () => (await client.apps()).items[0]?.current === "v8");
+  await remind(5, "html");
+  await until(async () => (await client.appActivity()).total.failing > 0);
+}

@@ -3,7 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { openShop } from "./apps.fixture.ts";
+import { breakWithDeploy, openShop } from "./apps.fixture.ts";
 import {
   chromiumFound,
   Dashboard,
@@ -84,5 +84,32 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await expect.poll(isInArchive).toBe(false);
     const again = await client.enqueue({ jobs: [{ task: "charge", id: "7", delay: "1d" }] });
     expect(again.items).toMatchObject([{ created: true }]);
+  });
+
+  test("the first screen names the task that a deploy broke, and commands only warn of it", async () => {
+    const run = (command: string) => dashboard.cluster.run([command]);
+    const before = await run("doctor");
+    await breakWithDeploy(dashboard);
+    const [doctor, status] = [await run("doctor"), await run("status")];
+    expect([doctor.code, status.code]).toEqual([before.code, 0]);
+    expect(doctor.stdout).toMatch(/warn +cluster +Task remind has been failing/);
+    expect(status.stdout).toContain("Task remind has been failing since the deploy of version v8");
+
+    const page = await dashboard.page();
+    const verdict = page.getByRole("link", { name: "failing since v8" });
+    await verdict.waitFor();
+    await page.getByRole("region", { name: "Failing" }).getByText("1 task").waitFor();
+    expect(await violations(page)).toEqual([]);
+    await verdict.click();
+    await page.getByText("The template is missing").first().waitFor();
+
+    await page.goto(`${dashboard.cluster.url}/apps/shop`);
+    const names = () => page.locator(".task-name").allTextContents();
+    await page.getByRole("button", { name: "Task", exact: true }).click();
+    await expect.poll(names).toEqual(["charge", "order", "remind"]);
+    await page.getByRole("button", { name: "Rate" }).click();
+    await expect.poll(async () => (await names())[0]).toBe("remind");
+    await page.getByLabel("Task name contains").fill("ORD");
+    await expect.poll(names).toEqual(["order"]);
   });
 });

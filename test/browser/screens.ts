@@ -7,7 +7,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
-import { openShop } from "./apps.fixture.ts";
+import { breakWithDeploy, openShop } from "./apps.fixture.ts";
 import { Dashboard, type Look } from "./dashboard.fixture.ts";
 import { openStuckFlow } from "./flows.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
@@ -109,8 +109,10 @@ async function takeServices(wanted: readonly string[]): Promise<void> {
 async function takeApp(wanted: readonly string[]): Promise<void> {
   await using dashboard = await Dashboard.open({ workers: 0 });
   const { order, charge } = await openShop(dashboard, "ana");
+  await breakWithDeploy(dashboard);
   const screens: readonly Screen[] = [
-    ["apps", "/apps", "shop-1"],
+    ["app-overview", "/", "failing since v8"],
+    ["apps", "/apps", "failing since v8"],
     ["app-order", `/jobs/${order}`, "shelf"],
     ["app-failed", `/jobs/${charge}`, "declined"],
   ];

@@ -19,4 +19,12 @@ export const charge = defineTask({
   },
 });
 
-export const remind = defineTask({ name: "remind", queue: "mail", run: () => "sent" });
+export const remind = defineTask({
+  name: "remind",
+  queue: "mail",
+  retry: { attempts: 1 },
+  run: (format) => {
+    if (format === "html") throw new Error("The template is missing");
+    return "sent";
+  },
+});

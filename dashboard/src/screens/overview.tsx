@@ -15,6 +15,7 @@ import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { Spans } from "../ui/spans.tsx";
 import { StateBar } from "../ui/states.tsx";
+import { TasksCard, useNamedFailures } from "./apps/tasks-card.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
@@ -55,6 +56,7 @@ export function Overview() {
       <p className="dim">{status.data?.survives}</p>
       <OngoingIncident />
       <Sparks view={data} span={span} />
+      <TasksCard span={span} />
       <div className="columns">
         <Card
           title="Running jobs"
@@ -101,6 +103,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
   const { used, total } = view.cpu;
   const queued = view.tasks.waiting;
   const failing = view.rates.failed / Math.max(view.rates.failed + view.rates.succeeded, 1e-9);
+  const ofNamedTasks = useNamedFailures(span, failing);
   const common = { from, stepMs };
   const wait = queued === 0 ? undefined : `oldest waiting ${duration(view.oldestWaitMs)}`;
   return (
@@ -131,6 +134,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
         tone="bad"
         format={percent}
         max={0.05}
+        {...ofNamedTasks}
       />
       {view.places && isOnlyHosted(view) ? (
         <Spark

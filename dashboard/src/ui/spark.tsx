@@ -1,4 +1,4 @@
-// A small SVG chart with two axes, which shows the value under the pointer.
+// Small SVG charts that show the value under the pointer: a line with two axes, and bars for the cell of a table.
 
 import { useState, type PointerEvent } from "react";
 import { age } from "../../../src/protocol/text.ts";
@@ -34,13 +34,8 @@ export function Spark(props: SparkProps) {
   const y = (one: number) => height - 2 - (one / top) * (height - 6);
   const line = pathOf(points, x, y);
   const pointed = at === undefined ? undefined : points[at];
-  const move = (event: PointerEvent<SVGSVGElement>) => {
-    const box = event.currentTarget.getBoundingClientRect();
-    const share = (event.clientX - box.left) / box.width;
-    setAt(Math.max(0, Math.min(points.length - 1, Math.round(share * (points.length - 1)))));
-  };
-  const peak =
-    numbers.length === 0 ? "nothing measured yet" : `at most ${format(Math.max(...numbers))}`;
+  const move = (event: PointerEvent) => setAt(Math.round(shareAt(event) * (points.length - 1)));
+  const peak = peakText(numbers, format);
   return (
     <section className={`spark tone-${tone}`} aria-label={name}>
       <Heading>{title}</Heading>
@@ -78,6 +73,60 @@ export function Spark(props: SparkProps) {
       </div>
     </section>
   );
+}
+
+export interface BarsProps
+  extends Pick<SparkProps, "title" | "from" | "stepMs" | "points" | "format" | "max"> {
+  readonly tone: SparkProps["tone"] | "warn";
+  /** Events that are drawn as vertical lines. `at` is a wall-clock time in ms. */
+  readonly marks: readonly { readonly at: number; readonly text: string }[];
+}
+
+/** Unlike a line, a bar also shows a single value between two gaps. */
+export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks }: BarsProps) {
+  const [at, setAt] = useState(0);
+  const numbers = points.filter((one) => one !== null);
+  const top = Math.max(max, ...numbers);
+  // A small value must look different from zero.
+  const bars = points.map((one, place) =>
+    one ? `M${place + 0.1},${height}h0.8v-${Math.max(3, (one / top) * height).toFixed(1)}h-0.8Z` : "",
+  );
+  // A mark precedes the bar of its time, which already shows the event's effect.
+  const placeOf = (wall: number) => Math.floor((wall - from) / stepMs);
+  const pointed = points[at] ?? null;
+  const tooltip = [
+    `${title}: ${pointed === null ? "none" : format(pointed)} at ${clockTime(from + at * stepMs)}`,
+    ...marks
+      .filter((mark) => Math.abs(placeOf(mark.at) - at) <= 1)
+      .map((mark) => `${mark.text} at ${clockTime(mark.at)}`),
+  ];
+  return (
+    <svg
+      className={`bars tone-${tone}`}
+      viewBox={`0 0 ${points.length} ${height}`}
+      preserveAspectRatio="none"
+      role="img"
+      aria-label={`${title}: ${peakText(numbers, format)}`}
+      onPointerMove={(event) => setAt(Math.min(points.length - 1, Math.floor(shareAt(event) * points.length)))}
+    >
+      <title>{tooltip.join("\n")}</title>
+      <line x1="0" x2={points.length} y1={height} y2={height} />
+      <path d={bars.join("")} />
+      {marks.map(({ at: wall, text }) => (
+        <line key={text} className="mark" x1={placeOf(wall)} x2={placeOf(wall)} y1="0" y2={height} />
+      ))}
+    </svg>
+  );
+}
+
+/** How far the pointer is across its chart, from 0 to 1. */
+function shareAt({ currentTarget, clientX }: PointerEvent): number {
+  const box = currentTarget.getBoundingClientRect();
+  return Math.max(0, Math.min(1, (clientX - box.left) / box.width));
+}
+
+function peakText(numbers: readonly number[], format: SparkProps["format"]): string {
+  return numbers.length === 0 ? "nothing measured yet" : `at most ${format(Math.max(...numbers))}`;
 }
 
 /** Rounds up to 1, 2 or 5 times a power of ten, so that the axis has a short label. */

@@ -1,16 +1,18 @@
-// skein app list|remove
+// skein app list|get|remove
 
 import type { Command } from "commander";
 import type { AppView } from "../../client/index.ts";
 import { ago, count, duration, listed, plural } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { clusterOptions, described, jsonOption } from "../invocation/options.ts";
+import { clusterOptions, described, jsonOption, oneOf } from "../invocation/options.ts";
+import { appPage, stepsAfter } from "../text/app-page.ts";
 import { table } from "../text/render.ts";
 
 export function defineAppCommand(app: Command, cli: Cli): void {
-  described(app, "List and remove the apps that workers run.", ["skein app list"]);
+  described(app, "List, inspect and remove the apps that workers run.", ["skein app list", "skein app get"]);
   defineList(app, cli);
+  defineGet(app.command("get"), cli);
   defineRemove(app.command("remove"), cli);
 }
 
@@ -19,10 +21,31 @@ function defineList(app: Command, cli: Cli): void {
   clusterOptions(jsonOption(list)).action(async (options: ClusterOptions) => {
     const { items } = await (await cli.client(options)).apps({ signal: cli.io.signal });
     if (options.json) return cli.json({ items });
-    if (items.length === 0) {
-      return cli.sayNext("No apps yet.", ["load one", "skein worker --app ./jobs.js"]);
-    }
+    if (items.length === 0) return sayNoApps(cli);
     cli.print(`${versionTable(items, cli)}\n${taskTable(items, cli)}`);
+  });
+}
+
+function sayNoApps(cli: Cli): void {
+  cli.sayNext("No apps yet.", ["load one", "skein worker --app ./jobs.js"]);
+}
+
+function defineGet(get: Command, cli: Cli): void {
+  const about =
+    "Show the rate, failures, backlog, wait and run times of each task, worst first.\n" +
+    "ERRORS counts the failed attempts among all, and FAILED the jobs that have no attempt left.";
+  described(get, about, ["skein app get", "skein app get shop --span 24h"]);
+  jsonOption(get)
+    .argument("[app]", "a name from `skein app list` (default: all apps)")
+    .option("--span <time>", "time range of the figures: 15m, 24h", oneOf("15m", "24h"), "15m");
+  type Options = ClusterOptions & { readonly span: "15m" | "24h" };
+  clusterOptions(get).action(async (app: string | undefined, options: Options) => {
+    const client = await cli.client(options);
+    const view = await client.appActivity({ app, span: options.span }, { signal: cli.io.signal });
+    if (options.json) return cli.json(view);
+    if (app === undefined && view.total.tasks === 0) return sayNoApps(cli);
+    const steps = stepsAfter(view);
+    cli.print(appPage(view, cli.out, cli.now()) + (steps.length > 0 ? `\n${cli.steps(steps)}` : ""));
   });
 }
 

@@ -1,6 +1,6 @@
 // The fake cluster's answers about apps.
 
-import type { AppView } from "../../client/index.ts";
+import type { AppActivityView, AppView } from "../../client/index.ts";
 import { noon, type FakeRoutes } from "../fakes.fixture.ts";
 
 const before = (minutes: number) => new Date(Date.parse(noon) - minutes * 60_000).toISOString();
@@ -34,7 +34,46 @@ const shop: AppView = {
   ],
 };
 
+const lately = (value: number) => Array.from({ length: 45 }, (_, at) => (at < 40 ? 0 : value));
+// oxfmt-ignore
+const idle = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
+
+const sound: AppActivityView["items"][number] = {
+  task: "order",
+  app: "shop",
+  failing: null,
+  unfinished: { ...idle, ready: 12, suspended: 90 },
+  enqueued: lately(30),
+  succeeded: lately(9),
+  failed: lately(0),
+  attempts: lately(36),
+  failedAttempts: lately(0),
+  backlog: lately(12),
+  wait: { p50: 0.4, p95: 1_800, points: lately(1_800) },
+  run: { p50: 14, p95: 230, points: lately(230) },
+};
+
+const activity: AppActivityView = {
+  from: Date.parse(before(15)),
+  stepMs: 20_000,
+  items: [
+    {
+      ...sound,
+      task: "charge",
+      failing: { since: before(1), version: "9c1e", jobs: 20, failed: 14, retrying: 4 },
+      unfinished: { ...idle, retrying: 4 },
+      failed: lately(6),
+      failedAttempts: lately(32),
+    },
+    sound,
+  ],
+  total: { tasks: 2, failing: 1, attempts: lately(72), failedAttempts: lately(32) },
+  deploys: [{ app: "shop", version: "9c1e", at: before(2) }],
+  partial: null,
+};
+
 export const appRoutes: FakeRoutes = {
+  "GET /v1/apps:activity": () => activity,
   "GET /v1/apps": () => ({ items: [shop] }),
   "DELETE /v1/apps/shop": () => ({ name: "shop", removed: ["v1"] }),
 };

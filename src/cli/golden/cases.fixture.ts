@@ -80,6 +80,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   ],
   app: [line("app")],
   "app list": [line("app list"), line("app list", { real: true })],
+  "app get": [line("app get"), line("app get bank", { real: true })],
   "app remove": [line("app remove shop"), line("app remove bank", { real: true })],
   schedule: [line("schedule")],
   "schedule set": [

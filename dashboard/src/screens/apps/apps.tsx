@@ -1,32 +1,36 @@
-// The Apps screen: the versions of each app, the workers that run them, and the tasks that can be enqueued by name.
+// The Apps screen: the tasks of one app with their figures, its versions, and the workers that run them.
 
-import { Link } from "@tanstack/react-router";
+import { Link, useParams } from "@tanstack/react-router";
 import { useState } from "react";
 import type { AppView } from "../../../../src/client/index.ts";
 import { adviceText, slotText } from "../../../../src/protocol/compute/use-text.ts";
-import { rateText } from "../../../../src/protocol/data/rate.ts";
-import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { listed, amount, count, duration, plural } from "../../../../src/protocol/text.ts";
+import { listed, plural } from "../../../../src/protocol/text.ts";
 import { useApps } from "../../api/queries.ts";
+import type { Span } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { Ago, Card, Command, Empty, Loading, Name, Trouble } from "../../ui/parts.tsx";
-import { ServiceState, State } from "../../ui/states.tsx";
-
-type Task = AppView["tasks"][number];
+import { Spans } from "../../ui/spans.tsx";
+import { ServiceState } from "../../ui/states.tsx";
+import { AppTasks } from "./app-tasks.tsx";
 
 const example = "skein worker --app ./dist/jobs.js";
-/** A version may have a thousand workers, and an app as many tasks. */
+/** A version may have a thousand workers. */
 const workersShown = 12;
-const tasksShown = 100;
 
+/** Without a name in the address, it shows the first app. */
 export function Apps() {
   useCli([
-    { does: "This list", command: "skein app list" },
+    { does: "The figures of all tasks", command: "skein app get" },
+    { does: "Versions and settings", command: "skein app list" },
     { does: "Load an app", command: example },
     { does: "Run a waiting job now", command: "skein job change JOB --at now" },
   ]);
+  const { app: name } = useParams({ strict: false });
   const { data, error } = useApps();
   const [text, setText] = useState("");
+  const [span, setSpan] = useState<Span>("15m");
+  const apps = data?.items ?? [];
+  const app = name === undefined ? apps[0] : apps.find((one) => one.name === name);
   return (
     <div className="page">
       <div className="head-line">
@@ -38,20 +42,42 @@ export function Apps() {
           value={text}
           onChange={(event) => setText(event.target.value)}
         />
+        <Spans span={span} onChoose={setSpan} />
       </div>
       {error && !data ? <Trouble error={error} what="The apps" /> : null}
       {!error && !data ? <Loading what="apps" /> : null}
-      {data?.items.length === 0 ? (
-        <Empty why="No worker has loaded an app yet.">
+      {apps.some((one) => one !== app) ? <AppChoice apps={apps} chosen={app} /> : null}
+      {data && !app ? (
+        <Empty why={name === undefined ? "No worker has loaded an app yet." : `There is no app ${name}.`}>
           <Command text={example} />
         </Empty>
       ) : null}
-      {data?.items.map((app) => (
-        <div key={app.name} className="columns app">
-          <Versions app={app} />
-          <Tasks app={app} text={text} />
-          {app.slots ? <Slots app={app} /> : null}
-        </div>
+      {app ? (
+        <>
+          <AppTasks key={app.name} app={app} span={span} text={text} />
+          <div className="columns app">
+            <Versions app={app} />
+            {app.slots ? <Slots app={app} /> : null}
+          </div>
+        </>
+      ) : null}
+    </div>
+  );
+}
+
+function AppChoice(props: { readonly apps: readonly AppView[]; readonly chosen: AppView | undefined }) {
+  return (
+    <div className="app-choice" role="group" aria-label="App shown">
+      {props.apps.map((app) => (
+        <Link
+          key={app.name}
+          to="/apps/$app"
+          params={{ app: app.name }}
+          className="button"
+          aria-current={app === props.chosen ? "page" : undefined}
+        >
+          <Name text={app.name} />
+        </Link>
       ))}
     </div>
   );
@@ -94,44 +120,9 @@ function Versions({ app }: { readonly app: AppView }) {
   );
 }
 
-function Tasks({ app, text }: { readonly app: AppView; readonly text: string }) {
-  const tasks = app.tasks.filter(({ name }) => name.toLowerCase().includes(text.toLowerCase()));
-  const shown = tasks.slice(0, tasksShown);
-  const part = shown.length < app.tasks.length ? `${count(shown.length)} of ` : "";
-  return (
-    <Card title={`Tasks of ${app.name}`} note={part + count(app.tasks.length)}>
-      <ol className="versions">
-        {shown.map((task) => (
-          <li key={task.name}>
-            <div className="item-line">
-              <Link to="/jobs" search={{ filter: isTerm("task", task.name) }}>
-                <b>
-                  <Name text={task.name} />
-                </b>
-              </Link>
-              {task.offered ? null : <State state="removed" />}
-              <span className={task.workers === 0 ? "tone-warn" : "dim"}>
-                {task.workers === 0
-                  ? "not loaded by any worker"
-                  : `on ${plural(task.workers, "worker")}`}
-                {task.ready > 0 ? `, ${count(task.ready)} ready` : ""}
-              </span>
-            </div>
-            <p className="note settings">
-              {settingsOf(task, app).map((setting) => (
-                <span key={setting}>{setting}</span>
-              ))}
-            </p>
-          </li>
-        ))}
-      </ol>
-    </Card>
-  );
-}
-
 function Slots({ app }: { readonly app: AppView }) {
   return (
-    <Card title={`Shared slots of ${app.name}`} note="the busiest in the last hour" wide>
+    <Card title={`Shared slots of ${app.name}`} note="the busiest in the last hour">
       <ol className="versions">
         {app.slots?.map(({ tasks, slot, advice }) => (
           <li key={tasks[0]}>
@@ -154,18 +145,4 @@ function Slots({ app }: { readonly app: AppView }) {
 /** As a task's definition has it. */
 function needsText({ cpu, memory }: Record<string, number>): string {
   return `needs: { cpu: ${cpu}${memory ? `, memory: "${memory}MiB"` : ""} }`;
-}
-
-function settingsOf(task: Task, { current }: AppView): string[] {
-  const { concurrency: key, timeouts, needs, hosted } = task;
-  return [
-    `queue ${task.queue}`,
-    task.priority === 0 ? [] : `priority ${task.priority}`,
-    plural(task.retry.attempts, "attempt"),
-    timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
-    task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
-    key ? `key ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}` : [],
-    hosted ? [] : Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
-    task.version === current ? [] : `from version ${task.version}`,
-  ].flat();
 }

@@ -3,6 +3,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
+import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
 import { startMessages } from "../../workers/orders.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
@@ -164,4 +166,31 @@ test("a producer changes named jobs, and no others", async () => {
     world.call("PATCH", `/v1/jobs/${job}`, { ...web, body: '{"priority":1}' });
   expect((await change(await submitAs(world, own, named("order", later)))).status).toBe(200);
   expect((await change(await world.submit([1], {}, later))).status).toBe(403);
+});
+
+test("the figures, the verdict and the metrics tell failed attempts from failed jobs", async () => {
+  const slow = { ...retry, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 };
+  await deploy(["mail", { name: "pay", retry: slow }]);
+  await succeed(world, await submitAs(world, own, named("mail")));
+  await submitAs(world, own, named("mail", { delayMs: 3_600_000 }));
+  for (let n = 0; n < 3; n++) await fail(world, await submitAs(world, own, named("pay")));
+  await world.master.archive.flush();
+  const view = appActivitySchema.parse((await world.get("/v1/apps:activity?app=shop")).json);
+  const [pay, mail] = view.items;
+  expect(pay).toMatchObject({ task: "pay", failing: { failed: 0, retrying: 3 } });
+  expect([pay?.failedAttempts, pay?.failed].map((one) => totalOf(one ?? []))).toEqual([3, 0]);
+  expect(mail).toMatchObject({ failing: null, unfinished: { delayed: 1, ready: 0 } });
+  expect(view).toMatchObject({ total: { tasks: 2, failing: 1 }, deploys: [{ version: "v1" }] });
+  expect((await world.get("/v1/apps:activity?limit=1")).json["items"]).toHaveLength(1);
+  expect(said(await world.get("/v1/apps:activity?app=bank"))).toMatch(/^404 There is no app bank/);
+  expect((await world.get("/v1/status")).json["verdict"]).toContain("Task pay is failing.");
+  expect((await world.get("/metrics")).text.split("\n")).toEqual(
+    expect.arrayContaining([
+      'skein_app_attempts_total{task="pay",outcome="failed"} 3',
+      'skein_app_jobs_total{task="mail",outcome="succeeded"} 1',
+      'skein_app_wait_seconds_count{task="pay"} 3',
+      'skein_app_unfinished_jobs{task="pay",state="retrying"} 3',
+      'skein_app_task_failing{task="pay"} 1',
+    ]),
+  );
 });

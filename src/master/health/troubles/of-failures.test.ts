@@ -1,7 +1,6 @@
 // Who is blamed for failures, when that begins, and when it ends.
 
 import { beforeEach, describe, expect, test } from "vitest";
-import { appWorker, enqueue, manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { appsLevel } from "../../../core/masters/feature-level.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { WatchedCluster, type Behaviour } from "./watched-cluster.fixture.ts";
@@ -198,21 +197,4 @@ test("a failing worker is found among more names of tasks than are remembered", 
   });
   expect(cluster.story).toEqual(["WorkerFailing w2 since 1"]);
   expect(cluster.evidence.attempts.knowsTask("t1")).toBe(false);
-});
-
-test.each([
-  ["v2", "after the deploy of version v2 of shop."],
-  ["v1", "although its code has not changed."],
-])("a named task that worked with v1 and fails with %s is said to fail %s", (version, words) => {
-  const start = (own: string) => {
-    for (const id of ["w1", "w2"]) appWorker(cluster, id, manifestOf(["order"], own));
-  };
-  const order = () => void enqueue(cluster, "order", {}, { tasks: 8 });
-  start("v1");
-  cluster.run(3, order);
-  cluster.run(20);
-  start(version);
-  cluster.behaviour = () => "fails";
-  cluster.run(30, order);
-  expect(lastText()).toContain(words);
 });

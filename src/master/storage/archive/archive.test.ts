@@ -13,6 +13,7 @@ import { endEvent, jobEvent, type TestJob } from "./job-events.fixture.ts";
 import { MemoryArchive, MemoryArchiveDisk } from "./memory-archive.fixture.ts";
 import { openArchive } from "./sqlite/sqlite-archive.ts";
 import { stepCases } from "./conformance-steps.fixture.ts";
+import { namedCases } from "./conformance-named.fixture.ts";
 import { factCases } from "./conformance-facts.fixture.ts";
 import { repeats } from "../../../../test/tools/run-mode.ts";
 
@@ -36,7 +37,7 @@ describe.each([
   ["sqlite", sqlite],
   ["memory", memory],
 ])("an archive in %s", (name, make) => {
-  const cases = [...archiveCases, ...listCases, ...stepCases, ...factCases, ...timelineCases];
+  const cases = [...archiveCases, ...listCases, ...stepCases, ...factCases, ...timelineCases, ...namedCases];
   test("use has the latest 1,000 attempts, but the largest peak and any lack of memory", async () => {
     await using archive = await make().open();
     const facts = Array.from({ length: 1_200 }, (_, task) => ({

@@ -61,7 +61,7 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
   dropOld(recent.jobs, wall);
   judge(recent);
   // During a rolling deploy, the successes of the old version prove nothing about the new one.
-  if (recent.deploy === version && !recent.began && endsWell(recent.jobs)) recent.deploy = null;
+  if (version !== "" && !recent.began && endsWell(recent.jobs)) recent.deploy = null;
 }
 
 /** The jobs of the old version say nothing about the new one. But a failing task stays so until it has worked. */

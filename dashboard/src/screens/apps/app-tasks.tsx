@@ -1,0 +1,96 @@
+// The tasks of one app, with their figures and settings.
+
+import { useState } from "react";
+import type { AppView } from "../../../../src/client/index.ts";
+import { rateText } from "../../../../src/protocol/data/rate.ts";
+import { amount, count, duration, plural } from "../../../../src/protocol/text.ts";
+import { useAccess } from "../../api/access.ts";
+import { useAppActivity } from "../../api/app-activity.ts";
+import type { Span } from "../../api/summaries.ts";
+import { Card, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { State } from "../../ui/states.tsx";
+import { EnqueueTask } from "../actions/enqueue-task.tsx";
+import { sorted, TaskTable, type Order } from "./task-table.tsx";
+
+type Task = AppView["tasks"][number];
+
+/** An app may have a thousand tasks, and each row has five charts. */
+const rowsPerPage = 25;
+
+export function AppTasks(props: {
+  readonly app: AppView;
+  readonly span: Span;
+  /** Only the tasks whose names contain this are shown. */
+  readonly text: string;
+}) {
+  const { app, span, text } = props;
+  const { data, error } = useAppActivity(span, app.name);
+  const { maySubmit } = useAccess();
+  const [order, setOrder] = useState<Order>();
+  const [rowsMax, setRowsMax] = useState(rowsPerPage);
+  if (error && !data) return <Trouble error={error} what="The tasks" />;
+  if (!data) return <Loading what="the tasks" />;
+  const found = data.items.filter(({ task }) => task.toLowerCase().includes(text.toLowerCase()));
+  const rows = sorted(found, order).slice(0, rowsMax);
+  const { tasks, failing } = data.total;
+  const note = [
+    failing > 0 && `${count(failing)} failing`,
+    rows.length < tasks ? `${count(rows.length)} of ${count(tasks)} shown` : `${count(tasks)} in all`,
+  ];
+  const defined = new Map(app.tasks.map((task) => [task.name, task]));
+  const enqueue = ({ task }: { readonly task: string }) =>
+    defined.get(task)?.offered ? <EnqueueTask task={task} /> : null;
+  return (
+    <Card title={`Tasks of ${app.name}`} note={note.filter(Boolean).join(", ")} wide>
+      {rows.length === 0 ? (
+        <Empty why={text === "" ? "This app has no tasks." : "No task has this in its name."} />
+      ) : (
+        <TaskTable
+          view={data}
+          rows={rows}
+          order={order}
+          onOrder={setOrder}
+          details={({ task }) => <Settings task={defined.get(task)} app={app} />}
+          actions={maySubmit ? enqueue : undefined}
+        />
+      )}
+      {rows.length < found.length ? (
+        <p>
+          <button type="button" onClick={() => setRowsMax(rowsMax + 4 * rowsPerPage)}>
+            Show more
+          </button>
+        </p>
+      ) : null}
+    </Card>
+  );
+}
+
+/** An undo has no settings of its own. */
+function Settings({ task, app }: { readonly task: Task | undefined; readonly app: AppView }) {
+  if (!task) return null;
+  return (
+    <p className="note">
+      {task.offered ? null : <State state="removed" />}
+      <span className={task.workers === 0 ? "tone-warn" : undefined}>
+        {task.workers === 0 ? "not loaded by any worker" : `on ${plural(task.workers, "worker")}`}
+      </span>
+      {settingsOf(task, app).map((setting) => (
+        <span key={setting}>{setting}</span>
+      ))}
+    </p>
+  );
+}
+
+function settingsOf(task: Task, { current }: AppView): string[] {
+  const { concurrency: key, timeouts, needs, hosted } = task;
+  return [
+    `queue ${task.queue}`,
+    task.priority === 0 ? [] : `priority ${task.priority}`,
+    plural(task.retry.attempts, "attempt"),
+    timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
+    task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
+    key ? `key ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}` : [],
+    hosted ? [] : Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
+    task.version === current ? [] : `from version ${task.version}`,
+  ].flat();
+}

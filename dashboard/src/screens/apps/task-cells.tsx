@@ -1,0 +1,194 @@
+// The cells of a task's row: its name and verdict, and each figure with its chart.
+
+import { Link } from "@tanstack/react-router";
+import type { ReactNode } from "react";
+import type { AppActivityView } from "../../../../src/client/index.ts";
+import {
+  enqueueRate,
+  failedShare,
+  failingText,
+  failuresFilter,
+  recentJobsText,
+  timeText,
+  totalOf,
+} from "../../../../src/protocol/apps/task-activity-text.ts";
+import type { TaskActivity } from "../../../../src/protocol/apps/task-activity.ts";
+import { isTerm } from "../../../../src/protocol/filter-fields.ts";
+import { countsIn, notReadyPhases, stateTerm } from "../../../../src/protocol/shown-states.ts";
+import { paceText } from "../../../../src/protocol/summary-text.ts";
+import { count, plural } from "../../../../src/protocol/text.ts";
+import { percent } from "../../ui/format.ts";
+import { Ago, Name } from "../../ui/parts.tsx";
+import { Bars, type BarsProps } from "../../ui/spark.tsx";
+
+interface CellProps {
+  readonly task: TaskActivity;
+  readonly view: AppActivityView;
+}
+
+export interface Figure {
+  readonly head: string;
+  /** What the column means. */
+  readonly help: string;
+  /** The value by which the column is sorted. */
+  readonly valueOf: (task: TaskActivity) => number | null;
+  readonly Cell: (props: CellProps) => ReactNode;
+}
+
+export const figures: readonly Figure[] = [
+  {
+    head: "Rate",
+    help: "Enqueued jobs, on average over the time shown",
+    valueOf: ({ enqueued }) => totalOf(enqueued),
+    Cell: Rate,
+  },
+  {
+    head: "Failures",
+    help: "The attempts that failed, and the jobs that have no attempt left",
+    valueOf: failedShare,
+    Cell: Failures,
+  },
+  {
+    head: "Backlog",
+    help: "Jobs that are ready and wait for a worker",
+    valueOf: ({ unfinished }) => unfinished.ready,
+    Cell: Backlog,
+  },
+  {
+    head: "Wait",
+    help: "From becoming ready until a worker gets the job",
+    valueOf: ({ wait }) => wait.p95,
+    Cell: (props) => <Times {...props} of="wait" />,
+  },
+  {
+    head: "Run time",
+    help: "The run time of one attempt",
+    valueOf: ({ run }) => run.p95,
+    Cell: (props) => <Times {...props} of="run" />,
+  },
+];
+
+export function TaskName({ task: { task, failing } }: Pick<CellProps, "task">) {
+  return (
+    <>
+      <Link to="/jobs" search={{ filter: isTerm("task", task) }} className="task-name">
+        <Name text={task} />
+      </Link>
+      {failing ? (
+        <p className="verdict">
+          <Link to="/jobs" search={{ filter: failuresFilter(task, failing) }}>
+            <span aria-hidden="true">✕ </span>
+            <Name text={failingText(failing)} />
+          </Link>{" "}
+          <span className="note" title={recentJobsText(failing)}>
+            began <Ago at={failing.since} />
+          </span>
+        </p>
+      ) : null}
+    </>
+  );
+}
+
+function Rate(props: CellProps) {
+  const { task, view } = props;
+  return (
+    <>
+      <b>{paceText(enqueueRate(task, view))}</b>
+      <Chart {...props} title="Enqueued jobs" points={task.enqueued} tone="run" format={count} />
+      <p className="note">
+        <span>{count(totalOf(task.enqueued))} enqueued</span>
+        <span>{count(totalOf(task.succeeded))} succeeded</span>
+      </p>
+    </>
+  );
+}
+
+function Failures(props: CellProps) {
+  const { task } = props;
+  const share = failedShare(task);
+  const [attempts, failed] = [totalOf(task.failedAttempts), totalOf(task.failed)];
+  const { retrying } = task.unfinished;
+  const points = task.attempts.map((all, at) =>
+    all === 0 ? null : (task.failedAttempts[at] ?? 0) / all,
+  );
+  return (
+    <>
+      <b className={attempts > 0 ? "tone-bad" : undefined}>
+        {share === null ? "–" : percent(share)}
+      </b>
+      <Chart {...props} title="Failed attempts" points={points} tone="bad" format={percent} max={1} />
+      <p className="note">
+        {attempts > 0 ? (
+          <span>
+            {count(attempts)} of {plural(totalOf(task.attempts), "attempt")}
+          </span>
+        ) : null}
+        {failed > 0 ? (
+          <JobsLink task={task} state="failed" tone="bad" text={plural(failed, "failed job")} />
+        ) : null}
+        {retrying > 0 ? (
+          <JobsLink task={task} state="retrying" tone="retry" text={`${count(retrying)} retrying`} />
+        ) : null}
+      </p>
+    </>
+  );
+}
+
+/** Retrying jobs are shown with the failures. */
+const besideBacklog = ["running", ...notReadyPhases.filter((one) => one !== "retrying")] as const;
+
+function Backlog(props: CellProps) {
+  const { task } = props;
+  const { ready } = task.unfinished;
+  return (
+    <>
+      <b>{ready === 0 ? "0" : <JobsLink task={task} state="ready" text={count(ready)} />}</b>
+      <Chart {...props} title="Ready jobs" points={task.backlog} tone="warn" format={count} />
+      <p className="note">
+        {countsIn(task.unfinished, besideBacklog).map(([state, jobs]) => (
+          <JobsLink key={state} task={task} state={state} text={`${count(jobs)} ${state}`} />
+        ))}
+      </p>
+    </>
+  );
+}
+
+function Times({ of, ...props }: CellProps & { readonly of: "wait" | "run" }) {
+  const { p50, p95, points } = props.task[of];
+  const title = of === "wait" ? "Wait (p95)" : "Run time (p95)";
+  return (
+    <>
+      <b>
+        {timeText(p95)} {p95 === null ? null : <span className="note">p95</span>}
+      </b>
+      <Chart {...props} title={title} points={points} tone="idle" format={timeText} />
+      <p className="note">{p50 === null ? null : `${timeText(p50)} p50`}</p>
+    </>
+  );
+}
+
+function Chart({
+  task,
+  view: { from, stepMs, deploys },
+  ...bars
+}: CellProps & Omit<BarsProps, "from" | "stepMs" | "marks">) {
+  const marks = deploys
+    .filter(({ app }) => app === task.app)
+    .map(({ version, at }) => ({ at: Date.parse(at), text: `deploy of ${version}` }));
+  const title = `${bars.title} of ${task.task}`;
+  return <Bars {...bars} title={title} from={from} stepMs={stepMs} marks={marks} />;
+}
+
+function JobsLink(props: {
+  readonly task: TaskActivity;
+  readonly state: string;
+  readonly text: string;
+  readonly tone?: string;
+}) {
+  const filter = `${isTerm("task", props.task.task)} ${stateTerm(props.state)}`;
+  return (
+    <Link to="/jobs" search={{ filter }} className={props.tone ? `tone-${props.tone}` : ""}>
+      {props.text}
+    </Link>
+  );
+}

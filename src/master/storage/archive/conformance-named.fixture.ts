@@ -1,0 +1,83 @@
+// Conformance cases for the figures of named tasks.
+
+import { deepEqual, equal, ok } from "node:assert/strict";
+import { noPhaseCounts } from "../../../core/jobs/phases.ts";
+import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { ArchiveCase } from "./conformance.fixture.ts";
+import type { Measure } from "./named/measures.ts";
+import type { TaskActivityQuery, TasksMeasured } from "./named/task-activity.ts";
+
+const noon = 1_700_000_000_000;
+
+function measured(kind: Measure["kind"], each: readonly Partial<Measure>[]): TasksMeasured {
+  const usual = { kind, task: "charge", count: 1, micros: 0, version: "v1", id: "a" };
+  return { kind: "measures", measures: each.map((more, job) => ({ ...usual, job, ...more })) };
+}
+
+function queryOf(names: readonly string[], more: Partial<TaskActivityQuery> = {}) {
+  const known = { app: "shop", failing: null, unfinished: noPhaseCounts() };
+  const tasks = names.map((task) => ({ task, ...known }));
+  return { tasks, span: "15m", now: noon + 60_000, limit: 10, ...more } as const;
+}
+
+export const namedCases: readonly ArchiveCase[] = [
+  {
+    name: "the figures of a task and its verdict outlast a restart, and a replay counts nothing twice",
+    async run({ open }) {
+      const first = await open();
+      const failures = [measured("attemptFailed", [{}, {}, {}])];
+      first.add(1, noon, failures);
+      first.sampleBacklogs(noon, [["charge", 7]]);
+      await first.flush();
+      await first[Symbol.asyncDispose]();
+      await using archive = await open();
+      const [failing] = archive.failingTasks;
+      deepEqual([failing?.task, failing?.since, failing?.retrying], ["charge", noon, 3]);
+      archive.add(1, noon, failures);
+      archive.add(2, noon + 1, [measured("attemptSucceeded", [{}])]);
+      const { items } = await archive.taskActivity(queryOf(["charge"]));
+      deepEqual(items[0]?.attempts.slice(-4), [4, 0, 0, 0]);
+      deepEqual(items[0]?.failedAttempts.slice(-4), [3, 0, 0, 0]);
+      await archive.flush();
+      deepEqual(archive.failingTasks, []);
+    },
+  },
+  {
+    name: "percentiles cover the span, the worst task comes first, and old figures leave the span",
+    async run({ open }) {
+      await using archive = await open();
+      const times = Array.from({ length: 100 }, (_, n) => ({ micros: (n + 1) * 1_000 }));
+      archive.add(1, noon, [measured("attemptSucceeded", times.slice(0, 30))]);
+      archive.sampleBacklogs(noon, [["charge", 7]]);
+      archive.sampleBacklogs(noon + 1, [["charge", 2]]);
+      archive.add(2, noon + 30_000, [
+        measured("attemptSucceeded", times.slice(30)),
+        measured("attemptFailed", [{ task: "mail" }]),
+      ]);
+      const { items } = await archive.taskActivity(queryOf(["idle", "charge", "mail"]));
+      const [mail, idle, charge] = items;
+      deepEqual([mail?.task, idle?.run.p95], ["mail", null]);
+      ok(Math.abs((charge?.run.p50 ?? 0) / 50 - 1) < 0.091);
+      ok(Math.abs((charge?.run.p95 ?? 0) / 95 - 1) < 0.091);
+      deepEqual(charge?.backlog.slice(-4), [7, 0, 0, 0]);
+      const later = { now: noon + 3_600_000, limit: 0 };
+      const attemptsIn = async (span: TaskActivityQuery["span"]) =>
+        totalOf((await archive.taskActivity(queryOf(["charge"], { ...later, span }))).attempts);
+      deepEqual([await attemptsIn("15m"), await attemptsIn("24h")], [0, 100]);
+    },
+  },
+  {
+    name: "a time bucket has room for a bounded number of tasks, and a failing one is not forgotten",
+    async run({ open }) {
+      await using archive = await open();
+      const names = Array.from({ length: limits.activeTasksMax + 50 }, (_, n) => `task-${n}`);
+      const many = names.map((task) => ({ task }));
+      archive.add(1, noon, [measured("failed", [{}, {}, {}]), measured("attemptSucceeded", many)]);
+      const { attempts, isCut } = await archive.taskActivity(queryOf(names));
+      deepEqual([totalOf(attempts), isCut], [limits.activeTasksMax - 1, true]);
+      await archive.flush();
+      equal(archive.failingTasks[0]?.task, "charge");
+    },
+  },
+];
