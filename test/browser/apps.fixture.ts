@@ -26,6 +26,13 @@ export async function openShop({ cluster, client }: Dashboard, customer: string)
   return { order, charge, remind };
 }
 
+/** Enqueues another order in an open shop, and returns its job once it waits for the payment. */
+export async function suspendedOrder({ client }: Dashboard, id: string): Promise<string> {
+  await client.enqueue({ jobs: [{ task: "order", id, input: { customer: "bo" } }] });
+  await until(async () => (await client.namedJob("order", id)).suspended !== undefined);
+  return (await client.namedJob("order", id)).id;
+}
+
 /** Deploys v8, with which every job of `remind` fails. */
 export async function breakWithDeploy({ cluster, client }: Dashboard): Promise<void> {
   const remind = async (jobs: number, input: string) => {

@@ -7,6 +7,7 @@ import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
+import { AwaitedEvents } from "../actions/send-event.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
@@ -124,6 +125,7 @@ export function Reason({ job, task }: { readonly job: string; readonly task: num
   return (
     <>
       <p className="sentence small">{why.verdict}</p>
+      <AwaitedEvents job={job} task={task} />
       {saysMore(why) ? <Why why={why} /> : null}
     </>
   );

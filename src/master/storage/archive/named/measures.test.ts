@@ -23,7 +23,7 @@ class MeasuredCluster extends StepCluster {
   }
 
   pause(paused: boolean): void {
-    this.ask({ kind: "setQueue", name: "default", by: "test", namespace: "default", paused });
+    this.setQueue({}, paused, "default");
   }
 }
 
@@ -51,7 +51,7 @@ test("a wait excludes a delay and a backoff, and only the last failed attempt fa
 test("a suspension is neither a failure nor a wait", () => {
   const { cluster } = open();
   const job = enqueue(cluster, "order");
-  cluster.record(job, { kind: "wait", name: "paid", timeoutMs: 3_600_000 });
+  cluster.record(job, { type: "wait", name: "paid", ms: 3_600_000 });
   cluster.suspend(job);
   cluster.pause(true);
   cluster.wait(60_000);
