@@ -65,7 +65,10 @@ export interface ClusterClient extends Added<AddedClusterCalls> {
   /** The apps that workers have loaded, with their versions and tasks. */
   apps(options?: CallOptions): Promise<{ readonly items: readonly AppView[] }>;
   /** The figures of named tasks over 15 minutes or 24 hours, worst first. */
-  appActivity(query?: Partial<Query<"appActivity">>, options?: CallOptions): Promise<AppActivityView>;
+  appActivity(
+    query?: Partial<Query<"appActivity">>,
+    options?: CallOptions,
+  ): Promise<AppActivityView>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
   worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
   workerAttempts(
@@ -149,7 +152,8 @@ export function clusterCalls(ask: AskRoute, caller: Caller) {
     beginDrill: (drill, json, options) => ask("beginDrill", { params: { drill }, json }, options),
     endDrill: (drill, options) => ask("endDrill", { params: { drill } }, options),
     apps: (options) => ask("apps", {}, options),
-    appActivity: (query, options) => ask("appActivity", { query }, options).catch(explainNoActivity),
+    appActivity: (query, options) =>
+      ask("appActivity", { query }, options).catch(explainNoActivity),
     removeApp: (app, options) => ask("removeApp", { params: { app } }, options),
     workers: (query, options) => ask("workers", { query }, options),
     worker: (worker, options) => ask("worker", { params: { worker } }, options),

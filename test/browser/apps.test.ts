@@ -126,7 +126,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const before = await run("doctor");
     await breakWithDeploy(dashboard);
     const [doctor, status] = [await run("doctor"), await run("status")];
-    expect([doctor.code, status.code]).toEqual([before.code, 0]);
+    expect([doctor, status].map(({ child }) => child.exitCode)).toEqual([before.child.exitCode, 0]);
     expect(doctor.stdout).toMatch(/warn +cluster +Task remind has been failing/);
     expect(status.stdout).toContain("Task remind has been failing since the deploy of version v8");
 

@@ -16,7 +16,7 @@ import { useQueues, useWorkers } from "../api/queries.ts";
 import { useRead } from "../api/reads.ts";
 import { useServices } from "../api/services.ts";
 import { Dialog } from "../ui/dialog.tsx";
-import { shownState, wordOf } from "../ui/states.tsx";
+import { shownState } from "../ui/states.tsx";
 import { callerFilters, givenId } from "./caller-search.ts";
 
 interface Hit {
@@ -222,7 +222,7 @@ function useCalled(text: string, isSettled: boolean): Hit[] {
     .slice(0, labelledMax)
     .map((job) => ({
       to: `/jobs/${job.id}`,
-      kind: `job with this caller’s id, ${wordOf(shownState(job))}`,
+      kind: `job with this caller’s id, ${shownState(job)}`,
       text: jobText(job),
     }));
   if (!exact || exact.total <= labelledMax) return hits;

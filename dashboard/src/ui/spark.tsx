@@ -75,8 +75,10 @@ export function Spark(props: SparkProps) {
   );
 }
 
-export interface BarsProps
-  extends Pick<SparkProps, "title" | "from" | "stepMs" | "points" | "format" | "max"> {
+export interface BarsProps extends Pick<
+  SparkProps,
+  "title" | "from" | "stepMs" | "points" | "format" | "max"
+> {
   readonly tone: SparkProps["tone"] | "warn";
   /** Events that are drawn as vertical lines. `at` is a wall-clock time in ms. */
   readonly marks: readonly { readonly at: number; readonly text: string }[];
@@ -89,7 +91,9 @@ export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks
   const top = Math.max(max, ...numbers);
   // A small value must look different from zero.
   const bars = points.map((one, place) =>
-    one ? `M${place + 0.1},${height}h0.8v-${Math.max(3, (one / top) * height).toFixed(1)}h-0.8Z` : "",
+    one
+      ? `M${place + 0.1},${height}h0.8v-${Math.max(3, (one / top) * height).toFixed(1)}h-0.8Z`
+      : "",
   );
   // A mark precedes the bar of its time, which already shows the event's effect.
   const placeOf = (wall: number) => Math.floor((wall - from) / stepMs);
@@ -107,13 +111,22 @@ export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks
       preserveAspectRatio="none"
       role="img"
       aria-label={`${title}: ${peakText(numbers, format)}`}
-      onPointerMove={(event) => setAt(Math.min(points.length - 1, Math.floor(shareAt(event) * points.length)))}
+      onPointerMove={(event) =>
+        setAt(Math.min(points.length - 1, Math.floor(shareAt(event) * points.length)))
+      }
     >
       <title>{tooltip.join("\n")}</title>
       <line x1="0" x2={points.length} y1={height} y2={height} />
       <path d={bars.join("")} />
       {marks.map(({ at: wall, text }) => (
-        <line key={text} className="mark" x1={placeOf(wall)} x2={placeOf(wall)} y1="0" y2={height} />
+        <line
+          key={text}
+          className="mark"
+          x1={placeOf(wall)}
+          x2={placeOf(wall)}
+          y1="0"
+          y2={height}
+        />
       ))}
     </svg>
   );

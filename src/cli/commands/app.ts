@@ -10,7 +10,10 @@ import { appPage, stepsAfter } from "../text/app-page.ts";
 import { table } from "../text/render.ts";
 
 export function defineAppCommand(app: Command, cli: Cli): void {
-  described(app, "List, inspect and remove the apps that workers run.", ["skein app list", "skein app get"]);
+  described(app, "List, inspect and remove the apps that workers run.", [
+    "skein app list",
+    "skein app get",
+  ]);
   defineList(app, cli);
   defineGet(app.command("get"), cli);
   defineRemove(app.command("remove"), cli);
@@ -45,7 +48,9 @@ function defineGet(get: Command, cli: Cli): void {
     if (options.json) return cli.json(view);
     if (app === undefined && view.total.tasks === 0) return sayNoApps(cli);
     const steps = stepsAfter(view);
-    cli.print(appPage(view, cli.out, cli.now()) + (steps.length > 0 ? `\n${cli.steps(steps)}` : ""));
+    cli.print(
+      appPage(view, cli.out, cli.now()) + (steps.length > 0 ? `\n${cli.steps(steps)}` : ""),
+    );
   });
 }
 

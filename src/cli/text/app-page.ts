@@ -30,7 +30,9 @@ export function appPage(view: AppActivityView, style: Style, now: number): strin
   const notes = [
     ...(deploys.length > 0 ? [`Deploys: ${listed(deploys)}.`] : []),
     ...(view.items.length < view.total.tasks
-      ? [`Only the worst ${count(view.items.length)} of ${count(view.total.tasks)} tasks are shown.`]
+      ? [
+          `Only the worst ${count(view.items.length)} of ${count(view.total.tasks)} tasks are shown.`,
+        ]
       : []),
     ...(view.partial === null ? [] : [view.partial]),
   ];

@@ -91,7 +91,12 @@ export const appRoutes = {
       /** Defaults to all apps. */
       app: appLabel.optional(),
       span: z.enum(["15m", "24h"]).default("15m"),
-      limit: z.coerce.number().int().min(0).max(limits.activeTasksMax).default(limits.activeTasksMax),
+      limit: z.coerce
+        .number()
+        .int()
+        .min(0)
+        .max(limits.activeTasksMax)
+        .default(limits.activeTasksMax),
     }),
     answer: appActivitySchema,
   },

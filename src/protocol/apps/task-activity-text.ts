@@ -31,7 +31,9 @@ export function recentJobsText({ jobs, failed, retrying }: Omit<Failing, "since"
   const all = failed + retrying;
   const which = `${all === jobs ? "Its" : `${count(all)} of its`} last ${count(jobs)} jobs`;
   if (retrying === 0) return `${which} failed.`;
-  return failed === 0 ? `${which} are retrying after an error.` : `${which} failed or are retrying.`;
+  return failed === 0
+    ? `${which} are retrying after an error.`
+    : `${which} failed or are retrying.`;
 }
 
 /** The filter that lists the jobs behind a task's failures. Jobs with attempts left have not failed yet. */

@@ -35,7 +35,9 @@ export function AppTasks(props: {
   const { tasks, failing } = data.total;
   const note = [
     failing > 0 && `${count(failing)} failing`,
-    rows.length < tasks ? `${count(rows.length)} of ${count(tasks)} shown` : `${count(tasks)} in all`,
+    rows.length < tasks
+      ? `${count(rows.length)} of ${count(tasks)} shown`
+      : `${count(tasks)} in all`,
   ];
   const defined = new Map(app.tasks.map((task) => [task.name, task]));
   const enqueue = ({ task }: { readonly task: string }) =>

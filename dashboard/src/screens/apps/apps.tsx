@@ -48,7 +48,9 @@ export function Apps() {
       {!error && !data ? <Loading what="apps" /> : null}
       {apps.some((one) => one !== app) ? <AppChoice apps={apps} chosen={app} /> : null}
       {data && !app ? (
-        <Empty why={name === undefined ? "No worker has loaded an app yet." : `There is no app ${name}.`}>
+        <Empty
+          why={name === undefined ? "No worker has loaded an app yet." : `There is no app ${name}.`}
+        >
           <Command text={example} />
         </Empty>
       ) : null}
@@ -65,7 +67,10 @@ export function Apps() {
   );
 }
 
-function AppChoice(props: { readonly apps: readonly AppView[]; readonly chosen: AppView | undefined }) {
+function AppChoice(props: {
+  readonly apps: readonly AppView[];
+  readonly chosen: AppView | undefined;
+}) {
   return (
     <div className="app-choice" role="group" aria-label="App shown">
       {props.apps.map((app) => (

@@ -44,7 +44,7 @@ export const figures: readonly Figure[] = [
   },
   {
     head: "Failures",
-    help: "The attempts that failed, and the jobs that have no attempt left",
+    help: "The attempts that failed, and the jobs that failed because no attempt was left",
     valueOf: failedShare,
     Cell: Failures,
   },
@@ -91,14 +91,12 @@ export function TaskName({ task: { task, failing } }: Pick<CellProps, "task">) {
 
 function Rate(props: CellProps) {
   const { task, view } = props;
+  const jobs = totalOf(task.enqueued);
   return (
     <>
       <b>{paceText(enqueueRate(task, view))}</b>
       <Chart {...props} title="Enqueued jobs" points={task.enqueued} tone="run" format={count} />
-      <p className="note">
-        <span>{count(totalOf(task.enqueued))} enqueued</span>
-        <span>{count(totalOf(task.succeeded))} succeeded</span>
-      </p>
+      <p className="note">{jobs === 0 ? null : `${count(jobs)} enqueued`}</p>
     </>
   );
 }
@@ -116,7 +114,14 @@ function Failures(props: CellProps) {
       <b className={attempts > 0 ? "tone-bad" : undefined}>
         {share === null ? "–" : percent(share)}
       </b>
-      <Chart {...props} title="Failed attempts" points={points} tone="bad" format={percent} max={1} />
+      <Chart
+        {...props}
+        title="Failed attempts"
+        points={points}
+        tone="bad"
+        format={percent}
+        max={1}
+      />
       <p className="note">
         {attempts > 0 ? (
           <span>
@@ -127,7 +132,12 @@ function Failures(props: CellProps) {
           <JobsLink task={task} state="failed" tone="bad" text={plural(failed, "failed job")} />
         ) : null}
         {retrying > 0 ? (
-          <JobsLink task={task} state="retrying" tone="retry" text={`${count(retrying)} retrying`} />
+          <JobsLink
+            task={task}
+            state="retrying"
+            tone="retry"
+            text={`${count(retrying)} retrying`}
+          />
         ) : null}
       </p>
     </>

@@ -72,7 +72,8 @@ export function sorted(tasks: readonly TaskActivity[], order: Order | undefined)
   if (!order) return tasks;
   const sign = order.isReversed ? -1 : 1;
   const valueOf = figures.find(({ head }) => head === order.by)?.valueOf;
-  if (!valueOf) return tasks.toSorted((a, b) => sign * a.task.localeCompare(b.task, "en", { numeric: true }));
+  if (!valueOf)
+    return tasks.toSorted((a, b) => sign * a.task.localeCompare(b.task, "en", { numeric: true }));
   // A task without a value comes last in both directions.
   const rank = (task: TaskActivity) => sign * (valueOf(task) ?? -sign * Number.MAX_SAFE_INTEGER);
   return tasks.toSorted((a, b) => rank(b) - rank(a));

@@ -25,6 +25,11 @@ function charge(jobs: number, end: "succeeds" | "fails") {
   return all;
 }
 
+/** Lets time pass without a look in each second. */
+function skip(ms: number) {
+  cluster.restart(ms);
+}
+
 const texts = () => cluster.problems().map(({ text }) => text);
 
 test("a task that has never worked is a warning after one burst, and stays one until it works", () => {
@@ -53,7 +58,7 @@ test("a task that has never worked is a warning after one burst, and stays one u
 test("jobs in a long backoff make their task a failing one, until they are cancelled", () => {
   deploy("v1", { retry: { ...once, attempts: 9, backoffMs: 7_200_000, backoffMaxMs: 7_200_000 } });
   const jobs = charge(3, "fails");
-  cluster.clock.pass(3_600_000);
+  skip(3_600_000);
   expect(texts()).toEqual(["Task charge is failing. Its last 3 jobs are retrying after an error."]);
   for (const { number: job } of jobs) cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
   expect(texts()).toEqual([]);
@@ -97,10 +102,10 @@ test("a task that a deploy has added fails since that deploy, and not after its 
 test("yesterday's successes hide no failures, and failures are forgotten after a day", () => {
   deploy("v1");
   charge(20, "succeeds");
-  cluster.clock.pass(7_200_000);
+  skip(7_200_000);
   charge(3, "fails");
   expect(texts()).toEqual(["Task charge is failing. 3 of its last 5 jobs failed."]);
-  cluster.clock.pass(pastLimits.failingQuietMs + 1_000);
+  skip(pastLimits.failingQuietMs + 1_000);
   expect(texts()).toEqual([]);
 });
 

@@ -28,6 +28,9 @@ const everywhereShare = 0.8;
 /** A streak with this share of failures fails nearly always. */
 const alwaysShare = 0.9;
 
+/** Bounds the work of one look. The watch and the status each take the first few of these. */
+const namedTasksMax = 50;
+
 /** The failures of one task on a worker that is to blame for them. */
 interface Charge {
   readonly task: string;
@@ -59,7 +62,7 @@ export function ofFailures(
   const charged = new Set([...charges.values()].flat().map(({ task }) => task));
   const ofApps = named
     .filter(({ task, deploy }) => deploy !== null || !charged.has(task))
-    .slice(0, pastLimits.troublesEachMax)
+    .slice(0, namedTasksMax)
     .map((one) => namedTaskProblem(state, one));
   const ofWorkers = [...charges].map(([worker, own]) => workerProblem(worker, own, now));
   return [...ofWorkers, ...problems, ...ofApps];

@@ -37,7 +37,14 @@ describe.each([
   ["sqlite", sqlite],
   ["memory", memory],
 ])("an archive in %s", (name, make) => {
-  const cases = [...archiveCases, ...listCases, ...stepCases, ...factCases, ...timelineCases, ...namedCases];
+  const cases = [
+    ...archiveCases,
+    ...listCases,
+    ...stepCases,
+    ...factCases,
+    ...timelineCases,
+    ...namedCases,
+  ];
   test("use has the latest 1,000 attempts, but the largest peak and any lack of memory", async () => {
     await using archive = await make().open();
     const facts = Array.from({ length: 1_200 }, (_, task) => ({

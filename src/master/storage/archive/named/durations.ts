@@ -14,14 +14,18 @@ export function addDuration(durations: Durations, micros: number, count: number)
 }
 
 export function addDurations(durations: Durations, more: Readonly<Durations>): void {
-  for (let at = 0; at < more.length; at += 2) addTo(durations, more[at] ?? 0, more[at + 1] ?? 0);
+  let from = 0;
+  for (let at = 0; at < more.length; at += 2)
+    from = addTo(durations, more[at] ?? 0, more[at + 1] ?? 0, from);
 }
 
-function addTo(durations: Durations, bucket: number, count: number): void {
-  let at = 0;
+/** Searches from the index `from` on, and returns the bucket's index. */
+function addTo(durations: Durations, bucket: number, count: number, from = 0): number {
+  let at = from;
   while (at < durations.length && (durations[at] ?? 0) < bucket) at += 2;
   if (durations[at] === bucket) durations[at + 1] = (durations[at + 1] ?? 0) + count;
   else durations.splice(at, 0, bucket, count);
+  return at;
 }
 
 /** The duration that this fraction of all does not exceed. Returns null if there are none. */

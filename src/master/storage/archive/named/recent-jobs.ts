@@ -38,17 +38,20 @@ export interface FailingTask extends Pick<RecentJobs, "deploy" | "hasWorked"> {
   readonly retrying: number;
 }
 
-/** So many sound jobs in a row clear a failing task. As many count as recent at any age, for a task that is rare. */
+/** So many sound jobs in a row clear all earlier failures. As many count as recent at any age, for a task that is rare. */
 const fewJobs = 5;
 const recentMs = 3_600_000;
+const freshMs = 600_000;
 
 export function noRecentJobs(): RecentJobs {
   return { jobs: [], version: "", deploy: null, hasWorked: false, began: null };
 }
 
-export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number): void {
+/** Returns whether `recent` has changed. */
+export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number): boolean {
   const { kind, job, version, id } = measure;
-  if (kind === "enqueued" || kind === "started" || kind === "succeeded") return;
+  if (kind === "enqueued" || kind === "started" || kind === "succeeded") return false;
+  if (isNoNews(recent, measure, wall)) return false;
   if (version !== "" && version !== recent.version) noteVersion(recent, version);
   const at = recent.jobs.findIndex((one) => one.job === job);
   if (at >= 0) recent.jobs.splice(at, 1);
@@ -62,6 +65,15 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
   judge(recent);
   // During a rolling deploy, the successes of the old version prove nothing about the new one.
   if (version !== "" && !recent.began && endsWell(recent.jobs)) recent.deploy = null;
+  return true;
+}
+
+/** Another success of a busy task without failures changes no verdict. Skipping it spares the archive a write. */
+function isNoNews(recent: RecentJobs, { kind, version }: Measure, wall: number): boolean {
+  const { jobs } = recent;
+  if (kind !== "attemptSucceeded" || version !== recent.version) return false;
+  const isFresh = wall - (jobs[0]?.wall ?? 0) < freshMs;
+  return isFresh && jobs.length === pastLimits.failingJobsMax && !jobs.some(isBad);
 }
 
 /** The jobs of the old version say nothing about the new one. But a failing task stays so until it has worked. */
@@ -79,7 +91,7 @@ function dropOld(jobs: RecentJob[], wall: number): void {
 }
 
 function judge(recent: RecentJobs): void {
-  if (recent.began && endsWell(recent.jobs)) recent.jobs = recent.jobs.slice(-fewJobs);
+  if (endsWell(recent.jobs) && recent.jobs.some(isBad)) recent.jobs = recent.jobs.slice(-fewJobs);
   const bad = recent.jobs.filter(isBad);
   const isFailing = bad.length >= pastLimits.failingJobsMin && 2 * bad.length > recent.jobs.length;
   recent.began = isFailing ? (recent.began ?? bad[0] ?? null) : null;
@@ -93,7 +105,7 @@ function isBad({ state }: RecentJob): boolean {
   return state !== "sound";
 }
 
-/** The tasks that are failing, longest first. */
+/** The tasks that are failing. The one that began last comes first, because it is the news. */
 export function failingAmong(tasks: Iterable<readonly [string, RecentJobs]>): FailingTask[] {
   const failing: FailingTask[] = [];
   for (const [task, { jobs, began, deploy, hasWorked }] of tasks) {
@@ -113,5 +125,5 @@ export function failingAmong(tasks: Iterable<readonly [string, RecentJobs]>): Fa
       retrying: countOf("retrying"),
     });
   }
-  return failing.toSorted((a, b) => a.since - b.since || (a.task < b.task ? -1 : 1));
+  return failing.toSorted((a, b) => b.since - a.since || (a.task < b.task ? -1 : 1));
 }

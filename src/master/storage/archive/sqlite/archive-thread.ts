@@ -202,7 +202,12 @@ function open(options: ArchiveOptions) {
         // The archive was closed, or has reported a trouble. The next list or pruning does the rest.
       });
     eraseSoon();
-    return { watermark: store.added, lacks, extent: store.extent, failingTasks: store.tasks.failing };
+    return {
+      watermark: store.added,
+      lacks,
+      extent: store.extent,
+      failingTasks: store.tasks.failing,
+    };
   } catch (cause) {
     closeArchiveConnection(connection);
     throw cause;

@@ -46,8 +46,7 @@ export class TaskActivityTable {
       for (const { step } of open) countMeasure(step, measure);
       const recent = this.#recent.get(measure.task) ?? this.#begin(measure.task);
       const { began } = recent;
-      noteMeasure(recent, measure, wall);
-      this.#changed.add(measure.task);
+      if (noteMeasure(recent, measure, wall)) this.#changed.add(measure.task);
       if (recent.began !== began) this.hasNews = true;
     }
   }
