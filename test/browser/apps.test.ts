@@ -138,7 +138,8 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await verdict.click();
     await page.getByText("The template is missing").first().waitFor();
 
-    await page.goto(`${dashboard.cluster.url}/apps/shop`);
+    await page.goBack();
+    await page.getByRole("link", { name: "1 failing, 5 in all" }).click();
     const names = () => page.locator(".task-name").allTextContents();
     await page.getByRole("button", { name: "Task", exact: true }).click();
     await expect.poll(names).toEqual(["charge", "order", "remind", "ship", "trip"]);

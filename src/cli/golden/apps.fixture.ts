@@ -34,7 +34,7 @@ const shop: AppView = {
   ],
 };
 
-const lately = (value: number) => Array.from({ length: 45 }, (_, at) => (at < 40 ? 0 : value));
+const lately = (value: number) => [0, value];
 // oxfmt-ignore
 const idle = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
 
@@ -55,7 +55,7 @@ const sound: AppActivityView["items"][number] = {
 
 const activity: AppActivityView = {
   from: Date.parse(before(15)),
-  stepMs: 20_000,
+  stepMs: 450_000,
   items: [
     {
       ...sound,

@@ -16,12 +16,10 @@ export function TasksCard({ span }: { readonly span: Span }) {
   if (!data || !worst) return null;
   const { tasks, failing } = data.total;
   const note = (
-    <>
+    <Link to="/apps/$app" params={{ app: worst.app }}>
       {failing > 0 ? `${count(failing)} failing, ` : ""}
-      <Link to="/apps/$app" params={{ app: worst.app }}>
-        {count(tasks)} in all
-      </Link>
-    </>
+      {count(tasks)} in all
+    </Link>
   );
   return (
     <Card title="Tasks" note={note} wide>
