@@ -19,6 +19,7 @@ import "./style/timeline.css";
 import "./style/schedules.css";
 import "./style/services.css";
 import "./style/past.css";
+import "./style/apps.css";
 
 applyTheme(currentTheme());
 // The new session may be another person's, with another role.

@@ -33,17 +33,41 @@ export async function suspendedOrder({ client }: Dashboard, id: string): Promise
   return (await client.namedJob("order", id)).id;
 }
 
-/** Call this after `openShop`. It deploys v8 in the middle of a tour, which then waits for the event "boarded". */
-export async function openTour({ cluster, client }: Dashboard, customer: string): Promise<string> {
+/** Deploys the next version in the middle of a tour, which then waits for the event "boarded". */
+export async function openTour(dashboard: Dashboard, customer: string): Promise<string> {
+  const { client } = dashboard;
   const { items } = await client.enqueue({ jobs: [{ task: "tour", id: "595", input: customer }] });
   const [tour = ""] = items.map((one) => ("jobId" in one ? one.jobId : ""));
   const waitsFor = (name: string) =>
     until(async () => (await client.job(tour)).suspended?.waits[0]?.name === name);
   await waitsFor("approved");
-  await endProcess(cluster.worker("shop-1"), "SIGTERM");
-  cluster.startWorker("shop-2", ["--app", app, "--app-version", "v8"]);
-  await until(async () => JSON.stringify(await client.apps()).includes("shop-2"));
+  await deploy(dashboard);
   await client.sendEvent(tour, "approved", { value: { by: customer } });
   await waitsFor("boarded");
   return tour;
+}
+
+/** Deploys the next version, with which every job of `remind` fails. */
+export async function breakWithDeploy(dashboard: Dashboard): Promise<void> {
+  const { client } = dashboard;
+  const remind = async (jobs: number, input: string) => {
+    const { items } = await client.enqueue({
+      jobs: Array.from({ length: jobs }, () => ({ task: "remind", input })),
+    });
+    for (const one of items) if ("jobId" in one) await client.job(one.jobId, { waitMs: 60_000 });
+  };
+  await remind(1, "text");
+  await deploy(dashboard);
+  await remind(5, "html");
+  await until(async () => (await client.appActivity()).total.failing > 0);
+}
+
+/** Replaces the worker: shop-1 has v7, shop-2 has v8, and so on. */
+async function deploy({ cluster, client }: Dashboard): Promise<void> {
+  const shop = async () => (await client.apps()).items[0];
+  const deploys = (await shop())?.versions.length ?? 0;
+  const version = `v${7 + deploys}`;
+  await endProcess(cluster.worker(`shop-${deploys}`), "SIGTERM");
+  cluster.startWorker(`shop-${deploys + 1}`, ["--app", app, "--app-version", version]);
+  await until(async () => (await shop())?.current === version);
 }

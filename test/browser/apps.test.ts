@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { openShop, openTour, suspendedOrder } from "./apps.fixture.ts";
+import { breakWithDeploy, openShop, openTour, suspendedOrder } from "./apps.fixture.ts";
 import {
   chromiumFound,
   Dashboard,
@@ -12,6 +12,7 @@ import {
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
+import { skein } from "../faults/tools.ts";
 import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
@@ -118,6 +119,34 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await expect.poll(isInArchive).toBe(false);
     const again = await client.enqueue({ jobs: [{ task: "charge", id: "7", delay: "1d" }] });
     expect(again.items).toMatchObject([{ created: true }]);
+  });
+
+  test("the first screen names the task that a deploy broke, and commands only warn of it", async () => {
+    const run = (command: string) => skein(dashboard.cluster, command);
+    const before = await run("doctor");
+    await breakWithDeploy(dashboard);
+    const [doctor, status] = [await run("doctor"), await run("status")];
+    expect([doctor, status].map(({ child }) => child.exitCode)).toEqual([before.child.exitCode, 0]);
+    expect(doctor.stdout).toMatch(/warn +cluster +Task remind has been failing/);
+    expect(status.stdout).toContain("Task remind has been failing since the deploy of version v8");
+
+    const page = await dashboard.page();
+    const verdict = page.getByRole("link", { name: "failing since v8" });
+    await verdict.waitFor();
+    await page.getByRole("region", { name: "Failing" }).getByText("1 task").waitFor();
+    expect(await violations(page)).toEqual([]);
+    await verdict.click();
+    await page.getByText("The template is missing").first().waitFor();
+
+    await page.goBack();
+    await page.getByRole("link", { name: "1 failing, 7 in all" }).click();
+    const names = () => page.locator(".task-name").allTextContents();
+    await page.getByRole("button", { name: "Task", exact: true }).click();
+    await expect.poll(names).toEqual(["charge", "crawl", "order", "remind", "ship", "tour", "trip"]);
+    await page.getByRole("button", { name: "Rate" }).click();
+    await expect.poll(async () => (await names())[0]).toBe("remind");
+    await page.getByLabel("Task name contains").fill("ORD");
+    await expect.poll(names).toEqual(["order"]);
   });
 
   test("an order is found by its caller's id, and a double click sends it one exact event", async () => {

@@ -15,6 +15,7 @@ import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { Spans } from "../ui/spans.tsx";
 import { StateBar } from "../ui/states.tsx";
+import { TasksCard, useNamedFailures } from "./apps/tasks-card.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
@@ -58,6 +59,7 @@ export function Overview() {
       <p className="dim">{status.data?.survives}</p>
       <OngoingIncident />
       <Sparks view={data} span={span} />
+      <TasksCard span={span} />
       <JobsByState phases={data.phases} />
       <div className="columns">
         <Card
@@ -105,6 +107,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
   const { used, total } = view.cpu;
   const ready = view.phases?.tasks.ready ?? view.tasks.waiting;
   const failing = view.rates.failed / Math.max(view.rates.failed + view.rates.succeeded, 1e-9);
+  const ofNamedTasks = useNamedFailures(span, failing);
   const common = { from, stepMs };
   return (
     <div className="sparks">
@@ -134,6 +137,7 @@ function Sparks({ view, span }: { readonly view: OverviewView; readonly span: Sp
         tone="bad"
         format={percent}
         max={0.05}
+        {...ofNamedTasks}
       />
       {view.places && isOnlyHosted(view) ? (
         <Spark
