@@ -142,7 +142,9 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await page.getByRole("link", { name: "1 failing, 7 in all" }).click();
     const names = () => page.locator(".task-name").allTextContents();
     await page.getByRole("button", { name: "Task", exact: true }).click();
-    await expect.poll(names).toEqual(["charge", "crawl", "order", "remind", "ship", "tour", "trip"]);
+    await expect
+      .poll(names)
+      .toEqual(["charge", "crawl", "order", "remind", "ship", "tour", "trip"]);
     await page.getByRole("button", { name: "Rate" }).click();
     await expect.poll(async () => (await names())[0]).toBe("remind");
     await page.getByLabel("Task name contains").fill("ORD");
@@ -289,7 +291,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const row = (text: string) => timeline.getByRole("listitem").filter({ hasText: text });
     await row("try 1").getByText(`Error: The bank did not respond for ${customer}`).waitFor();
     await row("confirm").getByText("succeeded").waitFor();
-    await row("Version changed").getByText("v7 → v8").waitFor();
+    await row("Version changed").getByText("v8 → v9").waitFor();
     await row("boarded").getByRole("button", { name: "Send" }).waitFor();
     await timeline.getByRole("button", { name: "hotel" }).click();
     await timeline.getByLabel("Value", { exact: true }).getByText("ana@example.com").waitFor();

@@ -11,7 +11,7 @@ import {
   totalOf,
 } from "../../protocol/apps/task-activity-text.ts";
 import type { TaskActivity } from "../../protocol/apps/task-activity.ts";
-import { countsIn, countsText, notReadyPhases } from "../../protocol/shown-states.ts";
+import { countsIn, countsText, notReadyPhases } from "../../protocol/states/shown-states.ts";
 import { paceText } from "../../protocol/summary-text.ts";
 import { ago, count, listed } from "../../protocol/text.ts";
 import { table } from "./render.ts";

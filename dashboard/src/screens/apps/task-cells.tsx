@@ -14,7 +14,11 @@ import {
 } from "../../../../src/protocol/apps/task-activity-text.ts";
 import type { TaskActivity } from "../../../../src/protocol/apps/task-activity.ts";
 import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { countsIn, notReadyPhases, stateTerm } from "../../../../src/protocol/shown-states.ts";
+import {
+  countsIn,
+  notReadyPhases,
+  stateTerm,
+} from "../../../../src/protocol/states/shown-states.ts";
 import { paceText } from "../../../../src/protocol/summary-text.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { percent } from "../../ui/format.ts";
