@@ -159,7 +159,9 @@ function ofCluster(client: Client, cli: Cli): Source {
       if (view.jobs.unfinished <= view.running.length) waiting = [];
       else if (cli.io.stdout.isTTY && turn % waitingEvery === 0) {
         const limit = sizeOf(cli.io.stdout).rows;
-        waiting = (await client.jobs({ filter: "state:waiting", limit }, { signal })).items;
+        // A job that is retrying or held has the state `running`.
+        const filter = "state:open,waiting,running";
+        waiting = (await client.jobs({ filter, limit }, { signal })).items;
       }
       const services = view.services ? await servicesOf(client, signal) : undefined;
       return {

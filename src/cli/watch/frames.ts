@@ -335,13 +335,14 @@ function gridLines(
   return ["", style.dim(each), ...lines];
 }
 
+/** Scripts parse this line, so it keeps the words of the API. */
 export function jobLine(job: JobView): string {
   const { counts } = job;
   const parts = [
     shortId(job.id),
     job.state,
     `${doneTasks(job)}/${job.tasks} done`,
-    `${counts.assigned} running`,
+    `${counts.assigned} assigned`,
     `${counts.failed} failed`,
     ...(job.asks ? [`${job.asks.tasks} held`] : []),
   ];

@@ -397,8 +397,8 @@ describe("skein watch", () => {
     expect(io.text).toMatchInlineSnapshot(`
       {
         "stderr": "",
-        "stdout": "2026-11-20T12:00:00.000Z  4f2a91c0  running  812/1000 done  48 running  3 failed
-      2026-11-20T12:00:00.000Z  4f2a91c0  failed  812/1000 done  48 running  3 failed
+        "stdout": "2026-11-20T12:00:00.000Z  4f2a91c0  running  812/1000 done  48 assigned  3 failed
+      2026-11-20T12:00:00.000Z  4f2a91c0  failed  812/1000 done  48 assigned  3 failed
       ",
       }
     `);
