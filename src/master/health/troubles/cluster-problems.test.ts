@@ -141,6 +141,12 @@ test("tasks that ask are named, with the command that goes on", async () => {
   await expect.poll(verdict).toMatch(/^Healthy/);
 });
 
+test("a cluster without a worker keeps its released level while its tasks are only delayed", async () => {
+  await world.submit([1, 2], {}, { delayMs: 3_600_000 });
+  expect(await verdict()).toContain("No worker is active, and 2 tasks will need a worker.");
+  expect((await world.get("/v1/overview")).json["level"]).toBe("bad");
+});
+
 test("workers that all take nothing new, a paused queue and a full disk are no health", async () => {
   await world.register("w1");
   await world.post("/v1/workers/w1/cordon");

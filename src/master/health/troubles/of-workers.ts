@@ -15,7 +15,7 @@ import { servicesQueue } from "../../../protocol/model/services.ts";
 import { withoutAdvice } from "../../../protocol/old-messages.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
-import { listed } from "../../../protocol/text.ts";
+import { listed, plural } from "../../../protocol/text.ts";
 import { clusterWork, inQueues } from "../metrics/series.ts";
 import { asTrouble, bad, placeOf, tasksWait, warn } from "./problem.ts";
 import type { Problem, Observation } from "./problem.ts";
@@ -62,10 +62,10 @@ function isRestarted({ hosted, info, lostTime }: Worker, workers: readonly Worke
 /** Reports that no worker is active. `resting` lists the workers that are draining or drained. */
 function ofNone(state: State, resting: readonly string[], isScaled: boolean): Problem[] {
   const { waiting } = inQueues(state);
-  // Delayed and suspended tasks do not miss a worker yet.
   const { ready } = clusterWork(state).tasks;
-  const wait = ready > 0 ? `, and ${tasksWait(ready)}` : "";
-  const level = noWorkerLevel(ready);
+  const later = waiting > 0 ? `, and ${plural(waiting, "task")} will need a worker` : "";
+  const wait = ready > 0 ? `, and ${tasksWait(ready)}` : later;
+  const level = noWorkerLevel(waiting);
   const apps = appsToStart(state);
   const [todo, command] =
     apps.length > 0
