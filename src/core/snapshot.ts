@@ -9,7 +9,7 @@ import { readyChanged, reserve, setApart } from "./classes.ts";
 import { isParked } from "./columns.ts";
 import { present } from "./invariants.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
-import { countPhase } from "./jobs/phases.ts";
+import { countPhase, noteUpstream } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
@@ -373,6 +373,7 @@ function restoreJob(state: State, job: Job): void {
   state.jobs.add(job);
   state.touched.jobs.add(job.number);
   indexJob(state, job);
+  if (job.waitsFor.size > 0) noteUpstream(state, job);
   noteUnderway(state, job);
   recomputeSums(job);
   derive(state, job);

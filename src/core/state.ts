@@ -291,6 +291,8 @@ export interface Job {
   stopping: null | (Stopped & { next: number });
   /** Jobs that must end before any task starts: those in mode `all`, and an earlier one of its unique name. */
   waitsFor: ReadonlySet<JobNumber>;
+  /** Derived: all jobs in `waitsFor` have ended. */
+  hasUpstreamEnded?: true;
   /** Jobs whose task with the same number must succeed before a task starts (mode `each`). */
   pairedWith: readonly JobNumber[];
   /** Unfinished jobs that wait for this one. */

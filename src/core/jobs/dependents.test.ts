@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { Cluster } from "../cluster.fixture.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
+import { workInQueue } from "./phases.ts";
 
 test("jobs that wait for a whole job cost its reports nothing; paired ones are told of each range once", () => {
   const cluster = new Cluster();
@@ -38,4 +39,22 @@ test("what is paired is known after a snapshot", () => {
   const paired = cluster.submit({ tasks: 2, spec: { after: [{ job: job.id, mode: "each" }] } });
   const loaded = decodeState(encodeState(cluster.state));
   expect([...(loaded.jobs.get(job.number)?.paired ?? [])]).toEqual([paired.number]);
+});
+
+test("a job with a delay is blocked only until its last dependency ends, also after a snapshot", () => {
+  const cluster = new Cluster();
+  const worker = cluster.worker("w", { cpu: 8_000 });
+  const upstream = [cluster.submit({ tasks: 1 }), cluster.submit({ tasks: 1 })];
+  const after = upstream.map(({ id }) => ({ job: id, mode: "all" as const }));
+  const { spec } = cluster.submit({ spec: { after, delayMs: 60_000 } });
+  const phases = upstream.map((job) => {
+    cluster.report(worker, job, [{ task: 0 }]);
+    const work = workInQueue(cluster.state, spec.queue);
+    expect(workInQueue(decodeState(encodeState(cluster.state)), spec.queue)).toEqual(work);
+    return work.jobs;
+  });
+  expect(phases).toMatchObject([
+    { blocked: 1, delayed: 0 },
+    { blocked: 0, delayed: 1 },
+  ]);
 });

@@ -27,7 +27,7 @@ import type { Job, State } from "../state.ts";
 import { sumDependent, sumKey } from "../sums.ts";
 import { releaseKind } from "./kind-table.ts";
 import { keepForArchive } from "../data/payloads.ts";
-import { countPhase } from "./phases.ts";
+import { countPhase, noteUpstream } from "./phases.ts";
 import { noteUnderway } from "./underway.ts";
 import { dropCallerId } from "../ids/caller-ids.ts";
 import { forgetCommand, removeRetired } from "../deletion/deleted.ts";
@@ -55,7 +55,10 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   state.sweeping.delete(job.number);
   if (job.outgrown) state.outgrown.delete(job);
   present(state.queues.get(job.spec.queue), "queue").jobs--;
-  for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
+  for (const dependent of job.dependents) {
+    state.unsettled.set(dependent, 0);
+    noteUpstream(state, jobNumbered(state, dependent));
+  }
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
     const other = state.jobs.get(upstream);
     if (!other || !removeJobFrom(other.dependents, job.number)) continue;

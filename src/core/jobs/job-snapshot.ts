@@ -44,6 +44,7 @@ const derived = new Set<string>([
   "callerId",
   "shareKey",
   "paired",
+  "hasUpstreamEnded",
   "apartKey",
   "otherA",
   "otherB",

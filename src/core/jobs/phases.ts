@@ -9,7 +9,7 @@ import { jobPhases, taskState, type JobPhase, type PhaseCounts } from "../../pro
 import { isParked, stateOf } from "../columns.ts";
 import { isAsking } from "../flows/asks.ts";
 import { isChild, isPacked } from "../packing/scanned.ts";
-import type { JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
+import type { Job, JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
 import { isSuspended, suspendedIn } from "../steps/steps.ts";
 
 /** Unfinished jobs and their unfinished tasks. A running task is any that is assigned to a worker. */
@@ -92,13 +92,11 @@ function placeOf(job: ScannedJob): number {
   return isBlocked(job) ? blocked : delayed;
 }
 
-/**
- * Whether its waiting tasks wait for more than a time. Time passes without an entry, so it must not decide a phase:
- * a job with both a dependency and a delay is blocked until both are over.
- */
+/** Whether its waiting tasks wait for more than a time. Time passes without an entry, so it must not decide a phase. */
 function isBlocked(job: ScannedJob): boolean {
   if (isPacked(job)) return false;
-  if (job.waitsFor.size + job.pairedWith.length > 0) return true;
+  if (job.pairedWith.length > 0) return true;
+  if (job.waitsFor.size > 0) return !job.hasUpstreamEnded || job.delayMs === 0;
   // A gang waits for its members, and a child for its inputs.
   return job.delayMs === 0 && (job.gang !== undefined || isChild(job));
 }
@@ -116,6 +114,14 @@ export function countPhase(job: ScannedJob, sign: 1 | -1): void {
     if (isPacked(job)) add(tasks, place, sign);
     else countTasks(tasks, job, sign);
   }
+}
+
+/** Call this for a counted job when a job that it waits for may have ended. */
+export function noteUpstream({ jobs }: State, job: Job): void {
+  for (const upstream of job.waitsFor) if (jobs.peek(upstream)?.ended === "") return;
+  countPhase(job, -1);
+  job.hasUpstreamEnded = true;
+  countPhase(job, 1);
 }
 
 function countTasks(tasks: number[], job: ScannedJob, sign: 1 | -1): void {
