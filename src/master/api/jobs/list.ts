@@ -289,7 +289,7 @@ export function* fittingIn(
   states: readonly JobState[],
   order: ScanOrder = {},
 ): Generator<ScannedJob> {
-  const { fits, mayWait, packed } = matcherOf(terms, states);
+  const { fits, mayWait, packed } = matcherOf(state, terms, states);
   if (mayWait) {
     for (const job of state.jobs.scan({ ...order, packed })) if (fits(job)) yield job;
     return;
@@ -299,11 +299,13 @@ export function* fittingIn(
 }
 
 /** Millions of jobs may wait, so the usual terms are evaluated once for each phase and each kind. */
-function matcherOf(terms: readonly Term[], states: readonly JobState[]) {
+function matcherOf(state: State, terms: readonly Term[], states: readonly JobState[]) {
   const onPhase = terms.filter(isOnPhase);
   const onKind = terms.filter(({ field }) => kindFields.has(field));
   const others = terms.filter((term) => !onPhase.includes(term) && !onKind.includes(term));
-  const phases = jobPhases.filter((phase) => holds(onPhase, (field) => inPhase(phase)[field]));
+  // A phase without any job of these kinds is not searched.
+  const counts = countKinds(state, [...onPhase, ...onKind]);
+  const phases = jobPhases.filter((phase) => counts[phase] > 0);
   const [fitsKind, fitsOthers] = [testOfTerms(onKind), testOfTerms(others)];
   const kinds = new Map<Kind, boolean>();
   // This spares the jobs of other kinds a visit to their tasks, which is most of the cost of a scan.
@@ -334,13 +336,17 @@ const underwayPhases = new Set<JobPhase>(["running", "retrying", "held", "open"]
 
 /** Counts the unfinished jobs that match without visiting any. Returns undefined if the filter needs more than their kinds. */
 export function phasesByKind(
-  { kinds }: State,
+  state: State,
   terms: readonly Term[],
   states: readonly JobState[],
 ): PhaseCounts | undefined {
   const isKnown = (term: Term) =>
     kindFields.has(term.field) || term.field === "child" || isOnPhase(term);
   if (!terms.every(isKnown) || liveStates.some((one) => !states.includes(one))) return undefined;
+  return countKinds(state, terms);
+}
+
+function countKinds({ kinds }: State, terms: readonly Term[]): PhaseCounts {
   const counts = noPhaseCounts();
   for (const kind of [...kinds.byNumber.values(), ...kinds.unnumbered.values()]) {
     for (const phase of jobPhases) {
