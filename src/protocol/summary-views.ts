@@ -68,8 +68,8 @@ export const queueActivitySchema = z.object({
       cancelled: column,
       /** The unfinished jobs at the end of each step, including delayed and running ones. */
       backlog: column,
-      /** The most tasks that were ready in each step. It is null for the time before the responding master started. */
-      ready: z.array(z.int().nullable()).optional(),
+      /** The most tasks that were ready in each step, and in the last step those that are ready now. */
+      ready: column.optional(),
     }),
   ),
   /** The reason that queues are missing, or null. */

@@ -59,30 +59,24 @@ function activityTable(
   style: Style,
   now: number,
 ): string {
-  const { backlog, ready = [], stepMs } = activity;
+  const { backlog, ready, stepMs } = activity;
   const rows: Row[] = [
     ...(["submitted", "succeeded", "failed"] as const).map((name) => {
       return { name, ...paceOf(activity, name, now), format: paceText };
     }),
     { name: "unfinished", points: backlog, now: activity.totals.unfinished, format: count },
   ];
-  // The steps before the master started are left blank.
-  const points = ready.slice(ready.findIndex((tasks) => tasks !== null)).map((tasks) => tasks ?? 0);
-  if (phases && ready.length > 0)
-    rows.push({ name: "ready tasks", points, now: phases.tasks.ready, format: count });
+  if (phases && ready)
+    rows.push({ name: "ready tasks", points: ready, now: phases.tasks.ready, format: count });
   const room = Math.max(16, Math.min(48, style.width - besideChart));
-  const perColumn = Math.ceil(backlog.length / room);
-  const width = Math.ceil(backlog.length / perColumn);
+  const width = Math.ceil(backlog.length / Math.ceil(backlog.length / room));
   const since = `${age(backlog.length * stepMs)} ago`;
   return table<Row>(
     [
       { title: "JOBS", cell: ({ name }) => name },
       {
         title: `${since.padEnd(width - 3)}now`,
-        cell: (row) => {
-          const columns = Math.ceil(row.points.length / perColumn);
-          return " ".repeat(width - columns) + sparkline(row.points, columns, style);
-        },
+        cell: ({ points }) => sparkline(points, width, style),
         spare: true,
       },
       { title: "NOW", cell: (row) => row.format(row.now), align: "right" },

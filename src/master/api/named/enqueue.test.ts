@@ -473,7 +473,7 @@ test("the phases of a queue are counted and listed without visiting its waiting 
     ];
   const visits = vi.spyOn(
     world.master.loop.peek(({ jobs }) => jobs),
-    "values",
+    "scan",
   );
   const none = noPhaseCounts();
   expect(await phasesOf("app:shop queue:mail child:false")).toEqual({
@@ -482,10 +482,16 @@ test("the phases of a queue are counted and listed without visiting its waiting 
     delayed: 2,
   });
   expect(await phasesOf("!task:mail")).toEqual({ ...none, running: 1 });
+  expect(await phasesOf("tenant:a")).toEqual({ ...none, delayed: 1 });
+  expect((await world.get("/v1/jobs?filter=state:suspended+tenant:a")).json["total"]).toBe(0);
+  expect(visits).not.toHaveBeenCalled();
   const listed = await world.get("/v1/jobs?limit=1&filter=phase:ready");
   expect(listed.json).toMatchObject({ total: 2, items: [{ number: 2, phase: "ready" }] });
-  expect(visits).not.toHaveBeenCalled();
-  expect(await phasesOf("tenant:a")).toEqual({ ...none, delayed: 1 });
+  expect(await phasesOf("state:ready,delayed !tenant:a")).toEqual({
+    ...none,
+    ready: 2,
+    delayed: 1,
+  });
   expect(await phasesOf("!phase:delayed")).toEqual({ ...none, ready: 2, running: 1 });
 });
 

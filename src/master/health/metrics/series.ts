@@ -24,8 +24,6 @@ export interface SeriesSample {
   readonly ready: number;
   readonly delayed: number;
   readonly suspended: number;
-  /** The ready tasks of the queues that have any. It is undefined if there are too many such queues to keep. */
-  readonly readyByQueue: ReadonlyMap<string, number> | undefined;
   /** Whole cpus. */
   readonly used: number;
   readonly total: number;
@@ -35,9 +33,6 @@ export interface SeriesSample {
 const secondsKept = 11;
 const stepMs = 10_000;
 const pointsMax = 8_640;
-/** With so many backlogs in every point, a day takes about 15 MB. */
-const backlogsMax = 50;
-const noBacklogs: ReadonlyMap<string, number> = new Map();
 
 export interface SeriesPorts {
   readonly clock: Clock;
@@ -106,23 +101,6 @@ export class Series {
       oldestWaitMs: points.map(({ oldestWaitMs }) => oldestWaitMs),
     };
   }
-
-  /** Returns, for any queue, the most tasks that were ready in each step. A step without a sample has null. */
-  backlogs(from: number, ms: number, steps: number): (queue: string) => (number | null)[] {
-    const sampled = Array.from({ length: steps }, (): number | null => null);
-    const peaks = new Map<string, Map<number, number>>();
-    // The current step may have no point yet.
-    for (const { wall, readyByQueue } of [...this.#points, ...this.#seconds.slice(-1)]) {
-      const step = Math.floor((wall - from) / ms);
-      if (!readyByQueue || step < 0 || step >= steps) continue;
-      sampled[step] = 0;
-      for (const [queue, ready] of readyByQueue) {
-        const own = peaks.get(queue) ?? new Map<number, number>();
-        peaks.set(queue, own.set(step, Math.max(ready, own.get(step) ?? 0)));
-      }
-    }
-    return (queue) => sampled.map((none, step) => peaks.get(queue)?.get(step) ?? none);
-  }
 }
 
 function sampleOf(state: State, wall: number): SeriesSample {
@@ -133,16 +111,8 @@ function sampleOf(state: State, wall: number): SeriesSample {
   // The state's time stands still while nothing is appended.
   const oldestWaitMs = Math.round(oldestWait(state, state.time + Math.max(0, wall - state.wall)));
   const { ready, delayed, suspended } = clusterWork(state).tasks;
-  const phases = { ready, delayed, suspended, readyByQueue: backlogsOf(state) };
+  const phases = { ready, delayed, suspended };
   return { wall, succeeded, failed, waiting, assigned, ...phases, used, total, oldestWaitMs };
-}
-
-function backlogsOf({ classes }: State): SeriesSample["readyByQueue"] {
-  if (classes.size === 0) return noBacklogs;
-  const backlogs = new Map<string, number>();
-  for (const { queue, ready } of classes.values())
-    backlogs.set(queue, (backlogs.get(queue) ?? 0) + ready);
-  return backlogs.size <= backlogsMax ? backlogs : undefined;
 }
 
 /** The unfinished jobs and tasks of all queues of jobs. */

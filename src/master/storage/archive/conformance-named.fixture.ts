@@ -44,6 +44,17 @@ export const namedCases: readonly ArchiveCase[] = [
     },
   },
   {
+    name: "a queue's series has the most tasks that were ready in each step",
+    async run({ open }) {
+      await using archive = await open();
+      for (const ready of [2, 7, 3]) archive.sampleBacklogs(noon, [], [["mail", ready]]);
+      const query = { queues: ["mail", "idle"], span: "15m", now: noon + 10_000 } as const;
+      const [mail, idle] = await archive.queueActivity(query);
+      deepEqual(mail?.ready?.slice(-3), [0, 7, 0]);
+      deepEqual(idle?.ready?.slice(-3), [0, 0, 0]);
+    },
+  },
+  {
     name: "percentiles cover the span, the worst task comes first, and old figures leave the span",
     async run({ open }) {
       await using archive = await open();

@@ -426,9 +426,9 @@ export class MemoryArchive extends MemoryTasks implements Archive {
   }
 
   async queueActivity(query: ActivityQuery): Promise<QueueActivity[]> {
-    const steps = this.#happened.map(({ queue, wall, what }) => {
-      const step = Math.floor(wall / activitySpans[query.span].stepMs);
-      return { queue, step, submitted: 0, succeeded: 0, failed: 0, cancelled: 0, [what]: 1 };
+    const counted = this.#happened.map(({ queue, wall, what }) => ({ queue, wall, [what]: 1 }));
+    const steps = [...counted, ...this.queueSamples].map((one) => {
+      return { ...one, step: Math.floor(one.wall / activitySpans[query.span].stepMs) };
     });
     const totals = query.queues.map(async (queue) => {
       const term = { kind: "is", field: "queue", not: false, values: [queue] } as const;

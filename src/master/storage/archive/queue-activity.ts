@@ -1,5 +1,5 @@
-// Builds a queue's series from the jobs that were submitted and that ended in each step of time. The backlog is
-// not stored: it follows from the unfinished jobs of now, by undoing one step after the other.
+// Builds a queue's series from the jobs that were submitted and that ended in each step of time. The ready tasks
+// are sampled. The unfinished jobs (`backlog`) follow from those of now, by undoing one step after the other.
 
 import type { QueueActivityView } from "../../../protocol/summary-views.ts";
 import { noJobs, type JobCounts } from "./summary-reads.ts";
@@ -20,7 +20,7 @@ export type QueueActivity = QueueActivityView["items"][number];
 
 const columns = ["submitted", "succeeded", "failed", "cancelled"] as const;
 
-export interface QueueStep extends Readonly<Record<(typeof columns)[number], number>> {
+export interface QueueStep extends Partial<Record<(typeof columns)[number] | "ready", number>> {
   readonly queue: string;
   /** The wall clock time divided by the length of a step. */
   readonly step: number;
@@ -45,6 +45,7 @@ export function activityOf(
     failed: zeros(),
     cancelled: zeros(),
     backlog: zeros(),
+    ready: zeros(),
   }));
   const byName = new Map(all.map((one) => [one.queue, one]));
   for (const row of steps) {
@@ -52,7 +53,8 @@ export function activityOf(
     if (!series || row.step < first) continue;
     // The leader's clock may be ahead of this master's.
     const point = Math.min(row.step - first, points - 1);
-    for (const name of columns) series[name][point] = (series[name][point] ?? 0) + row[name];
+    for (const name of columns) series[name][point] = (series[name][point] ?? 0) + (row[name] ?? 0);
+    series.ready[point] = Math.max(series.ready[point] ?? 0, row.ready ?? 0);
   }
   for (const series of all) fillBacklog(series);
   return all;

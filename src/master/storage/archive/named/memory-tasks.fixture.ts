@@ -8,6 +8,7 @@ import type { Backlogs, Step, TaskActivityQuery, TaskFigures } from "./task-acti
 export class MemoryTasks implements TaskFigures {
   readonly #steps = new Map<string, Step>();
   readonly #recent = new Map<string, RecentJobs>();
+  protected readonly queueSamples: { queue: string; wall: number; ready: number }[] = [];
 
   get failingTasks() {
     return failingAmong(this.#recent);
@@ -22,7 +23,8 @@ export class MemoryTasks implements TaskFigures {
     }
   }
 
-  sampleBacklogs(wall: number, backlogs: Backlogs): void {
+  sampleBacklogs(wall: number, backlogs: Backlogs, ofQueues: Backlogs = []): void {
+    for (const [queue, ready] of ofQueues) this.queueSamples.push({ queue, wall, ready });
     for (const step of this.#stepsAt(wall)) countBacklogs(step, backlogs);
   }
 

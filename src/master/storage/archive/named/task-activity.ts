@@ -18,15 +18,15 @@ export interface TasksMeasured {
   readonly measures: readonly Measure[];
 }
 
-/** The number of ready jobs of each task that has any. */
-export type Backlogs = readonly (readonly [task: string, ready: number])[];
+/** The number of ready jobs of each task that has any, or of ready tasks in each queue. */
+export type Backlogs = readonly (readonly [name: string, ready: number])[];
 
 /** What an archive knows about named tasks, besides their jobs. */
 export interface TaskFigures {
   /** As of the last commit, which follows soon after a task begins or ceases to fail. */
   readonly failingTasks: readonly FailingTask[];
   /** No batch says how many jobs are ready, so each master samples that. */
-  sampleBacklogs(wall: number, backlogs: Backlogs): void;
+  sampleBacklogs(wall: number, backlogs: Backlogs, ofQueues?: Backlogs): void;
 }
 
 export interface TaskActivityReads {

@@ -59,7 +59,7 @@ const sliceMs = 5;
 type Pending =
   | Pack
   | { readonly skip: IndexRange }
-  | { readonly wall: number; readonly backlogs: Backlogs };
+  | { readonly wall: number; readonly backlogs: Backlogs; readonly ofQueues: Backlogs };
 
 interface Database {
   readonly store: ArchiveStore;
@@ -87,7 +87,7 @@ const handlers: ThreadHandlers<ArchiveCalls> = {
   open,
   add: accept,
   skip: (range) => accept({ skip: range }),
-  sampleBacklogs: (wall, backlogs) => accept({ wall, backlogs }),
+  sampleBacklogs: (wall, backlogs, ofQueues = []) => accept({ wall, backlogs, ofQueues }),
   flush,
   prune,
   async copyStill(path) {
@@ -245,7 +245,7 @@ function commitSoon(gapMs: number): void {
 
 function write(store: ArchiveStore, piece: Pending): void {
   if ("skip" in piece) return store.skip(piece.skip);
-  if ("backlogs" in piece) return store.sampleBacklogs(piece.wall, piece.backlogs);
+  if ("backlogs" in piece) return store.sampleBacklogs(piece.wall, piece.backlogs, piece.ofQueues);
   for (const added of new PackReader(piece, specs).batches()) store.add(added);
 }
 

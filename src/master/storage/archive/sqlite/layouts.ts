@@ -185,8 +185,12 @@ export const factTables = `
   CREATE INDEX IF NOT EXISTS cache_keys_job ON cache_keys (job);
 `;
 
-/** The figures of named tasks (task-activity-table.ts). Old versions ignore them, which only leaves a gap in the charts. */
+/** The backlogs of queues and the figures of named tasks. Old versions ignore them, which only leaves a gap in the charts. */
 export const taskTables = `
+  CREATE TABLE IF NOT EXISTS queue_backlogs (
+    ms INTEGER NOT NULL, step INTEGER NOT NULL, queue TEXT NOT NULL, ready INTEGER NOT NULL,
+    PRIMARY KEY (ms, step, queue)
+  ) STRICT, WITHOUT ROWID;
   CREATE TABLE IF NOT EXISTS task_steps (
     ms INTEGER NOT NULL, step INTEGER NOT NULL, json TEXT NOT NULL, PRIMARY KEY (ms, step)
   ) STRICT;

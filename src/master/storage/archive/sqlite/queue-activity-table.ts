@@ -1,6 +1,7 @@
 // The table of queue activity: how many jobs were submitted to each queue and how many ended, per time bucket (a
 // `step` in the code). Only the buckets that a series shows are kept, so a queue has a few hundred rows at most.
 
+import type { Backlogs } from "../named/task-activity.ts";
 import type { JobCounts } from "../summary-reads.ts";
 import { activityOf, activitySpans, type ActivityQuery } from "../queue-activity.ts";
 import type { QueueActivity, QueueStep } from "../queue-activity.ts";
@@ -40,6 +41,16 @@ export class QueueActivityTable {
     this.drop();
   }
 
+  /** Keeps the peak of each step. It has a table of its own, because 0.7.0 writes whole rows of the other. */
+  sample(wall: number, backlogs: Backlogs): void {
+    const { addPeak, removePeaksBefore } = this.#statements;
+    for (const { stepMs, points } of Object.values(activitySpans)) {
+      const step = Math.floor(wall / stepMs);
+      for (const [queue, ready] of backlogs) addPeak.run(stepMs, step, queue, ready);
+      removePeaksBefore.run(stepMs, step - points);
+    }
+  }
+
   drop(): void {
     this.#counts.clear();
   }
@@ -47,12 +58,14 @@ export class QueueActivityTable {
   /** Deletes the steps that began after a time. */
   takeBack(wall: number): void {
     this.#statements.removeAfter.run(wall);
+    this.#statements.removePeaksAfter.run(wall);
   }
 
   activity(query: ActivityQuery, totals: ReadonlyMap<string, JobCounts>): QueueActivity[] {
     const { stepMs } = activitySpans[query.span];
-    const steps = this.#statements.steps.all(stepMs, JSON.stringify(query.queues)) as QueueStep[];
-    return activityOf(query, steps, totals);
+    const { steps, peaks } = this.#statements;
+    const rows = [steps, peaks].flatMap((read) => read.all(stepMs, JSON.stringify(query.queues)));
+    return activityOf(query, rows as QueueStep[], totals);
   }
 }
 
@@ -67,6 +80,16 @@ function prepareAll({ db }: ArchiveConnection) {
     steps: db.prepare(
       "SELECT queue, step, n0 AS submitted, n1 AS succeeded, n2 AS failed, n3 AS cancelled " +
         "FROM queue_steps WHERE ms = ? AND queue IN (SELECT value FROM json_each(?))",
+    ),
+    addPeak: db.prepare(
+      "INSERT INTO queue_backlogs VALUES (?, ?, ?, ?) " +
+        "ON CONFLICT DO UPDATE SET ready = excluded.ready WHERE excluded.ready > ready",
+    ),
+    removePeaksBefore: db.prepare("DELETE FROM queue_backlogs WHERE ms = ? AND step < ?"),
+    removePeaksAfter: db.prepare("DELETE FROM queue_backlogs WHERE ms * step > ?"),
+    peaks: db.prepare(
+      "SELECT queue, step, ready FROM queue_backlogs " +
+        "WHERE ms = ? AND queue IN (SELECT value FROM json_each(?))",
     ),
   };
 }

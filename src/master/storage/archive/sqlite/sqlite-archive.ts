@@ -204,11 +204,11 @@ class SqliteArchive implements ArchiveFile {
     if (!this.#isDead()) this.#thread.send("skip", [range]);
   }
 
-  sampleBacklogs(wall: number, backlogs: Backlogs): void {
+  sampleBacklogs(wall: number, backlogs: Backlogs, ofQueues: Backlogs = []): void {
     // Samples must not pile up while the disk is full, and a missing one only leaves a dip in a chart.
     if (this.trouble || this.#replacing || this.#closing) return;
     this.#send();
-    this.#thread.send("sampleBacklogs", [wall, backlogs]);
+    this.#thread.send("sampleBacklogs", [wall, backlogs, ofQueues]);
   }
 
   /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */

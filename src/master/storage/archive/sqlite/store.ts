@@ -118,9 +118,10 @@ export class ArchiveStore {
     this.#added = last;
   }
 
-  sampleBacklogs(wall: number, backlogs: Backlogs): void {
+  sampleBacklogs(wall: number, backlogs: Backlogs, ofQueues: Backlogs): void {
     this.begin();
     this.tasks.sample(wall, backlogs);
+    this.activity.sample(wall, ofQueues);
   }
 
   begin(): void {
