@@ -67,6 +67,8 @@ function callsOf(
     cancelJobs: () => client.cancelJobs({ filter: "state:waiting" }),
     retryJobs: () => client.retryJobs({ filter: "state:failed" }),
     jobLogs: () => client.jobLogs("4f2a"),
+    taskStream: () => first(client.taskStream("4f2a", 0)),
+    namedStream: () => first(client.namedStream("order", "7")),
     jobAttempts: () => client.jobAttempts("4f2a"),
     findTasks: () => client.findTasks({ filter: "state:failed" }),
     outcomes: () => first(client.outcomes("4f2a")),

@@ -32,6 +32,7 @@ import {
   type ScheduleClient,
 } from "./schedule-calls.ts";
 import { serviceCalls, type ServiceClient } from "./service-calls.ts";
+import { taskStreamCalls, type TaskStreamClient } from "./stream-calls.ts";
 import type { SubmitGroups } from "./submit-groups.ts";
 import { tokenCalls, type TokenClient } from "./token-calls.ts";
 import { fetchTransport, type Transport } from "./transport.ts";
@@ -71,6 +72,7 @@ export type PastClient = PastReads<PresentClient> &
 type LaterCall =
   | keyof GroupClient
   | keyof StepClient
+  | keyof TaskStreamClient
   | keyof NamedClient
   | keyof HookClient
   | "apps"
@@ -100,6 +102,7 @@ export interface PresentClient
     HookClient,
     ServiceClient,
     StepClient,
+    TaskStreamClient,
     TokenClient {
   readonly clientId: string;
   /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */
@@ -140,6 +143,7 @@ export function createClient(options: ClientOptions): Client | PastClient {
     ...serviceCalls(ask, keys),
     ...scheduleCalls(ask, keys),
     ...stepCalls(ask),
+    ...taskStreamCalls(caller),
     ...hookCalls(ask, keys),
   } satisfies PresentClient;
 }

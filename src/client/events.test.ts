@@ -1,7 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { anyCuts, cutAt } from "../protocol/chunks.fixture.ts";
-import { clusterEvents, MessageReader, type ClusterEvent, type EventsPlace } from "./streams.ts";
+import { MessageReader } from "./message-reader.ts";
+import { clusterEvents, type ClusterEvent, type EventsPlace } from "./streams.ts";
 import type { TransportResponse } from "./transport.ts";
 
 const row = (n: number) =>
@@ -86,7 +87,7 @@ test("any events are read back, in every spelling that the standard allows and w
       ]);
       // The last event is unfinished, and must not be delivered.
       const text = [...lines, "event: job", "data: {}", ""].join(end);
-      const reader = new MessageReader();
+      const reader = new MessageReader<ClusterEvent>();
       expect(cutAt(Buffer.from(text), cuts).flatMap((chunk) => [...reader.push(chunk)])).toEqual(
         all,
       );

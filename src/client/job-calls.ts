@@ -45,6 +45,7 @@ import type { IdempotencyKeys } from "./keys.ts";
 import { outcomesType, pathOf, addresses } from "./paths.ts";
 import { lines, logRecords, outcomeEvents, type OutcomeEvent } from "./streams.ts";
 import type { SubmitGroups, SubmittedGroup } from "./submit-groups.ts";
+import { streamSilenceMs } from "./task-stream.ts";
 import type { TransportResponse } from "./transport.ts";
 import { jobLineParser } from "./wait-stream.ts";
 import { abortReason } from "./wait.ts";
@@ -166,8 +167,6 @@ export interface JobClient {
 
 /** The extra time allowed for a bulk change, which may have millions of jobs. */
 const bulkMs = 24 * 3_600_000;
-/** A stream that sends nothing for this long, not even a heartbeat, is reopened. */
-const streamSilenceMs = 45_000;
 
 export function submitCalls(ask: AskRoute, keys: IdempotencyKeys, groups?: SubmitGroups) {
   const calls: Pick<JobClient, "submit" | "submitJobs" | "part" | "close" | "cancelJob"> = {

@@ -84,6 +84,8 @@ export const addresses: { readonly [Name in RouteName]: Address<Name> } = {
   why: ["GET", "/v1/jobs/:job/tasks/:task/why"],
   logs: ["GET", "/v1/jobs/:job/tasks/:task/logs"],
   jobLogs: ["GET", "/v1/jobs/:job/logs"],
+  taskStream: ["GET", "/v1/jobs/:job/tasks/:task/stream"],
+  namedStream: ["GET", "/v1/tasks/:task/jobs/:id/stream"],
   pushLogs: ["POST", "/v1/worker-logs"],
   putPayload: ["PUT", "/v1/payloads/:hash"],
   payload: ["GET", "/v1/payloads/:hash"],

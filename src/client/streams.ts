@@ -1,8 +1,4 @@
 // Resumable streams of outcomes, results, logs and events. Each tracks its position and reconnects from there.
-//
-// - Every item is yielded once and in order, however often the connection drops.
-// - A dropped connection is not an error. Each reconnect is limited by the call's `retryMs`, and the stream
-//   gives up after more than ten connections in a row that close immediately without data.
 
 import { SkeinError } from "../protocol/errors.ts";
 import type { FoundRecord } from "../protocol/log-record.ts";
@@ -10,57 +6,11 @@ import type * as OutcomeStream from "../protocol/outcome-stream.ts";
 import type { OverviewBrief } from "../protocol/picture-views.ts";
 import type { ChangedView, EventView, JobView, ResetView, TickView } from "../protocol/views.ts";
 import type { TransportResponse } from "./transport.ts";
-import { retryDelayMs } from "./retry.ts";
-import { pause, abortReason } from "./wait.ts";
+import { MessageReader } from "./message-reader.ts";
+import { resume } from "./resume.ts";
 
 /** Any outcome record except the heartbeat. */
 export type OutcomeEvent = Exclude<OutcomeStream.OutcomeRecord, { kind: "pulse" }>;
-
-export interface Source<Item> {
-  /** Opens the stream at the current position. */
-  readonly open: () => Promise<TransportResponse>;
-  /** Discards partial data and returns a reader for a new response body. */
-  readonly reader: (response: TransportResponse) => BodyReader<Item>;
-  readonly signal: AbortSignal | undefined;
-}
-
-export interface BodyReader<Item> {
-  /** Parses items from a chunk. The position advances as the items are consumed. */
-  push(chunk: Uint8Array): Iterable<Item>;
-  /** Whether the stream is complete, now that the body has ended properly or been cut off. */
-  done(properly: boolean): boolean;
-}
-
-const emptyStreamsMax = 10;
-
-export async function* resume<Item>(source: Source<Item>): AsyncGenerator<Item, void, undefined> {
-  for (let barren = 0; ;) {
-    const response = await source.open();
-    const opened = performance.now();
-    const reader = source.reader(response);
-    let heard = false;
-    let cause: unknown;
-    try {
-      for await (const chunk of response.body) {
-        heard = true;
-        yield* reader.push(chunk);
-      }
-      // The body is read to its end even after the last item, so that the connection can be reused.
-      if (reader.done(true)) return;
-    } catch (error) {
-      if (source.signal?.aborted) throw abortReason(source.signal);
-      if (error instanceof SkeinError) throw error;
-      if (reader.done(false)) return;
-      cause = error;
-    }
-    barren = heard || performance.now() - opened > 1_000 ? 0 : barren + 1;
-    if (barren > emptyStreamsMax) {
-      const text = `The stream was disconnected ${barren} times before any data arrived.`;
-      throw new SkeinError("unreachable", text, { cause });
-    }
-    await pause(retryDelayMs(barren), source.signal);
-  }
-}
 
 export interface ResumeOptions {
   /** Ends the stream. */
@@ -238,7 +188,7 @@ export function clusterEvents(
     open: () => open({ after, journal }),
     signal: options.signal,
     reader: () => {
-      const messages = new MessageReader();
+      const messages = new MessageReader<ClusterEvent>();
       return {
         *push(chunk) {
           for (const message of messages.push(chunk)) {
@@ -252,43 +202,4 @@ export function clusterEvents(
       };
     },
   });
-}
-
-/** Parses server-sent events from chunks as they arrive. A proxy may have changed their spelling. */
-export class MessageReader {
-  readonly #decoder = new TextDecoder();
-  /** The unfinished line, and the fields of the unfinished message. */
-  #rest = "";
-  #fields = new Map<string, string>();
-  #isAfterReturn = false;
-
-  *push(chunk: Uint8Array): Generator<ClusterEvent> {
-    const text = this.#decoder.decode(chunk, { stream: true });
-    if (text === "") return;
-    // A chunk may end between the two characters of "\r\n".
-    const from = this.#isAfterReturn && text.startsWith("\n") ? 1 : 0;
-    this.#isAfterReturn = text.endsWith("\r");
-    const [first = "", ...others] = text.slice(from).split(/\r\n?|\n/);
-    const lines = [this.#rest + first, ...others];
-    this.#rest = lines.pop() ?? "";
-    for (const line of lines) {
-      if (line !== "") this.#addField(line);
-      else yield* this.#takeMessage();
-    }
-  }
-
-  #addField(line: string): void {
-    const [, name = "", value = ""] = /^([^:]*):? ?(.*)$/s.exec(line) ?? [];
-    const before = name === "data" ? this.#fields.get(name) : undefined;
-    this.#fields.set(name, before === undefined ? value : `${before}\n${value}`);
-  }
-
-  #takeMessage(): ClusterEvent[] {
-    const [event, data, id] = ["event", "data", "id"].map((name) => this.#fields.get(name));
-    this.#fields = new Map();
-    if (event === undefined || data === undefined) return [];
-    const message = { event, data: JSON.parse(data) as unknown, ...(id !== undefined && { id }) };
-    // The master is trusted, and unknown kinds of events are passed through.
-    return [message as ClusterEvent];
-  }
 }

@@ -1,12 +1,13 @@
 // Tells the masters that an attempt waits for a job, so that the attempt lends its cpu and memory (F5).
 //
-// Every request that waits has `wait` or `follow=1` in its query. So this one check covers the SDK, the
+// Every request that waits has `wait` or `follow=1` in its query, or reads a task's stream. So this one check covers the SDK, the
 // command line and the plain client. A submit with `wait` needs no announcement, because it implies one.
 
 import { SkeinError } from "../protocol/errors.ts";
 import { pathOf } from "./paths.ts";
 
-const waitingRead = /^\/v1\/jobs\/([^/?]+)[^?]*\?(?:.*&)?(?:wait=[1-9]|follow=1)/;
+const waitingRead =
+  /^\/v1\/jobs\/([^/?]+)(?:[^?]*\?(?:.*&)?(?:wait=[1-9]|follow=1)|\/tasks\/\d+\/stream)/;
 
 /** Call it before each read of a client whose token is a pass. @throws SkeinError `cannot_wait` */
 export async function announceWait(

@@ -23,7 +23,7 @@ const silenceMs = 1_500;
 /** Frameworks such as Next.js would otherwise cache the response to a read. */
 const always = { redirect: "manual", cache: "no-store" } as const;
 
-/** With `onLines`, the response is a stream. */
+/** With `onLines`, the response is a stream of lines. For server-sent events, it resolves to the unread body. */
 export type FetchSend = (
   request: NamedRequest,
   signal: AbortSignal,
@@ -105,6 +105,7 @@ async function read(origin: string, response: Received, onLines: OnLines | undef
   const type = response.headers.get("content-type") ?? "";
   if (ok && onLines && response.body && /ndjson/.test(type))
     return readLines(response.body, onLines);
+  if (ok && /event-stream/.test(type)) return response.body;
   const text = await response.text();
   const isJson = /json/.test(type);
   const json = isJson ? JSON.parse(text) : undefined;

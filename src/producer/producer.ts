@@ -18,6 +18,7 @@ import type {
   SqlOptions,
   SqlStatement,
 } from "../client/named/types.ts";
+import type { StreamOptions } from "../client/task-stream.ts";
 import type { Added } from "../protocol/added.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
@@ -152,6 +153,9 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
         id,
         view: (given) => on((job) => job.view(timed(given))),
         result: (given) => on((job) => job.result(timed(given))),
+        async *stream<Value>(given?: StreamOptions) {
+          yield* await on(async (job) => job.stream?.<Value>(given) ?? tooOld());
+        },
         cancel: (given) => on((job) => job.cancel(timed(given))),
         retry: (given) => on((job) => job.retry(timed(given))),
         change: (change, given) => on((job) => job.change(change, timed(given))),
@@ -203,6 +207,6 @@ function ofSlot({ url, token }: ProducerOptions): Connection | Promise<Connectio
 }
 
 function tooOld(): never {
-  const message = "This connection is too old to manage queues and schedules.";
+  const message = "This connection is too old for queues, schedules and streams.";
   throw new SkeinError("not_yet", message, { hint: "Upgrade it to Skein 0.8.0 or later." });
 }

@@ -22,12 +22,12 @@ test("the producer is small, and has no Node module, no package and nothing of t
   expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
   expect(code).toContain("/v1/enqueue");
   // A fifth of it is the table of errors.
-  expect(code.length).toBeLessThan(39_000);
-  expect(gzipSync(code).length).toBeLessThan(16_000);
+  expect(code.length).toBeLessThan(41_000);
+  expect(gzipSync(code).length).toBeLessThan(16_900);
 });
 
 test("its form for Node adds only the link, and bundles for any platform too", async () => {
   const { inputs, code } = await bundled("producer/node.ts");
   expect(inputs.filter((path) => !/^(producer|client|protocol|link)\//.test(path))).toEqual([]);
-  expect(code.length).toBeLessThan(47_000);
+  expect(code.length).toBeLessThan(48_700);
 });

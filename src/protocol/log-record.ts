@@ -14,6 +14,8 @@
 //
 //   no tag                the output up to the next such mark belongs to no step
 //   1 step                a name: the output up to the next such mark belongs to this step
+//   2 emitted             the step's name or nothing, a newline, and the JSON of a value of `ctx.emit`. Without the
+//                         JSON, it says that this value and all later ones were dropped.
 
 // Every runtime has these, but this layer is compiled without their types.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
@@ -27,8 +29,9 @@ const time = 3;
 const missing = 4;
 const picked = { stdout: 5, stderr: 6 } as const;
 export const logHeadBytes = 5;
-const tags = { step: 1 } as const;
+const tags = { step: 1, emitted: 2 } as const;
 const timeBytes = logHeadBytes + 8;
+export const emittedHeadBytes = timeBytes + 1;
 
 export interface LogRecord {
   readonly stream: "stdout" | "stderr";
@@ -36,6 +39,12 @@ export interface LogRecord {
   /** The step that printed it, if that is known. The results of a search do not say. */
   readonly step?: string | undefined;
 }
+
+/** What a worker adds to a log: output, or the content of a record with the tag "emitted". */
+export type LogEntry = LogRecord | { readonly stream: "emitted"; readonly bytes: Uint8Array };
+
+/** `end` is the log position after the record. */
+export type OnEmitted = (content: Uint8Array, end: number) => void;
 
 /** A record as returned by the reader. */
 export interface FoundRecord extends LogRecord {
@@ -58,6 +67,10 @@ export function encodeLogTime(wall: number, step?: string): Uint8Array {
   const record = head(time, 8);
   setFloat(record, logHeadBytes, wall);
   return record;
+}
+
+export function encodeLogEmitted(wall: number, content: Uint8Array): Uint8Array {
+  return tagged(wall, tags.emitted, content);
 }
 
 function tagged(wall: number, tag: number, bytes: Uint8Array): Uint8Array {
@@ -104,9 +117,13 @@ export class LogRecordReader {
   #position: number;
   #at: number | undefined;
   #step: string | undefined;
+  readonly #onEmitted: OnEmitted | undefined;
+  /** The size of the output and the values so far, to compare with the `logBytes` that the worker has reported. */
+  contentBytes = 0;
 
-  constructor(from = 0) {
+  constructor(from = 0, onEmitted?: OnEmitted) {
     this.#position = from;
+    this.#onEmitted = onEmitted;
   }
 
   /** The position after the last complete record. */
@@ -146,6 +163,7 @@ export class LogRecordReader {
     if (kind === missing) this.#step = undefined;
     const isPlaced = (kind ?? 0) >= missing && record.length >= logHeadBytes + 8;
     if (isPlaced) this.#position = floatAt(record, logHeadBytes);
+    else this.contentBytes += record.length - logHeadBytes;
     into.push({
       stream: kind === logStreams.stdout || kind === picked.stdout ? "stdout" : "stderr",
       bytes: record.subarray(isPlaced ? logHeadBytes + 8 : logHeadBytes),
@@ -161,6 +179,10 @@ export class LogRecordReader {
     const tag = record[timeBytes];
     if (tag === undefined) this.#step = undefined;
     else if (tag === tags.step) this.#step = utf8.decode(record.subarray(timeBytes + 1));
+    else if (tag === tags.emitted) {
+      this.contentBytes += record.length - emittedHeadBytes;
+      this.#onEmitted?.(record.subarray(emittedHeadBytes), this.#position);
+    }
   }
 }
 

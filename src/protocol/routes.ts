@@ -42,6 +42,7 @@ import { sinceQuery, waitQuery } from "./routes/time-queries.ts";
 import { deletedSchema } from "./apps/deleted-view.ts";
 import { hookRoutes } from "./hooks/hook-routes.ts";
 import { isStepName, stepNameRule } from "./apps/step-name.ts";
+import { streamRoutes } from "./routes/stream-routes.ts";
 import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
 import { cacheRoutes } from "./compute/cache-routes.ts";
@@ -535,6 +536,7 @@ export const routes = {
   },
   ...flowRoutes,
   ...stepRoutes,
+  ...streamRoutes,
   ...enqueueRoutes,
   ...dataRoutes,
   ...cacheRoutes,

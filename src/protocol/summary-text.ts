@@ -36,7 +36,8 @@ type Attempt = TaskDetailView["attempts"][number];
 /** The attempt was given back, or its worker has reported that it printed nothing. */
 export function hasNoLog(attempt: Attempt): boolean {
   const { state, ended, log } = attempt;
-  return state === "given_back" || (ended !== null && log === null && !lostItsWorker(attempt));
+  // An attempt that was suspended or handed over counts as given back, although it has run.
+  return log === null && (state === "given_back" || (ended !== null && !lostItsWorker(attempt)));
 }
 
 /** Such an attempt has no report, so it is unknown whether it printed anything. */

@@ -10,6 +10,8 @@ import type {
   LogRecord,
   OutcomeEvent,
   PastView,
+  StreamOptions,
+  TaskStream,
   TaskView,
   WhyView,
 } from "../client/index.ts";
@@ -89,6 +91,12 @@ export interface LogOptions extends WaitOptions {
   readonly tail?: number | undefined;
   /** Only what this step printed in the attempt, without its nested steps. */
   readonly step?: string | undefined;
+}
+
+/** The options of `stream()` on a job that may have several tasks. */
+export interface JobStreamOptions extends StreamOptions {
+  /** Each task has its own stream. Defaults to 0. */
+  readonly task?: number | undefined;
 }
 
 /** What the submit that made a handle knows about its job. */
@@ -326,6 +334,11 @@ export class JobHandle<out Output> {
     return this.#client.logs(this.id, task, options);
   }
 
+  /** Yields the values that a task emits, until it ends. Their type is not checked. */
+  stream<Value = unknown>({ task = 0, ...options }: JobStreamOptions = {}): TaskStream<Value> {
+    return this.#client.taskStream(this.id, task, options) as TaskStream<Value>;
+  }
+
   async #job(options: Parameters<Client["job"]>[1]): Promise<JobView> {
     const job = await this.#client.job(this.id, options);
     if (isEndState(job.state)) this.#onEnd();
@@ -416,6 +429,11 @@ export class TaskHandle<out Output> {
   /** Streams the output of one attempt. */
   logs(options: LogOptions = {}): AsyncGenerator<LogRecord, void, undefined> {
     return this.job.logs(0, options);
+  }
+
+  /** Yields the values that the task emits, until it ends. Their type is not checked. */
+  stream<Value = unknown>(options: StreamOptions = {}): TaskStream<Value> {
+    return this.job.stream(options);
   }
 }
 

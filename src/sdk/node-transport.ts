@@ -5,6 +5,7 @@ import { setMaxListeners } from "node:events";
 import type { Readable } from "node:stream";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
+import { eventsType } from "../client/paths.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
 import { linkedTransport } from "../link/linked-transport.ts";
 import { Links } from "../link/links.ts";
@@ -30,7 +31,7 @@ export async function openNodeTransport(
   const closing = new AbortController();
   // Each connection listens while it opens.
   setMaxListeners(0, closing.signal);
-  const sends = (connections: number): Transport => {
+  const sends = (connections: number | null): Transport => {
     const pools = new Map<string, Pool>();
     const poolOf = (origin: string): Pool => {
       const known = pools.get(origin);
@@ -65,8 +66,12 @@ export async function openNodeTransport(
     };
   };
   const links = new Links((target, signal) => dialer.connectionTo(target, signal));
+  const [requests, streams] = [sends(connectionsMax), sends(null)];
+  // A stream of events may stay open for days, so it must not use up the connections of other calls.
+  const http: Transport = (request) =>
+    (request.headers["accept"] === eventsType ? streams : requests)(request);
   return {
-    transport: Object.assign(linkedTransport(sends(connectionsMax), links), { aside: sends(1) }),
+    transport: Object.assign(linkedTransport(http, links), { aside: sends(1) }),
     close: async () => {
       links.close();
       closing.abort();

@@ -78,6 +78,17 @@ interface TaskCalls extends StepContext {
    * The file outlives the attempt only if the result contains it.
    */
   readonly put: (source: PutSource, options?: SourceOptions) => Promise<StoredFile>;
+  /**
+   * Sends up to 64 KiB of plain JSON to the readers of `job.stream()`, and returns immediately. Call it inside a
+   * step, because the code outside steps runs again in every attempt. Values are only as durable as the log.
+   *
+   * @example
+   * await ctx.step("answer", async () => {
+   *   for await (const token of model.stream(prompt)) ctx.emit(token);
+   * });
+   * @throws SkeinError `bad_input`, `too_large`; `not_yet` until all masters run 0.8.0
+   */
+  readonly emit: (value: unknown) => void;
   /** The other tasks of a job with `gang: true`. Any other task is rank 0 of a gang of one. */
   readonly gang: Gang;
   /**

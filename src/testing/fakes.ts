@@ -13,6 +13,7 @@ import { checkStepName } from "../protocol/apps/step-name.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { RetryAfter } from "../protocol/data/retry-after.ts";
+import { emittedJson } from "../protocol/data/stream-items.ts";
 import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { eitherName } from "../protocol/policy/older-names.ts";
@@ -21,7 +22,7 @@ import { SlotGang } from "../worker/slots/gang/gang.ts";
 
 /**
  * Creates the context of a first attempt. Members of `given` override the defaults. `put` and
- * checkpoints work in memory, nothing is kept under any name, and the log is dropped. `skein` must be supplied.
+ * checkpoints work in memory, nothing is kept under any name, and the log and emitted values are dropped. `skein` must be supplied.
  * Steps run directly, sleeps return immediately, and no events arrive. `runTask` also supports events, children and restarts.
  *
  * @example
@@ -58,6 +59,7 @@ export function fakeTaskContext<Setup = undefined>(
     signal: new AbortController().signal,
     log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
     progress: ignore,
+    emit: (value) => void emittedJson(value),
     isLastAttempt: false,
     retryAfter: (when, options) => new RetryAfter(when, options, Date.now()),
     gang: new SlotGang(),

@@ -34,6 +34,13 @@ export class MemorySteps implements StepPort {
     return this.#waits.map(({ name }) => name);
   }
 
+  /** Whether a later attempt replays the step instead of running it. */
+  hasFinished(step: string): boolean {
+    return this.records.some(
+      ({ type, name }) => name === step && (type === "value" || type === "error"),
+    );
+  }
+
   async exchange({ after, add = [], wait }: StepRequest): Promise<StepAnswer> {
     // Nothing happens while an attempt runs, so every wait restarts the function.
     if (wait) return never();

@@ -39,7 +39,9 @@ describe("an order", () => {
   });
 
   test("that is paid restarts at every wait, and runs each step once", async () => {
-    const { steps, ...rest } = await runTask(order, { id: 7 }, { events: { paid: { cents: 5 } } });
+    const events = { paid: { cents: 5 } };
+    const { steps, emitted, ...rest } = await runTask(order, { id: 7 }, { events });
+    expect(emitted).toEqual([]);
     const enqueued = [{ task: "review", id: "r", input: { id: 7 } }];
     expect(rest).toEqual({ result: "pdf 7", enqueued, attempts: 4, elapsedMs: 7 * 86_400_000 });
     expect(log).toEqual(["start", "reserve", "start", "start", "start"]);

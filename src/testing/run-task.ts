@@ -4,9 +4,11 @@ import { randomUUID } from "node:crypto";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { asError } from "../lib/as-error.ts";
 import { validateJson } from "../lib/validate-json.ts";
+import type { Added } from "../protocol/added.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { isRetryAfter } from "../protocol/data/retry-after.ts";
+import { emittedJson } from "../protocol/data/stream-items.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
@@ -64,7 +66,18 @@ export interface RanStep {
   readonly error?: Error;
 }
 
-export interface RanTask<Output> {
+/** A value of `ctx.emit`. `step` is null if it was emitted outside a step. */
+export interface EmittedValue {
+  readonly step: string | null;
+  readonly value: unknown;
+}
+
+interface RanStream {
+  /** The values that a reader of `job.stream()` is left with, after it has discarded those that were reset. */
+  readonly emitted: readonly EmittedValue[];
+}
+
+export interface RanTask<Output> extends Added<RanStream> {
   readonly result: Output;
   /** In completion order. */
   readonly steps: readonly RanStep[];
@@ -148,6 +161,7 @@ async function runWith(
     skein,
     flow,
     stop,
+    emitted: [],
   };
   try {
     return await runAttempts(trial, json);
@@ -211,6 +225,7 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
     let result: unknown;
     stop.throwIfAborted();
     trial.hasStarted = true;
+    trial.emitted = trial.emitted.filter(({ step }) => step !== null && port.hasFinished(step));
     try {
       result = await asInSlot(skein, () => attempt(trial, given, attempts));
     } catch (error) {
@@ -224,7 +239,15 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
     if (!(result instanceof Halt)) {
       const { enqueued } = flow;
       const steps = await stepsOf(port, task);
-      return { result: copied(result), steps, enqueued, attempts, elapsedMs: port.elapsedMs };
+      const { emitted } = trial;
+      return {
+        result: copied(result),
+        steps,
+        emitted,
+        enqueued,
+        attempts,
+        elapsedMs: port.elapsedMs,
+      };
     }
     const late = trial.abandoned && (await lateCallOf(trial.abandoned, resources));
     if (late === undefined) await port.advance();
@@ -239,6 +262,7 @@ interface Trial extends FlowPosition {
   readonly finalErrors: readonly string[];
   readonly base: Required<TaskContext<unknown>>;
   readonly skein: Skein;
+  emitted: EmittedValue[];
   hasStarted?: boolean;
   /** The function of the last attempt, if that was suspended provisionally. */
   abandoned?: AbandonedFunction | undefined;
@@ -299,6 +323,7 @@ function attempt(
       fence: number,
       maxAttempts: attemptsMax,
       signal,
+      emit: emitOf(trial, run),
     };
     const isLastAttempt = () => run.currentStep?.isLastTry ?? isLast();
     Object.defineProperty(context, "isLastAttempt", { get: isLastAttempt });
@@ -311,6 +336,14 @@ function attempt(
       .then(resolve, reject);
     isStarting = false;
   }).finally(() => forget());
+}
+
+/** The next attempt has another list, so what this one has left behind is dropped, as in a slot. */
+function emitOf({ emitted, base }: Trial, run: StepRun): (value: unknown) => void {
+  return (value) => {
+    emitted.push({ step: run.currentStep?.name ?? null, value: JSON.parse(emittedJson(value)) });
+    base.emit(value);
+  };
 }
 
 /** Each attempt gets its own copy of the input, as the schema returns it. */

@@ -30,6 +30,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   namedResults: "a command follows one job",
   namedJob:
     "`skein job list --filter callerId:ID` finds the job, and the other commands take its own id",
+  namedStream: "the same",
   cancelNamedJob: "the same",
   retryNamedJob: "the same",
   changeNamedJob: "the same",
@@ -257,6 +258,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein why ${job}/0`,
   `skein logs ${job}`,
   `skein logs ${job}/0`,
+  `skein job stream ${job}/0`,
   `skein results ${job}`,
   `skein job cancel ${waits}`,
   "skein job cancel --filter state:unfinished --dry-run",

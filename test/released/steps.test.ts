@@ -5,6 +5,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
 import { version as today } from "../../src/lib/version.ts";
+import * as records from "../../src/protocol/log-record.ts";
 import { cli, endProcess, ProcessCluster } from "../processes/process-cluster.ts";
 import { linkSkein } from "../tools/frameworks.ts";
 import { installRelease } from "./releases.ts";
@@ -13,6 +14,22 @@ import { variants } from "../tools/run-mode.ts";
 const old = "0.7.0";
 const installed = installRelease(old);
 afterAll(() => installed[Symbol.dispose]());
+
+test("a released reader skips the names of steps and emitted values, and keeps its offsets", async () => {
+  // Clients and masters have had this parser since 0.1.0.
+  const released: typeof records = await import(
+    join(installed.folder, "dist/protocol/log-record.js")
+  );
+  const bytes = Buffer.from("line\n");
+  const log = Buffer.concat([
+    records.encodeLogTime(5, "charge"),
+    records.encodeLogEmitted(6, Buffer.from("charge\n1")),
+    records.encodeLogRecord("stdout", bytes),
+  ]);
+  expect(new released.LogRecordReader().push(log)).toEqual([
+    { stream: "stdout", bytes, at: 6, end: log.length, missing: false },
+  ]);
+});
 
 const patient = { timeout: 60_000 };
 

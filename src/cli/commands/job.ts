@@ -23,6 +23,7 @@ import { homePath } from "../text/render.ts";
 import { doneTasks, hasEnded, lostTasks } from "../text/job-text.ts";
 import type { Suggestion } from "../text/wrap.ts";
 import { defineErrors, defineList } from "./job-list.ts";
+import { defineStream } from "./job-stream.ts";
 import { usageError } from "../text/errors.ts";
 import { defineChange, defineDelete, defineSend } from "./job-named.ts";
 
@@ -41,6 +42,7 @@ export function defineJob(job: Command, cli: Cli): void {
   defineRetry(job.command("retry"), cli);
   defineChange(job.command("change"), cli);
   defineSend(job.command("send"), cli);
+  defineStream(job.command("stream"), cli);
   defineDelete(job.command("delete"), cli);
   defineReport(job.command("report"), cli);
 }

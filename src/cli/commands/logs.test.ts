@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { encodeLogRecord } from "../../protocol/log-record.ts";
 import { fakeCluster, fakeJob, fakeTask, problem, run } from "../fakes.fixture.ts";
 
 test.each([
@@ -26,4 +27,21 @@ test.each([
   const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
   const { code, stderr } = await run(`logs ${id}/0`, { env });
   expect([code, stderr]).toEqual([0, expect.stringContaining(words)]);
+});
+
+test("--follow prints the output of an attempt that was suspended", async () => {
+  const { id } = fakeJob({});
+  const at = "2026-01-01T00:00:00.000Z";
+  const ran = { worker: "w1", charged: false, started: at, ended: at, runMs: null, error: null };
+  const attempts = [
+    { ...ran, attempt: 1, state: "given_back", reason: "given_back", log: null },
+    { ...ran, attempt: 2, state: "given_back", reason: "suspended", log: { length: 9 } },
+  ];
+  const task = { ...fakeTask({ job: id, task: 0, state: "cancelled" }), attempts };
+  await using cluster = await fakeCluster({
+    [`GET /v1/jobs/${id}/tasks/0`]: () => task,
+    [`GET /v1/jobs/${id}/tasks/0/logs`]: () => encodeLogRecord("stdout", Buffer.from("reserved\n")),
+  });
+  const env = { SKEIN_URL: cluster.url, SKEIN_TOKEN: "secret" };
+  expect((await run(`logs ${id}/0 -f`, { env })).stdout).toBe("reserved\n");
 });

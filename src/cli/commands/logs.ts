@@ -8,7 +8,12 @@ import { parseServiceName, versionNumber } from "../services/service-name.ts";
 import { parseSince } from "../past/moment-flag.ts";
 import { usageError } from "../text/errors.ts";
 import { attemptOf, followTask, isMissing, writeRecord } from "../task-output/follow-task.ts";
-import { printedNothing, startedAttempts, type TaskAddress } from "../task-output/follow-task.ts";
+import {
+  mayHavePrinted,
+  printedNothing,
+  startedAttempts,
+  type TaskAddress,
+} from "../task-output/follow-task.ts";
 import { hasNoLog, lostItsWorker } from "../../protocol/summary-text.ts";
 import { shortId } from "../../protocol/text.ts";
 import { showJobLines } from "../task-output/job-lines.ts";
@@ -148,7 +153,7 @@ async function showAttempts(
     : (await client.task(address.job, address.task, { signal })).attempts;
   let some = false;
   for await (const one of attempts) {
-    if (one.state === "given_back") continue;
+    if (!mayHavePrinted(one)) continue;
     if (await show(client, address, { ...options, attempt: one.attempt }, cli)) some = true;
   }
   return some;

@@ -213,7 +213,7 @@ async function markOf(outcome: string, { result, reason }: MarkOptions, cli: Cli
   }
   if (outcome === "failed") return { state: "failed", reason } as const;
   const { parses, readJson } = await import("../inputs/json-values.ts");
-  const { checkPlain } = await import("../../client/named/plain-json.ts");
+  const { checkPlain } = await import("../../protocol/data/plain-json.ts");
   const json = result ?? "null";
   if (!parses(json)) {
     throw usageError(

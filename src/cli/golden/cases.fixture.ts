@@ -189,6 +189,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job cancel - ", { stdin: "beef\n77aa\n" }),
     line("job cancel"),
   ],
+  "job stream": [line("job stream 9b03"), line("job stream 9b03 --json"), line("job stream 77aa")],
   "job delete": [
     line("job delete 77aa"),
     line("job delete 77aa --dry-run"),
@@ -235,6 +236,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
   logs: [
     line("logs 9b03"),
     line("logs 77aa/17 --stderr"),
+    line("logs 77aa --step charge"),
     line("logs what"),
     line("logs what?"),
     line("logs web"),

@@ -25,6 +25,7 @@ import { fakeMaster, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";
 import type { FakeRoutes } from "../fakes.fixture.ts";
 import type { MachineProbe } from "../doctor/machine.ts";
+import { streamOf } from "./stream.fixture.ts";
 import { smallFacts } from "../report/facts.fixture.ts";
 
 const text = (value: string) => new TextEncoder().encode(value);
@@ -322,6 +323,7 @@ function jobRoutes(job: JobView): FakeRoutes {
     ...all.flatMap(({ task, name }) => [
       ...more(`/tasks/${task}`, () => tasks[name] ?? {}),
       ...more(`/tasks/${task}/why`, () => whys[name] ?? {}),
+      ...more(`/tasks/${task}/stream`, () => streamOf(job.id)),
       ...more(`/tasks/${task}/logs`, () =>
         Buffer.concat([
           encodeLogRecord("stdout", text("frame 17\n")),

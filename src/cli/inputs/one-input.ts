@@ -1,6 +1,7 @@
 // Reads a single input from an argument or from stdin.
 
-import { checkPlain, JsonText } from "../../client/named/plain-json.ts";
+import { checkPlain } from "../../protocol/data/plain-json.ts";
+import { JsonText } from "../../client/named/plain-json.ts";
 import { stringifyExact } from "../../protocol/data/exact-json.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { usageError } from "../text/errors.ts";

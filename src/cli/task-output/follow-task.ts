@@ -55,7 +55,7 @@ export async function* startedAttempts(
   let whyAt = performance.now() + whyAfterMs;
   for (;;) {
     const view = await client.task(job, task, { signal });
-    const next = view.attempts.find((one) => one.attempt > shown && one.state !== "given_back");
+    const next = view.attempts.find((one) => one.attempt > shown && mayHavePrinted(one));
     if (next) {
       cli.progress("");
       yield next;
@@ -76,6 +76,11 @@ export async function* startedAttempts(
     await delay(lookMs, signal);
     lookMs = Math.min(lookMsMax, lookMs * 2);
   }
+}
+
+/** A cancelled attempt may have a log although its record has none. */
+export function mayHavePrinted(attempt: AttemptView): boolean {
+  return attempt.state !== "given_back" || !hasNoLog(attempt);
 }
 
 /** Streams one attempt's output until the attempt ends. */

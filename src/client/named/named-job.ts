@@ -7,9 +7,11 @@ import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import type { NamedResult, NamedWait, ResultLine } from "../../protocol/job-lines.ts";
 import type { JobView } from "../../protocol/views.ts";
 import { producerPaths } from "../paths.ts";
+import type { StreamOptions, TaskStream } from "../task-stream.ts";
 import { WaitMultiplexer, type Waited } from "../wait-multiplexer.ts";
 import type { WaitOptions, WaitParticipant } from "../wait-multiplexer.ts";
-import { checkPlain, checkSegment, timeText } from "./plain-json.ts";
+import { checkPlain } from "../../protocol/data/plain-json.ts";
+import { checkSegment, timeText } from "./plain-json.ts";
 import { resend, unanswered } from "./resend.ts";
 import { isRetried, randomId } from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
@@ -18,6 +20,10 @@ import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts"
 export interface Line {
   readonly send: Send;
   readonly wait: (job: NamedWait, options: WaitOptions) => Promise<Waited<ResultLine>>;
+  readonly stream: (
+    job: NamedWait & { readonly path: string },
+    options: StreamOptions,
+  ) => TaskStream;
   /** Inside a task, this delays the attempt's success until the change is made. A failure must show as a rejection. */
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Inside a task, this overrides the limit in a call's options. */
@@ -62,6 +68,8 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
     view: async (options = {}) => read({ method: "GET", path: path + strong }, limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
     result: (options = {}) => resultOf(line, { task, id }, path, options) as Promise<Output>,
+    // Nor are the types of emitted values checked.
+    stream: <Value>(options = {}) => line.stream({ task, id, path }, options) as TaskStream<Value>,
     cancel: async (options = {}) => change("POST", "/cancel", {}, options),
     retry: async ({ fromStart, again, from, later, ...options } = {}) =>
       change("POST", "/retry", { fromStart, again, from, later }, options),

@@ -7,6 +7,7 @@ import { sendNamed } from "../../protocol/data/slot-mark.ts";
 import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
 import { namedJob, type Line } from "./named-job.ts";
+import { streamBy } from "./named-stream.ts";
 import { checkedJob, JsonText } from "./plain-json.ts";
 import { resend } from "./resend.ts";
 import { isRetried, limitOf as usualLimitOf, randomId, type NamedRequest } from "./tries.ts";
@@ -30,6 +31,7 @@ export class NamedJobs {
     this.#line = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
       wait: given.wait ?? (async () => undefined),
+      stream: given.stream ?? streamBy(send),
       track: given.track ?? ((change) => change),
       limitOf: given.limitOf ?? usualLimitOf,
     };

@@ -2,6 +2,7 @@
 
 import type { Added } from "../../protocol/added.ts";
 import { isOutage, type SkeinError } from "../../protocol/errors.ts";
+import type { TaskStreamClient } from "../stream-calls.ts";
 import { WaitMultiplexer } from "../wait-multiplexer.ts";
 import { openWaitWith, type WaitingClient } from "../wait-stream.ts";
 import type { OutageTolerance } from "../wait.ts";
@@ -9,7 +10,7 @@ import { waitBy, type Line } from "./named-job.ts";
 import { NamedJobs } from "./named-jobs.ts";
 import { limitOf, type Limit, type NamedRequest, type Send } from "./tries.ts";
 
-interface Requesting extends WaitingClient {
+interface Requesting extends WaitingClient, Pick<TaskStreamClient, "namedStream"> {
   request(request: NamedRequest, options: { signal: AbortSignal; retryMs?: 0 }): Promise<unknown>;
 }
 
@@ -35,18 +36,20 @@ export function namedJobsOf(
   // The client tries once, because only `NamedJobs` knows who still waits.
   const send: Send = (request, signal) => client.request(request, { signal, retryMs: 0 });
   const openWait = openWaitWith(client, 0);
-  if (!task) return new NamedJobs(send, { wait: waitBy({ openWait }), traceparent });
+  const stream: Line["stream"] = (job, options) => client.namedStream(job.task, job.id, options);
+  if (!task) return new NamedJobs(send, { wait: waitBy({ openWait }), stream, traceparent });
   const { track, patience, token: pass, over, url } = task;
   const waits = slotWaits.get(url) ?? new WaitMultiplexer();
   slotWaits.set(url, waits);
   const wait = waitBy({ openWait, pass, over }, pass === undefined ? undefined : waits);
-  if (!patience) return new NamedJobs(send, { wait, track, traceparent });
+  if (!patience) return new NamedJobs(send, { wait, stream, track, traceparent });
   return new NamedJobs(
     // A read is not tracked, so the client retries it, and accounts for the wait.
     (request, signal) =>
       request.method === "GET" ? client.request(request, { signal }) : send(request, signal),
     {
       wait,
+      stream,
       traceparent,
       track: (change) => track(patience.during(change)),
       limitOf: (options) => throughOutages(limitOf(options), patience),

@@ -1,7 +1,7 @@
 // Builds the requests about a queue or a schedule.
 
 import { queryText, type Values } from "../paths.ts";
-import { checkPlain } from "./plain-json.ts";
+import { checkPlain } from "../../protocol/data/plain-json.ts";
 import { randomId, type SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";
 

@@ -9,7 +9,8 @@ import type {
 } from "../../protocol/schedules/schedule-routes.ts";
 import { producerPaths } from "../paths.ts";
 import { segment, unlessMissing } from "./named-job.ts";
-import { checkPlain, timeText } from "./plain-json.ts";
+import { checkPlain } from "../../protocol/data/plain-json.ts";
+import { timeText } from "./plain-json.ts";
 import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";
 import type { EnqueueOptions, NamedCallOptions } from "./types.ts";

@@ -1,9 +1,11 @@
 // The options and results of enqueuing jobs by name, in `skein/producer` and in the SDK alike.
 
+import type { Added } from "../../protocol/added.ts";
 import type { JobState, Overlap } from "../../protocol/model.ts";
 import type { TaskPolicy } from "../../protocol/policy/policy.ts";
 import type { Cores, Duration } from "../../protocol/policy/units.ts";
 import type { JobView } from "../../protocol/views.ts";
+import type { StreamOptions, TaskStream } from "../task-stream.ts";
 
 /** What ends one call about a named job. Neither ends the job. */
 export interface NamedCallOptions {
@@ -112,8 +114,21 @@ export interface NamedRetryOptions extends NamedCallOptions {
   readonly later?: "keep" | "repeat" | undefined;
 }
 
+/** A mock that was written for 0.7.0 lacks these. */
+interface LaterJobCalls {
+  /**
+   * Yields the values that the job emits, until it ends. It reconnects automatically, and keeps trying for 30 s each
+   * time. The type of the values is not checked.
+   *
+   * @example
+   * for await (const item of job.stream<string>({ after })) if (item.kind === "value") show(item.value);
+   * @throws SkeinError `not_found`; `bad_request` if `after` is not a cursor of this job
+   */
+  stream<Value = unknown>(options?: StreamOptions): TaskStream<Value>;
+}
+
 /** The job of a task that has a caller's id. Creating this handle sends nothing. */
-export interface NamedJob<Output = unknown> {
+export interface NamedJob<Output = unknown> extends Added<LaterJobCalls> {
   /** The name of the task. */
   readonly task: string;
   /** The caller's id. */

@@ -128,6 +128,11 @@ describe("the proxy port", () => {
     expect(status).toBe(201);
     await expect.poll(() => seen, patient).toContain(json["id"]);
 
+    const emitted = await fetch(`${at}/v1/jobs/${String(json["id"])}/tasks/0/stream`, { headers });
+    expect(emitted.headers.get("x-accel-buffering")).toBe("no");
+    await call(`/v1/jobs/${String(json["id"])}/cancel`, { at, headers, body: {} });
+    expect(await emitted.text()).toMatch(/event: tick.*event: end\ndata: {"state":"cancelled"}/s);
+
     await leader.stop();
     await expect.poll(() => stream.closed, patient).toBe(true);
     expect((await submit()).status).toBe(201);

@@ -90,6 +90,7 @@ import { handleHookWork } from "./hooks/work.ts";
 import { handleAttemptSteps } from "./steps/attempt.ts";
 import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
+import { handleNamedStream, handleTaskStream } from "./logs/task-stream.ts";
 import { handleApps } from "./apps/list.ts";
 import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
@@ -162,6 +163,8 @@ const handlers = {
   logs: handleLogs,
   jobLogs: handleJobLogs,
   pushLogs: handlePushLogs,
+  taskStream: handleTaskStream,
+  namedStream: handleNamedStream,
 
   incidents: handleIncidents,
   report: handleReport,

@@ -129,6 +129,7 @@ export function notifyHub(state: State, batch: FedBatch, hub: OutcomeHub): void 
     if (effect.kind === "outcomes") hub.block(effect.job, { index: batch.index, n }, effect.block);
     else if (effect.kind === "deleted") hub.deleted(effect.job);
     else if (effect.kind === "steps") hub.steps(effect.job, effect.task);
+    else if (effect.kind === "start" || effect.kind === "attempt") hub.attempt(effect.job);
     else if (effect.kind === "jobEnded") {
       const ended = state.jobs.get(effect.job)?.ended;
       if (ended) hub.end(effect.job, { index: batch.index, n }, ended);

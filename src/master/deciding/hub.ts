@@ -15,6 +15,8 @@ export interface HubListener {
   readonly onDeleted?: () => void;
   /** The task has new records of steps. */
   readonly onSteps?: (task: number) => void;
+  /** An attempt of one of the job's tasks has begun, or has ended without an outcome. */
+  readonly onAttempt?: () => void;
   /** Notifications may have been missed. The listener must check the state and the archive. */
   readonly onMissed?: () => void;
 }
@@ -84,6 +86,11 @@ export class OutcomeHub {
 
   steps(job: JobNumber, task: number): void {
     for (const listener of this.#listeners.get(job) ?? []) listener.onSteps?.(task);
+  }
+
+  attempt(job: JobNumber): void {
+    const listeners = this.#listeners.get(job);
+    if (listeners) for (const listener of listeners) listener.onAttempt?.();
   }
 
   /** Keeps the block for a while, if it is small. */

@@ -7,8 +7,8 @@ export const logLimits = {
   // Logs
 
   /**
-   * Maximum captured output per attempt, so that one task cannot fill a disk.
-   * @reached Further output is dropped, with a note in the log. A replica's log drops its oldest output instead.
+   * Maximum captured output per attempt, including the values of `ctx.emit`, so that one task cannot fill a disk.
+   * @reached Further output is dropped, with a note in the log and a `gap` in the stream. A replica's log drops its oldest output instead.
    * @user
    */
   logBytesMax: 64 * mib,
@@ -86,4 +86,30 @@ export const logLimits = {
    * @user
    */
   logTailLinesMax: 10_000,
+
+  // Streams
+
+  /**
+   * Maximum size of the JSON of one `ctx.emit`. A value is one record of the attempt's log.
+   * @reached `too_large`.
+   * @user
+   */
+  emitBytesMax: 64 * kib,
+  /**
+   * Maximum number of open streams of emitted values. The leader serves them all, and buffers for each.
+   * @reached `overloaded`; retry in 5 s.
+   * @user
+   */
+  taskStreamsMax: 5_000,
+  /**
+   * Interval of the keep-alives in such a stream. Proxies commonly close a response that is silent for 30 s.
+   * @reached The leader sends a `tick`. A client reconnects after three intervals without data.
+   */
+  streamTickMs: 15_000,
+  /**
+   * Maximum number of logs that a worker sends to one master at a time. Each reader of a running task's stream
+   * needs one.
+   * @reached Further readers get the masters' copy, which is up to a push interval behind.
+   */
+  logReadersMax: 512,
 } as const;

@@ -224,7 +224,7 @@ export const workerLimits = {
    */
   hostedSpoolBytesMax: 32 * mib,
   /**
-   * Maximum size of the output of `ctx.log` that a hosted worker keeps in memory.
+   * Maximum size of the output of `ctx.log` and `ctx.emit` that a hosted worker keeps in memory.
    * @reached The oldest lines are dropped. If no master has them yet, the log reports the gap.
    */
   hostedLogBytesMax: 4 * mib,

@@ -1,13 +1,17 @@
 // One attempt's log in the worker's memory. It turns output into records (protocol/log-record.ts), and holds
 // them until attempt-logs.ts has written them.
 
-import { type LogPlace, logStart, recordBytesMax } from "../../protocol/log-push.ts";
-import { encodeLogRecord, encodeLogTime, type LogRecord } from "../../protocol/log-record.ts";
+import { type LogPlace, logStart } from "../../protocol/log-push.ts";
+import { emittedHeadBytes, encodeLogEmitted, encodeLogRecord } from "../../protocol/log-record.ts";
+import { encodeLogTime, type LogEntry, type LogRecord } from "../../protocol/log-record.ts";
 import type { AttemptAddress } from "./log-address.ts";
 import type { OwnFile } from "./own-file.ts";
 
 /** The resolution of timestamps in a log. */
 const markMs = 50;
+const outputBytesMax = 64 * 1024;
+/** The content of an emitted record that has neither a step nor a value. */
+const droppedValue = Buffer.from("\n");
 
 export class AttemptLog {
   readonly address: AttemptAddress;
@@ -28,12 +32,14 @@ export class AttemptLog {
   pendingAt = 0;
   isOpen = false;
   isWriting = false;
-  isCut = false;
   /** The last write failed: its output is lost, and the log does not say so yet. */
   hasLost = false;
   hasEnded = false;
   /** The final retry after the attempt ended has been made. */
   hasRetried = false;
+  #isCut = false;
+  /** The log says that it has dropped a value. */
+  #hasDropped = false;
   #pending: Uint8Array[] = [];
   #markedAt = 0;
   /** The step that the last mark names. */
@@ -47,21 +53,43 @@ export class AttemptLog {
     this.short = address.rolls ? undefined : "";
   }
 
+  /** Makes the log refuse all entries. */
+  disable(): void {
+    this.#isCut = this.#hasDropped = true;
+  }
+
+  /** Call this before `add`. A log that is cut takes one more value, in order to record that it is dropped. */
+  takes({ stream, bytes }: LogEntry): boolean {
+    return bytes.length > 0 && !(stream === "emitted" ? this.#hasDropped : this.#isCut);
+  }
+
   /** Returns how many bytes were kept. At the size limit, a final record says that the log was cut. */
-  add({ stream, bytes, step }: LogRecord, wall: number, bytesMax: number): number {
+  add(entry: LogEntry, wall: number, bytesMax: number): number {
+    if (entry.stream !== "emitted") return this.#addOutput(entry, wall, bytesMax);
+    this.#usedBytes += emittedHeadBytes + entry.bytes.length;
+    this.#hasDropped = this.#usedBytes > bytesMax;
+    const content = this.#hasDropped ? droppedValue : entry.bytes;
+    this.#push(encodeLogEmitted(wall, content));
+    if (this.#hasDropped && !this.#isCut) this.#cut(bytesMax);
+    return content.length;
+  }
+
+  #addOutput({ stream, bytes, step }: LogRecord, wall: number, bytesMax: number): number {
     if (step !== this.#step || Math.abs(wall - this.#markedAt) >= markMs) this.#mark(wall, step);
     const room = this.address.rolls ? Infinity : Math.max(0, bytesMax - this.#usedBytes);
     const kept = bytes.length > room ? bytes.subarray(0, room) : bytes;
     this.#usedBytes += kept.length;
-    for (let from = 0; from < kept.length; from += recordBytesMax) {
-      const part = kept.length > recordBytesMax ? kept.subarray(from, from + recordBytesMax) : kept;
+    for (let from = 0; from < kept.length; from += outputBytesMax) {
+      const part = kept.length > outputBytesMax ? kept.subarray(from, from + outputBytesMax) : kept;
       this.#push(encodeLogRecord(stream, part));
     }
-    if (kept.length < bytes.length) {
-      this.isCut = true;
-      this.#push(note(`output truncated: an attempt's log is limited to ${bytesMax} bytes`));
-    }
+    if (kept.length < bytes.length) this.#cut(bytesMax);
     return kept.length;
+  }
+
+  #cut(bytesMax: number): void {
+    this.#isCut = true;
+    this.#push(note(`output truncated: an attempt's log is limited to ${bytesMax} bytes`));
   }
 
   #mark(wall: number, step: string | undefined): void {

@@ -15,7 +15,7 @@ import type { JobId, TaskNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { cutRecords, type LogPlace, pieceFlags, placeFlags } from "../../protocol/log-push.ts";
 import { logStart } from "../../protocol/log-push.ts";
-import { encodeLogTime, type LogRecord } from "../../protocol/log-record.ts";
+import { encodeLogTime, type LogEntry, type LogRecord } from "../../protocol/log-record.ts";
 import { AttemptLog } from "./attempt-log.ts";
 import { type AttemptAddress, isAddress, keyOf } from "./log-address.ts";
 import { OwnFile } from "./own-file.ts";
@@ -102,12 +102,12 @@ export class AttemptLogs {
     const known = this.#known(key);
     if (known) return known;
     const log = new AttemptLog(address, key);
-    log.isCut = !isAddress(address);
+    if (!isAddress(address)) log.disable();
     return log;
   }
 
-  print(log: AttemptLog, record: LogRecord): number {
-    if (log.isCut || record.bytes.length === 0) return 0;
+  print(log: AttemptLog, record: LogEntry): number {
+    if (!log.takes(record)) return 0;
     if (!log.isOpen) this.#begin(log);
     const before = log.pendingBytes;
     const kept = log.add(record, this.#o.clock.wall(), this.#o.bytesMax);

@@ -3,6 +3,7 @@
 // Reading pauses while the socket's buffer is full, so a slow reader cannot exhaust the worker's memory.
 
 import { delay } from "../../lib/abort.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { LogChunk, LogRequest, LogStop } from "../../protocol/messages.ts";
 import type { SessionNumber } from "../sessions/session.ts";
 import type { LogFilePart, LogQuery } from "./log-reader.ts";
@@ -17,7 +18,6 @@ export interface LogRequestsOptions {
 const pieceBytesMax = 64 * 1024;
 const bufferedBytesMax = 512 * 1024;
 const lookMs = 20;
-const readingsMax = 64;
 
 export class LogRequests {
   readonly #o: LogRequestsOptions;
@@ -34,7 +34,7 @@ export class LogRequests {
     const readings = this.#sessions.get(session) ?? new Map<number, AbortController>();
     this.#sessions.set(session, readings);
     const { request, from, kind: _, ...query } = message;
-    if (readings.size >= readingsMax) {
+    if (readings.size >= limits.logReadersMax) {
       const problem = "too many logs are being read on this worker";
       const part = { offset: from, next: from, bytes: new Uint8Array(), end: true, problem };
       return this.#send(session, request, part);

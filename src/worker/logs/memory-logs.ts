@@ -12,7 +12,7 @@ import type { Log } from "../../lib/log.ts";
 import { limits } from "../../protocol/limits.ts";
 import { cutRecords, encodePieces, pieceBytes, pieceBytesMax } from "../../protocol/log-push.ts";
 import { pieceFlags, placeFlags, type UnsealedPiece } from "../../protocol/log-push.ts";
-import type { LogRecord } from "../../protocol/log-record.ts";
+import type { LogEntry } from "../../protocol/log-record.ts";
 import { AttemptLog } from "./attempt-log.ts";
 import { type AttemptAddress, keyOf } from "./log-address.ts";
 import { type LogPush, pushCopies, pushRetry } from "./log-push.ts";
@@ -33,7 +33,10 @@ type OnPart = (part: LogFilePart) => void | Promise<void>;
 
 /** What a piece takes in memory beyond its bytes. */
 const overheadBytes = 256;
-const followMs = 100;
+/** Each look of a follower makes a piece, so output collects for this long after the last. */
+const gatherMs = 10;
+/** Followers also poll, because they are not notified when an attempt ends without a log. */
+const lookAgainMs = 100;
 const notKept = "its worker keeps only the newest output in memory";
 
 export class MemoryLogs {
@@ -41,6 +44,8 @@ export class MemoryLogs {
   readonly #open = new Map<string, AttemptLog>();
   /** The logs with output that is in no piece yet. */
   #unsealed = new Set<AttemptLog>();
+  /** The readers that wait for more output, by the key of their log. */
+  readonly #followers = new Map<string, Set<() => void>>();
   /** The oldest comes first. */
   readonly #pieces: UnsealedPiece[] = [];
   #bytes = 0;
@@ -64,12 +69,13 @@ export class MemoryLogs {
   }
 
   /** Returns how many bytes were kept. */
-  print(log: AttemptLog, record: LogRecord): number {
-    if (log.isCut) return 0;
+  print(log: AttemptLog, record: LogEntry): number {
+    if (!log.takes(record)) return 0;
     const kept = log.add(record, this.#o.clock.wall(), limits.logBytesMax);
     if (log.pendingBytes >= limits.logShortBytesMax) this.#seal(log);
     else this.#unsealed.add(log);
     this.#pushAfter(limits.logPushMs);
+    this.#notify(log.key);
     return kept;
   }
 
@@ -80,6 +86,7 @@ export class MemoryLogs {
     log.hasEnded = true;
     this.#seal(log);
     this.#pushAfter(limits.logPushMs);
+    this.#notify(log.key);
   }
 
   #seal(log: AttemptLog): void {
@@ -175,32 +182,56 @@ export class MemoryLogs {
 
   async #stream(query: LogQuery, onPart: OnPart, stop: AbortSignal): Promise<void> {
     let next = query.from;
+    let seen = 0;
     const end = (problem?: string) => {
       const bytes = new Uint8Array();
       return onPart({ offset: next, next, bytes, end: true, ...(problem && { problem }) });
     };
     while (!stop.aborted) {
       const isLive = this.#o.isHeld(query);
-      const { pieces, endsAt } = this.#piecesOf(query, isLive);
+      const { pieces, endsAt } = this.#piecesOf(query, seen);
+      const mayBeDropped = !isLive && seen === 0 && pieces.length === 0 && this.#dropped > 0;
+      seen = this.#dropped + this.#pieces.length;
       for (const { from, bytes } of pieces) {
         if (from > next) return end(notKept);
         if (from + bytes.length <= next) continue;
         const [offset, rest] = [next, bytes.subarray(next - from)];
         await onPart({ offset, next: (next += rest.length), bytes: rest, end: false });
       }
-      if (next < endsAt) return end(notKept);
+      if (mayBeDropped || next < endsAt) return end(notKept);
       if (!isLive || !query.follow) return end();
-      await delay(followMs);
+      if (pieces.length > 0) await delay(gatherMs);
+      else await this.#changed(keyOf(query));
     }
   }
 
-  /** `endsAt` is infinite if the log may have been dropped entirely. */
-  #piecesOf(address: AttemptAddress, isLive: boolean) {
+  /** Skips the first `seen` pieces of all logs, so that a follower looks at each only once. */
+  #piecesOf(address: AttemptAddress, seen: number) {
     const key = keyOf(address);
     const open = this.#open.get(key);
     if (open && this.#unsealed.has(open)) this.#seal(open);
-    const pieces = this.#pieces.filter((one) => one.job === address.job && keyOf(one) === key);
-    const mayBeDropped = !isLive && pieces.length === 0 && this.#dropped > 0;
-    return { pieces, endsAt: open?.written ?? (mayBeDropped ? Infinity : 0) };
+    const pieces = this.#pieces
+      .slice(Math.max(0, seen - this.#dropped))
+      .filter((one) => one.job === address.job && keyOf(one) === key);
+    return { pieces, endsAt: open?.written ?? 0 };
+  }
+
+  #changed(key: string): Promise<void> {
+    const followers = this.#followers.get(key) ?? new Set();
+    this.#followers.set(key, followers);
+    return new Promise((resolve) => {
+      const wake = () => {
+        clearTimeout(timer);
+        followers.delete(wake);
+        if (followers.size === 0) this.#followers.delete(key);
+        resolve();
+      };
+      const timer = setTimeout(wake, lookAgainMs);
+      followers.add(wake);
+    });
+  }
+
+  #notify(key: string): void {
+    for (const wake of this.#followers.get(key) ?? []) wake();
   }
 }

@@ -24,6 +24,8 @@ const forwardedHeader = "skein-forwarded";
 const ofOneHop = new Set(["connection", "keep-alive", "te", "upgrade"]);
 /** The leader's port must keep room for its workers. */
 const openMax = 1_024;
+/** The stream of a task may stay open for days, so streams must leave room for other requests. */
+const streamsOpenMax = 768;
 /** Shorter than the time for which the leader keeps an idle connection. */
 const idleMs = 30_000;
 const electionMs = 5_000;
@@ -83,9 +85,9 @@ export class Forwarder {
   }
 
   #send(response: ServerResponse, leader: string): void {
-    if (this.#open >= openMax)
-      throw new Error(`${openMax} other requests are already being forwarded`);
-    const { method, url: path, headers: given } = response.req;
+    const { method, url: path = "", headers: given } = response.req;
+    if (this.#open >= (/\/tasks\/.+\/stream(\?|$)/.test(path) ? streamsOpenMax : openMax))
+      throw new Error(`${this.#open} other requests are already being forwarded`);
     const headers = { ...endToEnd(given), [forwardedHeader]: this.#proof };
     const onward = send({ agent: this.#agentFor(leader), method, path, headers });
     const body = new UploadBody(response, { receivedBytes: 0 });

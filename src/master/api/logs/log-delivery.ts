@@ -48,8 +48,6 @@ export class LogDelivery {
   #first: LogBytes | null = null;
   /** Tracks record boundaries in the bytes sent. */
   readonly #records = new LogRecordReader();
-  /** The number of output bytes sent, without record framing. */
-  #shown = 0;
   #saidMissing = false;
   #away = false;
   /** Why the worker cannot send the log. */
@@ -110,7 +108,7 @@ export class LogDelivery {
   /** Reports output lost in a power failure. The count works only if the log was read from its start. */
   async #sayLost(body: LogBody): Promise<void> {
     const { from, ran } = this.#o;
-    const lost = ran.printed - this.#shown;
+    const lost = ran.printed - this.#records.contentBytes;
     if (from > 0 || this.#saidMissing || lost <= 0) return;
     const words = `${lost} of the ${ran.printed} bytes of its output were lost: a disk was full, or a machine lost power`;
     await body.write(missing(this.#position, words));
@@ -138,10 +136,7 @@ export class LogDelivery {
       begin: () => body.begin(),
       onStop: (listener) => body.onStop(listener),
       write: (bytes) => {
-        for (const record of this.#records.push(bytes)) {
-          if (record.missing) this.#saidMissing = true;
-          else this.#shown += record.bytes.length;
-        }
+        if (this.#records.push(bytes).some((record) => record.missing)) this.#saidMissing = true;
         return body.write(bytes);
       },
     };

@@ -2,7 +2,6 @@
 // log-search.ts filters them.
 
 import { attemptOf, stateOf, workerOf } from "../../../core/columns.ts";
-import type { State } from "../../../core/state.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { readState } from "../../deciding/loop/propose.ts";
@@ -15,6 +14,7 @@ import { memberAttempt } from "../tasks/members.ts";
 import { noSuchTask } from "../tasks/view.ts";
 import { LogDelivery, type LoggedAttempt } from "./log-delivery.ts";
 import { isSearch, LogSearch, searchStart, type LogFilter } from "./log-search.ts";
+import { isComing } from "./worker-log.ts";
 
 export async function handleLogs(
   context: ApiContext,
@@ -79,11 +79,6 @@ export async function handleLogs(
 /** Aborts an incomplete response, so that the reader notices and resumes. */
 function cutUnless(body: BodyStream, whole: boolean): void {
   if (!whole) body.stop();
-}
-
-function isComing(state: State, worker: number | undefined): boolean {
-  const known = worker === undefined ? undefined : state.workers.get(worker);
-  return known !== undefined && known.state !== "lost" && known.state !== "gone";
 }
 
 function sentence(problem: string): string {

@@ -2,6 +2,7 @@
 // has caught up.
 
 import type { ServerResponse } from "node:http";
+import type { State } from "../../../core/state.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { droppedWords } from "../../../protocol/log-push.ts";
 import { encodeLogMissing } from "../../../protocol/log-record.ts";
@@ -121,3 +122,9 @@ export class WorkerLog {
 }
 
 const firstWordMs = 200;
+
+/** Whether a worker that is not connected may reconnect. */
+export function isComing(state: State, worker: number | undefined): boolean {
+  const known = worker === undefined ? undefined : state.workers.get(worker);
+  return known !== undefined && known.state !== "lost" && known.state !== "gone";
+}

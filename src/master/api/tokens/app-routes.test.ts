@@ -16,7 +16,7 @@ import { stateOf, upgrade, type Holder } from "./holders.fixture.ts";
 const admitted = {
   both: `version whoami queue schedules jobs jobCounts waitJobs retryJobs deleteJobs
     enqueue namedJob namedResult namedResults cancelNamedJob retryNamedJob changeNamedJob sendNamedEvent
-    job jobAttempts jobUse jobLogs outcomes results steps tasks task why logs
+    job jobAttempts jobUse jobLogs outcomes results steps tasks task why logs taskStream namedStream
     changeJob cancelJob retryJob deleteJob cancelTask retryTask sendEvent
     payload smallPayloads putPayload postPayload putSmallPayloads checkUpload`,
   token: "setQueue setSchedule removeSchedule pushLogs",
@@ -95,7 +95,7 @@ test.each(rows)("%s admits %s", async (name, who) => {
     const id = String(++ids);
     const job = await enqueue(world, { task: "order", id, delay: "1h" });
     // A job that has not ended would keep these responses open.
-    if (name === "results") await world.post(`/v1/jobs/${job}/cancel`);
+    if (/^results$|Stream$/.test(name)) await world.post(`/v1/jobs/${job}/cancel`);
     const { status, json: answer } = await call(name, caller, { job, name: "order", id });
     expect(status < 300 ? "done" : answer["code"], kind).toBe(unfit[name] ?? "done");
   }

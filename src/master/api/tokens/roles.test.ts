@@ -43,6 +43,7 @@ const table: Readonly<Record<string, string>> = {
   "GET /v1/jobs/:job/tasks/:task/image": people,
   "GET /v1/jobs/:job/tasks/:task/why": people,
   "GET /v1/jobs/:job/tasks/:task/logs": people,
+  "GET /v1/jobs/:job/tasks/:task/stream": people,
   "GET /v1/tasks": people,
   "GET /v1/queues": people,
   "GET /v1/queues/:queue": people,
@@ -72,6 +73,7 @@ const table: Readonly<Record<string, string>> = {
   "POST /v1/enqueue": "SsOACP",
   "GET /v1/tasks/:task/jobs/:id": `${people}P`,
   "GET /v1/tasks/:task/jobs/:id/result": `${people}P`,
+  "GET /v1/tasks/:task/jobs/:id/stream": `${people}P`,
   "POST /v1/results": `${people}P`,
   "PATCH /v1/tasks/:task/jobs/:id": "SsOACP",
   "POST /v1/tasks/:task/jobs/:id/cancel": "SsOACP",
@@ -284,7 +286,9 @@ async function keepAsOwner(route: string): Promise<void> {
 /** Sends a request that would succeed if the caller were allowed. */
 async function statusOf(route: string, who: Holder): Promise<number> {
   const [method = "", pattern = ""] = route.split(" ");
-  const path = pattern.replace(/\/:([a-z]+)/g, (_, key: string) => `/${params[key] ?? 0}`);
+  // A stream would stay open until its job ends.
+  const query = /tasks.*stream$/.test(route) ? "?after=none" : "";
+  const path = pattern.replace(/\/:([a-z]+)/g, (_, key: string) => `/${params[key] ?? 0}`) + query;
   if (method === "SOCKET") return (await upgrade(world, path, who)).status;
   const json = (body: object) => ({ body: JSON.stringify(body) });
   const bytes = { body: "", type: "application/octet-stream" };

@@ -119,6 +119,14 @@ export class CallContext {
     };
   }
 
+  get emit(): (value: unknown) => never {
+    return () => {
+      throw new SkeinError("invalid", "A service call has no job, so ctx.emit has no stream.", {
+        hint: "Run the task as a job, or return a streamed response from a `fetch` handler.",
+      });
+    };
+  }
+
   get sleep(): () => Promise<never> {
     return cannotWait;
   }

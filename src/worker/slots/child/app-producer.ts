@@ -79,6 +79,7 @@ export class AppProducer {
           send: (...args) => changing.send(...args),
           delete: (...args) => changing.delete(...args),
           result: (...args) => waiting.result(...args),
+          stream: (options) => waiting.stream(options),
         };
       },
     };

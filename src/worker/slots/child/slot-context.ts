@@ -23,6 +23,7 @@ import {
   type RunnerAttempt,
   skeinOf,
 } from "./slot-attempt.ts";
+import { createEmit } from "./slot-print.ts";
 import type { AttemptFiles } from "./slot-files.ts";
 import { stepKeyOf } from "./slot-keys.ts";
 import type { SlotJob } from "../common/wire.ts";
@@ -63,6 +64,7 @@ export class SlotTaskContext {
   #controller: AbortController | undefined;
   #alone: SlotGang | undefined;
   #witness: object | undefined;
+  #emit: ((value: unknown) => void) | undefined;
 
   constructor(
     job: SlotJob,
@@ -160,6 +162,10 @@ export class SlotTaskContext {
   // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
   get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
     return (source, options) => this.#withFiles((files) => files.put(source, options));
+  }
+
+  get emit(): (value: unknown) => void {
+    return (this.#emit ??= createEmit(this.#runner, this.#attempt));
   }
 
   get step(): SlotStepCalls["step"] {

@@ -3,6 +3,7 @@
 // Writes are synchronous while the pipe has room, so they work even while a task blocks the thread.
 
 import type { Writable } from "node:stream";
+import { setImmediate } from "node:timers";
 import { encodeSlotFrame } from "../common/frames.ts";
 import { printCode, type RowBuffer } from "../common/rows.ts";
 import type { FromSlot, SharedNews, SlotDescribed } from "../common/wire.ts";
@@ -18,6 +19,8 @@ export class SlotOutbox {
   readonly #socket: Writable;
   readonly #rows: RowBuffer;
   #firstAt = 0;
+  #emittedAt = -Infinity;
+  #isFlushDue = false;
   #hasPrinted = false;
   #keepsOrder = false;
   #printedRows = 0;
@@ -50,6 +53,27 @@ export class SlotOutbox {
     rows.add(seq, printCode[stream], ++this.#printedRows, bytes);
     rows.share();
     this.save();
+  }
+
+  /** Sends a lone value immediately. A burst goes in rows, because a message for each would take far more memory. */
+  emit(seq: number, content: Uint8Array, now: number): void {
+    const rows = this.#rows;
+    const isLone = now - this.#emittedAt >= rowsMs;
+    this.#hasPrinted = true;
+    if (!rows.fits(content.length)) this.flush();
+    if (rows.count === 0) this.#firstAt = now;
+    rows.add(seq, printCode.emitted, ++this.#printedRows, content);
+    if (isLone) {
+      this.#emittedAt = now;
+      return this.flush();
+    }
+    rows.share();
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    setImmediate(() => {
+      this.#isFlushDue = false;
+      this.flush();
+    });
   }
 
   /** Makes sure that a crash does not lose the rows so far. */

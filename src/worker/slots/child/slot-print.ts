@@ -4,8 +4,12 @@
 // is running, but to none of its steps.
 
 import type { Socket } from "node:net";
+import { performance } from "node:perf_hooks";
+import { emittedJson } from "../../../protocol/data/stream-items.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { RunnerAttempt } from "./slot-attempt.ts";
+import { emittedHeadBytes } from "../../../protocol/log-record.ts";
+import { notYet } from "../steps/step-texts.ts";
+import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
 import type { SlotOutbox } from "./slot-outbox.ts";
 import type { SlotScope } from "./slot-scope.ts";
 
@@ -25,6 +29,8 @@ interface Printer {
 
 const aliveMs = 100;
 const nothing = new Uint8Array(0);
+const lateText =
+  "[skein] ctx.emit was called after its attempt had ended, so the value was dropped";
 
 /** Sends output up to the per-attempt limit. After that, occasional empty messages show activity. */
 export function createPrint(runner: Printer): Print {
@@ -53,6 +59,33 @@ export function createPrint(runner: Printer): Print {
     if (now - saidAt < aliveMs) return;
     saidAt = now;
     runner.outbox.send({ kind: "log", seq, stream, bytes: nothing });
+  };
+}
+
+/** Creates `ctx.emit`, whose values go into the log too. It throws SkeinError `bad_input`, `too_large` or `not_yet`. */
+export function createEmit(host: AttemptHost, attempt: RunnerAttempt): (value: unknown) => void {
+  const { seq } = attempt;
+  let sentBytes = 0;
+  let aliveAt = 0;
+  let hasWarned = false;
+  return (value) => {
+    // Values count as output, so an older master would report them as output that it has lost.
+    if (attempt.job.stepsVersion !== 2) throw notYet("ctx.emit");
+    const json = emittedJson(value);
+    const now = performance.now();
+    if (!host.isRunning(attempt)) {
+      if (!hasWarned) host.within(attempt, () => host.scope.warn(lateText));
+      hasWarned = true;
+    } else if (sentBytes <= limits.logBytesMax) {
+      // One value goes over the limit, so that the worker records the gap.
+      const content = Buffer.from(`${attempt.steps?.currentStep?.name ?? ""}\n${json}`);
+      sentBytes += emittedHeadBytes + content.length;
+      host.outbox.emit(seq, content, now);
+    } else if (now - aliveAt >= aliveMs) {
+      // As with output, a dropped value still resets the idle timeout.
+      aliveAt = now;
+      host.outbox.emit(seq, nothing, now);
+    }
   };
 }
 

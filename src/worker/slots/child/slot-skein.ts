@@ -74,7 +74,9 @@ export function namedStandIn(
   id: string,
   use: <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>,
 ): NamedJob {
-  return standIn<NamedJob>({ task, id }, {}, (act) => use((jobs) => act(jobs.job(task, id))));
+  return standIn<NamedJob>({ task, id }, { stream: true }, (act) =>
+    use((jobs) => act(jobs.job(task, id))),
+  );
 }
 
 /** Settles as the call does. If it fails only because its attempt is over, that is never an unhandled rejection. */
@@ -367,6 +369,8 @@ export class SlotSkein {
             payloadStream: true,
             submitGroup: true,
             waitJobs: true,
+            taskStream: true,
+            namedStream: true,
           },
           (act) => this.#use(({ client }) => act(client)),
         ),
@@ -398,7 +402,7 @@ export class SlotSkein {
   #handle<Output>(id: string): JobHandle<Output> {
     return standIn<JobHandle<Output>>(
       { id, isNew: false, outputs: allOutputs(id) },
-      { outcomes: true, resultsInOrder: true, progress: true, logs: true },
+      { outcomes: true, resultsInOrder: true, progress: true, logs: true, stream: true },
       (act) => this.#use((skein) => act(skein.job(id))),
     );
   }

@@ -52,8 +52,8 @@ export function claim(cells: Int32Array, seq: number): number {
   return 0;
 }
 
-/** A row with one of these codes is printed output. In place of a run time, it has its number from 1. */
-export const printCode = { stdout: 254, stderr: 255 } as const;
+/** A row with one of these codes is printed output or an emitted value. In place of a run time, it has its number from 1. */
+export const printCode = { emitted: 253, stdout: 254, stderr: 255 } as const;
 
 /** The file for unsent rows. It is emptied when it has reached about this size. */
 export const rowsFile = { fd: 5, bytes: 1_024 * 1_024 } as const;

@@ -8,7 +8,7 @@
 import type { CancelTimer } from "../../../lib/clock.ts";
 import { sampleKey } from "../../../protocol/compute/slot-samples.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { LogRecord } from "../../../protocol/log-record.ts";
+import type { LogEntry } from "../../../protocol/log-record.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
 import type { FromSlot, SharedNews, ToSlot } from "../common/wire.ts";
@@ -147,7 +147,7 @@ export class ProcessLink implements SlotLink {
     } else this.#slot.onMessage(message);
   }
 
-  #print(seq: number, record: LogRecord): void {
+  #print(seq: number, record: LogEntry): void {
     if (this.#slot.open.has(seq)) return this.#slot.onPrinted(seq, record);
     if (this.#process.app?.onOutput) return;
     const text = Buffer.from(record.bytes).toString("utf8").trimEnd();

@@ -8,7 +8,7 @@
 // - The process has attempts of several jobs at once, unless their output could not be told apart.
 // - `onExit` comes after all outcomes and drops, including those whose results were still being stored.
 
-import type { LogRecord } from "../../../protocol/log-record.ts";
+import type { LogEntry } from "../../../protocol/log-record.ts";
 import type { JobDescriptor } from "../../../protocol/messages.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import { uploadsMax } from "../executor.ts";
@@ -268,7 +268,7 @@ export class ProcessSlot implements Slot {
     this.#support.log.debug("output from an idle slot", { slot: this.id, text });
   }
 
-  #print(entry: SentAttempt | undefined, record: LogRecord): void {
+  #print(entry: SentAttempt | undefined, record: LogEntry): void {
     if (!entry) return;
     this.#timers.moved();
     this.#process.services.print(entry, record);

@@ -3,7 +3,7 @@
 
 import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { LogRecord } from "../../../protocol/log-record.ts";
+import type { LogEntry } from "../../../protocol/log-record.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { Slot, SlotAttempt, SlotHandlers, SlotOutcome } from "../executor.ts";
 import type { Row } from "../common/rows.ts";
@@ -216,7 +216,7 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
     this.#handlers.onProgress(entry.given, percent, text);
   }
 
-  #print(seq: number, record: LogRecord): void {
+  #print(seq: number, record: LogEntry): void {
     const entry = this.#open.get(seq);
     if (!entry) return;
     this.#timeouts.moved(entry);

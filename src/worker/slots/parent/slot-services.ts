@@ -2,7 +2,7 @@
 // output, stores their results, and follows their stalls and suspensions.
 
 import { limits } from "../../../protocol/limits.ts";
-import type { LogRecord } from "../../../protocol/log-record.ts";
+import type { LogEntry } from "../../../protocol/log-record.ts";
 import type { AttemptLogs } from "../../logs/attempt-logs.ts";
 import type { SlotAttempt, SlotOutcome } from "../executor.ts";
 import { decodeRows, printCode, type Row } from "../common/rows.ts";
@@ -27,7 +27,7 @@ export interface ServiceSupport
 
 export interface ServiceHandlers extends Omit<AnswerHandlers, "send" | "onStall" | "isApp"> {
   readonly onStalled: OnStalled;
-  readonly onPrinted: (seq: number, record: LogRecord) => void;
+  readonly onPrinted: (seq: number, record: LogEntry) => void;
   /** An outcome that may have come before. */
   readonly onRow: (row: Row) => void;
   readonly onCopying?: ((given: SlotAttempt) => void) | undefined;
@@ -91,10 +91,11 @@ export class SlotServices {
   /** A row may come twice: from the main thread, the watchdog or the file. */
   readRows(bytes: Uint8Array): void {
     for (const row of decodeRows(bytes)) {
-      if (row.code < printCode.stdout) this.#handlers.onRow(row);
+      if (row.code < printCode.emitted) this.#handlers.onRow(row);
       else if (row.micros === this.#printedRows + 1) {
         this.#printedRows++;
-        const stream = row.code === printCode.stdout ? "stdout" : "stderr";
+        const output = row.code === printCode.stdout ? "stdout" : "stderr";
+        const stream = row.code === printCode.emitted ? "emitted" : output;
         this.#handlers.onPrinted(row.seq, { stream, bytes: row.value });
       }
     }
@@ -105,10 +106,10 @@ export class SlotServices {
     this.#handlers.onPrinted(message.seq, message);
   }
 
-  print(entry: SentAttempt, record: LogRecord): void {
+  print(entry: SentAttempt, record: LogEntry): void {
     const { stream, bytes } = record;
     if (bytes.length === 0) return;
-    if (this.#support.divert) return this.#support.divert(stream, bytes);
+    if (this.#support.divert && stream !== "emitted") return this.#support.divert(stream, bytes);
     const { job, given } = entry;
     const logs = this.#support.logs;
     entry.log ??= logs.of({ job: job.id, task: given.task, attempt: given.attempt });

@@ -1,0 +1,55 @@
+// skein job stream: prints the values that a job emits.
+
+import type { Command } from "commander";
+import type { StreamItem } from "../../client/index.ts";
+import { shortId } from "../../protocol/text.ts";
+import type { ClusterOptions } from "../connection/connection.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { taskArgument } from "../invocation/id-arguments.ts";
+import { clusterOptions, described } from "../invocation/options.ts";
+import { usageError } from "../text/errors.ts";
+
+interface StreamOptions extends ClusterOptions {
+  readonly after?: string;
+  readonly json?: boolean;
+}
+
+export function defineStream(stream: Command, cli: Cli): void {
+  described(stream, "Print the values that a job emits with ctx.emit, until it finishes.", [
+    "skein job stream 4f2a",
+    "skein job stream 4f2a/17 --json",
+  ]);
+  stream
+    .argument("<job[/task]>", "job id, or a prefix of it")
+    .option("--after <cursor>", "resume after the item that has this cursor")
+    .option("--json", "print each value, reset and gap as a line of JSON, with its cursor");
+  clusterOptions(stream).action(async (text: string, options: StreamOptions) => {
+    const { signal } = cli.io;
+    const name = taskArgument(text);
+    const client = await cli.client(options);
+    const { id, tasks } = await client.job(name.job, { signal });
+    if (name.task === undefined && tasks > 1) {
+      const hint = `Specify one, as in \`skein job stream ${shortId(id)}/0\`.`;
+      throw usageError(`The job has ${tasks} tasks, and each has its own stream.`, hint);
+    }
+    const { writeRecord } = await import("../task-output/follow-task.ts");
+    let isEmpty = options.after === undefined;
+    for await (const item of client.taskStream(id, name.task ?? 0, {
+      after: options.after,
+      signal,
+    })) {
+      isEmpty = false;
+      const line = options.json ? JSON.stringify(item) : lineOf(item, cli);
+      const to = options.json || item.kind === "value" ? "stdout" : "stderr";
+      await writeRecord({ stream: to, bytes: Buffer.from(`${line}\n`) }, cli);
+    }
+    if (isEmpty) cli.say(cli.err.dim(`${shortId(id)} emitted nothing.`));
+  });
+}
+
+function lineOf(item: StreamItem, { out, err }: Cli): string {
+  if (item.kind === "gap") return err.dim(item.message);
+  if (item.kind === "value") return `${out.dim(item.step ?? "-")}\t${JSON.stringify(item.value)}`;
+  const what = item.step === null ? "The code outside steps" : `Step ${JSON.stringify(item.step)}`;
+  return err.dim(`${what} runs again, so its earlier values no longer count.`);
+}

@@ -1,0 +1,56 @@
+// Reads the values that a task emits, for the client and the producer alike. A producer bundles this file.
+
+import type { StreamItem } from "../protocol/data/stream-items.ts";
+import { SkeinError } from "../protocol/errors.ts";
+import { lacksRoute } from "../protocol/old-messages.ts";
+import { MessageReader } from "./message-reader.ts";
+import { resume, type ResponseBody } from "./resume.ts";
+
+/** The options of `job.stream()`. */
+export interface StreamOptions {
+  /** The `cursor` of the last item that you have. By default, the stream starts at its beginning. */
+  readonly after?: string | undefined;
+  /** Ends the stream with the signal's reason. The job keeps running. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export type TaskStream<Value = unknown> = AsyncGenerator<StreamItem<Value>, void, undefined>;
+
+/** A master sends a tick every 15 s, so a stream that is silent for this long is reopened. */
+export const streamSilenceMs = 45_000;
+
+interface Message<Value> {
+  readonly event: string;
+  readonly id: string;
+  readonly data: StreamItem<Value>;
+}
+
+export function taskStream<Value>(
+  open: (after: string | undefined) => Promise<ResponseBody>,
+  { after, signal }: StreamOptions,
+): TaskStream<Value> {
+  let isOver = false;
+  return resume({
+    open: () => open(after).catch(explainOlder),
+    signal,
+    reader: () => {
+      const messages = new MessageReader<Message<Value>>();
+      return {
+        *push(chunk) {
+          for (const { event, id, data } of messages.push(chunk)) {
+            after = id;
+            isOver = event === "end";
+            if (data.kind) yield data;
+          }
+        },
+        done: () => isOver,
+      };
+    },
+  });
+}
+
+function explainOlder(error: unknown): never {
+  if (!lacksRoute(error)) throw error;
+  const message = "A master is older than 0.8.0, so it does not support streams.";
+  throw new SkeinError("not_yet", message, { hint: "Upgrade it.", cause: error });
+}

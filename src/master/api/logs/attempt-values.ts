@@ -1,0 +1,185 @@
+// Reads the emitted values from the log of one attempt. The worker has them first, and the masters' copies outlive it.
+//
+// Unlike a reader of the log (log-delivery.ts), this waits for a source that may still return. A gap that it reports
+// is final, because the reader's cursor moves past it.
+
+import { setImmediate } from "node:timers/promises";
+import { limits } from "../../../protocol/limits.ts";
+import { LogRecordReader } from "../../../protocol/log-record.ts";
+import { sizeText } from "../../../protocol/text.ts";
+import type { ApiContext } from "../http/handler.ts";
+import type { AttemptEnd, StreamedAttempt } from "./streamed-attempts.ts";
+import { isComing, WorkerLog } from "./worker-log.ts";
+
+/** `offset` is the position behind it. A value outside a step has the step "". */
+export type Found =
+  | {
+      readonly kind: "value";
+      readonly offset: number;
+      readonly step: string;
+      readonly value: unknown;
+    }
+  | { readonly kind: "gap"; readonly offset: number; readonly message: string };
+
+export interface AttemptValuesOptions {
+  readonly job: string;
+  readonly task: number;
+  readonly attempt: number;
+  readonly signal: AbortSignal;
+  /** Resolves when the reader can take more. */
+  readonly onFound: (found: readonly Found[]) => Promise<void>;
+}
+
+/** A worker is "away" if it may reconnect, and "lacks" the log if it is connected but cannot send the rest. */
+type WorkerResult = "complete" | "lacks" | "away" | "gone";
+
+/** A worker that has left may push for this long after an attempt's end, which includes a cancel's grace period. */
+const lastPushMs = 10_000;
+/** The leader turns to other work after this much of a log. */
+const turnBytes = 64 * 1024;
+
+export class AttemptValues {
+  readonly #context: ApiContext;
+  readonly #o: AttemptValuesOptions;
+  /** The masters that have not responded. */
+  #silent = new Set<string>();
+  #found: Found[] = [];
+  #records = this.#readerAt(0);
+  #position = 0;
+  #hasHole = false;
+  #worker = "";
+
+  constructor(context: ApiContext, options: AttemptValuesOptions) {
+    this.#context = context;
+    this.#o = options;
+  }
+
+  /** Reads as far as possible, and follows a running attempt. Returns false if it must be called again. */
+  async read({ worker, end }: StreamedAttempt): Promise<boolean> {
+    this.#worker = worker || this.#worker;
+    this.#silent = new Set();
+    if (this.#hasAll(end)) return true;
+    const result = await this.#fromWorker(end === undefined);
+    if (end ? this.#hasAll(end) : result === "complete") return end !== undefined;
+    const mayCome = result === "away" || this.#context.master.database?.logs.isBehind === true;
+    const hasEnd = await this.#fromMasters({ skipsHoles: !mayCome });
+    if (!end) return false;
+    if (this.#hasAll(end)) return true;
+    if (!hasEnd && (mayCome || this.#awaitsPush(end, result))) return false;
+    const why = this.#whyMissing(end, hasEnd || result === "complete");
+    if (why !== undefined) await this.#o.onFound([this.#gap(Infinity, why)]);
+    return true;
+  }
+
+  #hasAll(end: AttemptEnd | undefined): boolean {
+    return !this.#hasHole && this.#records.contentBytes >= (end?.logBytes ?? Infinity);
+  }
+
+  async #fromWorker(follow: boolean): Promise<WorkerResult> {
+    const { loop } = this.#context.master;
+    const { job, task, attempt, signal } = this.#o;
+    const worker = loop.peek(({ workerNumbers }) => workerNumbers.get(this.#worker));
+    if (worker === undefined) return "gone";
+    signal.throwIfAborted();
+    const ask = {
+      worker,
+      job,
+      task,
+      attempt,
+      stream: "both",
+      from: this.#position,
+      follow,
+    } as const;
+    const log = new WorkerLog(this.#context, ask);
+    const done = new AbortController();
+    const problem = await log
+      .copy({
+        begin() {},
+        onStop: (stop) => signal.addEventListener("abort", stop, { signal: done.signal }),
+        write: (bytes) => this.#take(bytes),
+      })
+      .finally(() => done.abort());
+    signal.throwIfAborted();
+    if (problem === undefined) return "complete";
+    if (!log.away) return "lacks";
+    return loop.peek((state) => isComing(state, worker)) ? "away" : "gone";
+  }
+
+  /** Returns whether the end of the log was reached. */
+  async #fromMasters({ skipsHoles }: { readonly skipsHoles: boolean }): Promise<boolean> {
+    const { job, task, attempt } = this.#o;
+    for (;;) {
+      const ask = { job, task, attempt, from: this.#position };
+      const stored = await this.#context.master.keptLogs.next(ask, this.#silent);
+      if (!stored) return false;
+      const { offset, bytes, end } = stored;
+      if (bytes.length === 0) return end !== null && end <= this.#position;
+      if (offset > this.#position) {
+        if (!skipsHoles) return false;
+        const why = `${sizeText(offset - this.#position)} of its log have expired or never reached a master`;
+        this.#found.push(this.#gap(offset, why));
+        this.#hasHole = true;
+        this.#position = offset;
+        this.#records = this.#readerAt(offset);
+      }
+      await this.#take(bytes);
+    }
+  }
+
+  #awaitsPush({ wall, logBytes, isLost }: AttemptEnd, result: WorkerResult): boolean {
+    if (isLost || Math.abs(this.#context.clock.wall() - wall) > lastPushMs) return false;
+    if (result === "gone") return true;
+    return logBytes !== undefined && !(this.#hasHole && result === "complete");
+  }
+
+  #whyMissing({ wall, logBytes, isLost }: AttemptEnd, hasEnd: boolean): string | undefined {
+    if (isLost) return "its worker was lost";
+    if (hasEnd && (this.#hasHole || logBytes === undefined)) return undefined;
+    // An attempt that was not reported, and of which nothing is stored, has most likely written nothing.
+    const isSilent = logBytes === undefined && this.#position === 0;
+    if (isSilent && this.#context.clock.wall() - wall < limits.logsMs) return undefined;
+    return "its log has expired, or was not stored completely";
+  }
+
+  async #take(bytes: Uint8Array): Promise<void> {
+    for (let from = 0; from < bytes.length; from += turnBytes) {
+      const part = bytes.subarray(from, from + turnBytes);
+      this.#position += part.length;
+      this.#records.push(part);
+      await this.#o.onFound(this.#found.splice(0));
+      if (part.length === turnBytes) await setImmediate();
+      this.#o.signal.throwIfAborted();
+    }
+  }
+
+  #readerAt(position: number): LogRecordReader {
+    return new LogRecordReader(position, (content, end) =>
+      this.#found.push(this.#parse(content, end)),
+    );
+  }
+
+  #parse({ buffer, byteOffset, length }: Uint8Array, offset: number): Found {
+    const text = Buffer.from(buffer, byteOffset, length).toString();
+    const at = text.indexOf("\n");
+    if (at === text.length - 1)
+      return this.#gap(offset, `its log has reached the limit of ${sizeText(limits.logBytesMax)}`);
+    try {
+      return {
+        kind: "value",
+        offset,
+        step: text.slice(0, at),
+        value: JSON.parse(text.slice(at + 1)),
+      };
+    } catch {
+      return this.#gap(offset, "its log has a damaged record");
+    }
+  }
+
+  #gap(offset: number, why: string): Found {
+    return {
+      kind: "gap",
+      offset,
+      message: `Values of attempt ${this.#o.attempt} may be missing: ${why}.`,
+    };
+  }
+}

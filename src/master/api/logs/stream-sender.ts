@@ -1,0 +1,164 @@
+// Sends the stream of one task to one reader, as server-sent events (E4).
+//
+// - The items depend only on the logs and on the records of steps, so any leader can resume from any cursor.
+// - A log is always read from its start, and what lies before the cursor is skipped. That shows which steps have
+//   emitted, and no offset from a client is ever taken for the start of a record.
+// - A step that runs again may write nothing, so its `reset` is derived: it has emitted in an attempt that did not
+//   finish it, and another attempt has begun.
+
+import type { StreamItem } from "../../../protocol/data/stream-items.ts";
+import { limits } from "../../../protocol/limits.ts";
+import type { BodyStream } from "../http/body-stream.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { AttemptValues, type Found } from "./attempt-values.ts";
+import { cursorText, type StreamCursor } from "./stream-cursor.ts";
+import { attemptsOfTask, AttemptWatch } from "./streamed-attempts.ts";
+import type { StreamedAttempt, TaskAttempts } from "./streamed-attempts.ts";
+
+/** Nothing announces that a worker has started an attempt, has reconnected or has pushed. */
+const pollMs = { first: 5, max: 250 };
+
+export class StreamSender implements Disposable {
+  readonly #context: ApiContext;
+  readonly #job: number;
+  readonly #body: BodyStream;
+  readonly #watch: AttemptWatch;
+  readonly #ticks: NodeJS.Timeout;
+  /** Everything up to here has been sent. */
+  #at: StreamCursor;
+  #known: TaskAttempts | undefined;
+  /** The last try of each step, from the first `#recordCount` records. */
+  readonly #tries = new Map<string, { attempt: number | undefined; isFinal: boolean }>();
+  #recordCount = 0;
+
+  constructor(context: ApiContext, job: number, after: StreamCursor, body: BodyStream) {
+    this.#context = context;
+    this.#job = job;
+    this.#at = after;
+    this.#body = body;
+    this.#watch = new AttemptWatch(context, job, body.signal);
+    this.#ticks = setInterval(() => this.#tick(), limits.streamTickMs);
+  }
+
+  async send(): Promise<void> {
+    // This ties a reader of a caller's id to this job, even if a retry takes the id over.
+    this.#tick();
+    let unfinished: readonly string[] = [];
+    for (let from = this.#at.attempt; ;) {
+      const next = await this.#attemptFrom(from);
+      if (!next) break;
+      if (next.attempt !== this.#at.attempt) await this.#begin(next.attempt, unfinished);
+      unfinished = await this.#unfinished(await this.#sendValues(next), next.attempt);
+      from = next.attempt + 1;
+      // A reader that waits for days must not depend on a log that expires meanwhile.
+      if (unfinished.length === 0) this.#at = this.#startOf(from);
+      else this.#at = { ...this.#at, offset: Infinity };
+    }
+    await this.#write(this.#event("end", { state: this.#known?.state }));
+  }
+
+  /** Waits for the first attempt with at least this number. Returns undefined if the task has ended without one. */
+  async #attemptFrom(number: number): Promise<StreamedAttempt | undefined> {
+    let found = this.#known?.attempts.find(({ attempt }) => attempt >= number);
+    while (!found && !this.#known?.state) {
+      if (this.#known) await this.#watch.changed();
+      found = (await this.#look()).find(({ attempt }) => attempt >= number);
+    }
+    return found;
+  }
+
+  async #look(): Promise<readonly StreamedAttempt[]> {
+    this.#known = await attemptsOfTask(this.#context, this.#job, this.#at.task);
+    return this.#known.attempts;
+  }
+
+  /** Only the last `reset` moves the cursor. A reader that resumes before it gets some twice, which discards nothing. */
+  async #begin(attempt: number, unfinished: readonly string[]): Promise<void> {
+    const start = this.#startOf(attempt);
+    const resets = unfinished.map((step, i) => {
+      if (i === unfinished.length - 1) this.#at = start;
+      return this.#item({ kind: "reset", cursor: cursorText(this.#at), step: step || null });
+    });
+    this.#at = start;
+    await this.#write(resets.join(""));
+  }
+
+  #startOf(attempt: number): StreamCursor {
+    return { job: this.#at.job, task: this.#at.task, attempt, offset: 0 };
+  }
+
+  /** Returns the steps that have emitted. */
+  async #sendValues(first: StreamedAttempt): Promise<ReadonlySet<string>> {
+    const steps = new Set(this.#at.step === undefined ? [] : [this.#at.step]);
+    const values = new AttemptValues(this.#context, {
+      ...this.#at,
+      signal: this.#body.signal,
+      onFound: (all) => {
+        for (const found of all) if (found.kind === "value") steps.add(found.step);
+        return this.#write(all.map((found) => this.#textOf(found)).join(""));
+      },
+    });
+    let ran = first;
+    for (let ms = pollMs.first; !(await values.read(ran)); ms = Math.min(pollMs.max, 2 * ms)) {
+      await this.#watch.changed(ms);
+      ran = (await this.#look()).find(({ attempt }) => attempt === first.attempt) ?? ran;
+    }
+    return steps;
+  }
+
+  #textOf(found: Found): string {
+    const { offset } = found;
+    if (offset <= this.#at.offset) return "";
+    this.#at = { ...this.#at, offset, ...(found.kind === "value" && { step: found.step }) };
+    const cursor = cursorText(this.#at);
+    if (found.kind === "gap") return this.#item({ kind: "gap", cursor, message: found.message });
+    return this.#item({ kind: "value", cursor, step: found.step || null, value: found.value });
+  }
+
+  /** Returns those of the steps that a later attempt runs again. The code outside steps always does. */
+  async #unfinished(steps: ReadonlySet<string>, attempt: number): Promise<string[]> {
+    if (steps.size === 0) return [];
+    const { archive } = this.#context.master;
+    for (const record of await archive.steps(this.#job, this.#at.task, this.#recordCount)) {
+      const { n, type, name, call } = record;
+      this.#recordCount = n;
+      const last = this.#tries.get(name);
+      if (call?.timing)
+        this.#tries.set(name, { attempt: call.timing.attempt, isFinal: type === "value" });
+      // A manual retry repeats a failed step, unless the function has continued past it.
+      else if (type === "error" && last) last.isFinal = true;
+    }
+    return [...steps].toSorted().filter((step) => {
+      const last = this.#tries.get(step);
+      return !(last?.isFinal && last.attempt === attempt);
+    });
+  }
+
+  #item(item: StreamItem): string {
+    return `id: ${item.cursor}\nevent: ${item.kind}\ndata: ${JSON.stringify(item)}\n\n`;
+  }
+
+  #event(name: "tick" | "end", data: object): string {
+    return `id: ${cursorText(this.#at)}\nevent: ${name}\ndata: ${JSON.stringify(data)}\n\n`;
+  }
+
+  /** Waits while the reader is behind, and disconnects one that has stalled. */
+  async #write(text: string): Promise<void> {
+    const drained = text === "" ? undefined : this.#body.write(Buffer.from(text));
+    if (!drained) return;
+    const cancel = this.#context.clock.after(limits.viewerStuckMs, () => this.#body.stop());
+    await drained.finally(cancel);
+  }
+
+  #tick(): void {
+    const body = this.#body;
+    // Only the leader is sure to be connected to every worker.
+    if (!this.#context.master.loop.leads) body.stop();
+    if (!body.over && body.waiting === 0) body.push(Buffer.from(this.#event("tick", {})));
+  }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#ticks);
+    this.#watch[Symbol.dispose]();
+  }
+}

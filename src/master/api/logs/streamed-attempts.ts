@@ -1,0 +1,148 @@
+// Finds the attempts whose logs make up the stream of a task, and tells when they change.
+
+import { attemptOf, isEnded, isHeld, stateOf, workerOf } from "../../../core/columns.ts";
+import type { Job, State } from "../../../core/state.ts";
+import { endReasons, taskState, type EndState } from "../../../protocol/model.ts";
+import type { AttemptRecord } from "../../storage/archive/archive.ts";
+import type { ApiContext } from "../http/handler.ts";
+import { checkArchived, jobIsGone, seeJob } from "../jobs/lookup.ts";
+import { outcomeReason } from "../jobs/outcome-json.ts";
+import { viewOfRow } from "../jobs/view.ts";
+import { memberAttempt } from "../tasks/members.ts";
+import { noSuchTask } from "../tasks/view.ts";
+
+export interface StreamedAttempt {
+  readonly attempt: number;
+  /** The worker's id, or "" if it is no longer known. */
+  readonly worker: string;
+  /** Undefined while it may be running, which a cancelled attempt does until it is released (K6). */
+  readonly end: AttemptEnd | undefined;
+}
+
+export interface AttemptEnd {
+  readonly wall: number;
+  /** Undefined if the worker has not reported the end. */
+  readonly logBytes: number | undefined;
+  readonly isLost: boolean;
+}
+
+export interface TaskAttempts {
+  readonly job: string;
+  /** In ascending order. */
+  readonly attempts: readonly StreamedAttempt[];
+  /** Set once the list is final. */
+  readonly state: EndState | undefined;
+}
+
+/** @throws SkeinError `not_found` */
+export async function attemptsOfTask(
+  context: ApiContext,
+  job: number,
+  task: number,
+): Promise<TaskAttempts> {
+  const { id, latest, worker, isOver } = await seeJob<Present>(
+    context,
+    job,
+    (found, state) => presentOf(state, found, task),
+    (row) => {
+      if (task >= viewOfRow(row).tasks) throw noSuchTask(row.id, task);
+      return { id: row.id, latest: undefined, worker: "", isOver: true };
+    },
+  );
+  const { outcome, attempts } = await context.master.archive.task(job, task);
+  const all = new Map<number, StreamedAttempt>();
+  if (outcome && outcome.attempt > 0) {
+    // If the master itself ended the task, the outcome names no worker.
+    const last = { ...outcome, worker: outcome.worker || worker, ended: outcome.wall };
+    all.set(outcome.attempt, ended(last));
+  }
+  for (const record of attempts) all.set(record.attempt, ended(record));
+  if (latest) all.set(latest.attempt, latest);
+  const sorted = [...all.values()].toSorted((a, b) => a.attempt - b.attempt);
+  if (!isOver) return { job: id, attempts: sorted, state: undefined };
+  if (outcome) return { job: id, attempts: sorted, state: outcomeReason(outcome.code).state };
+  await checkArchived(context, job);
+  throw jobIsGone();
+}
+
+interface Present {
+  readonly id: string;
+  /** The attempt that only the state knows, or knows better. */
+  readonly latest: StreamedAttempt | undefined;
+  readonly worker: string;
+  readonly isOver: boolean;
+}
+
+function presentOf(state: State, job: Job, task: number): Present {
+  const { id, tasks } = job;
+  if (task >= tasks.count) throw noSuchTask(id, task);
+  const worker = state.workers.get(workerOf(tasks, task))?.info.id ?? "";
+  if (stateOf(tasks, task) === taskState.assigned || isHeld(tasks, task)) {
+    const latest = { attempt: attemptOf(tasks, task), worker, end: undefined };
+    return { id, latest, worker, isOver: false };
+  }
+  const member = memberAttempt(state, job, task);
+  return { id, latest: member && ended(member), worker, isOver: isEnded(tasks, task) };
+}
+
+type EndRecord = Pick<
+  AttemptRecord,
+  "attempt" | "worker" | "code" | "ended" | "micros" | "logBytes"
+>;
+
+function ended({
+  attempt,
+  worker,
+  code,
+  ended: wall,
+  micros,
+  logBytes,
+}: EndRecord): StreamedAttempt {
+  // An end that a master has decided has neither a run time nor a size.
+  const isKnown = micros > 0 || logBytes > 0 || code === endReasons.givenBack.code;
+  const isLost = code === endReasons.workerLost.code || code === endReasons.poison.code;
+  return { attempt, worker, end: { wall, logBytes: isKnown ? logBytes : undefined, isLost } };
+}
+
+/** Waits for changes to a job's attempts without polling, so a reader of a suspended job costs nothing. */
+export class AttemptWatch implements Disposable {
+  readonly #context: ApiContext;
+  readonly #signal: AbortSignal;
+  readonly #unlisten: () => void;
+  #hasChanged = false;
+  #wake = () => {};
+
+  constructor(context: ApiContext, job: number, signal: AbortSignal) {
+    this.#context = context;
+    this.#signal = signal;
+    const note = () => {
+      this.#hasChanged = true;
+      this.#wake();
+    };
+    const listener = {
+      onAttempt: note,
+      onBlock: note,
+      onEnd: note,
+      onDeleted: note,
+      onMissed: note,
+    };
+    this.#unlisten = context.master.hub.listen(job, listener);
+    signal.addEventListener("abort", note);
+  }
+
+  /** Resolves if anything has changed since the last call, or after `ms`. Rejects when the reader has gone. */
+  async changed(ms?: number): Promise<void> {
+    if (!this.#hasChanged && !this.#signal.aborted) {
+      const woken = new Promise<void>((resolve) => (this.#wake = resolve));
+      const cancel = ms === undefined ? undefined : this.#context.clock.after(ms, this.#wake);
+      await woken;
+      cancel?.();
+    }
+    this.#hasChanged = false;
+    this.#signal.throwIfAborted();
+  }
+
+  [Symbol.dispose](): void {
+    this.#unlisten();
+  }
+}

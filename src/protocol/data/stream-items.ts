@@ -1,0 +1,41 @@
+// The values that a task emits, and the items in which readers get them (docs/streams.md).
+
+import { SkeinError } from "../errors.ts";
+import { limits } from "../limits.ts";
+import { checkPlain } from "./plain-json.ts";
+
+/** What `job.stream()` yields. Pass its `cursor` as `after` to resume behind it. */
+export type StreamItem<Value = unknown> =
+  /** A value of `ctx.emit`. `step` is null if it was emitted outside a step. */
+  | {
+      readonly kind: "value";
+      readonly cursor: string;
+      readonly step: string | null;
+      readonly value: Value;
+    }
+  /** This step runs again, so discard its earlier values. With null, discard those from outside steps. */
+  | { readonly kind: "reset"; readonly cursor: string; readonly step: string | null }
+  /** Values are or may be missing here, and `message` says why. */
+  | { readonly kind: "gap"; readonly cursor: string; readonly message: string };
+
+// Every runtime has this, but this layer is compiled without its type.
+declare const TextEncoder: new () => { encode(text: string): Uint8Array };
+
+/** Returns the JSON of an argument of `ctx.emit`. @throws SkeinError `bad_input`, `too_large` */
+export function emittedJson(value: unknown): string {
+  if (value === undefined) {
+    throw new SkeinError("bad_input", "ctx.emit cannot send undefined.", {
+      hint: "Pass a JSON value, such as a string, an object or null.",
+    });
+  }
+  checkPlain(value, "The value of ctx.emit");
+  const json = JSON.stringify(value);
+  // A UTF-16 unit takes at most three bytes.
+  if (json.length * 3 <= limits.emitBytesMax) return json;
+  const bytes = new TextEncoder().encode(json).length;
+  if (bytes <= limits.emitBytesMax) return json;
+  const message = `The value of ctx.emit has ${bytes} bytes of JSON, but the limit is ${limits.emitBytesMax}.`;
+  throw new SkeinError("too_large", message, {
+    hint: "Emit it in smaller parts, or store it elsewhere and emit its address.",
+  });
+}
