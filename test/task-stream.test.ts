@@ -1,17 +1,19 @@
+// The stream of a task between the leader and its readers. The test plays the worker, and stores its logs.
+
 import type { Socket } from "node:net";
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { MessageReader } from "../../../client/message-reader.ts";
-import { manifestOf } from "../../../core/apps/apps.fixture.ts";
-import { createProducer, type StreamItem } from "../../../producer/index.ts";
-import { limits } from "../../../protocol/limits.ts";
-import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
-import { encodeLogEmitted, encodeLogRecord } from "../../../protocol/log-record.ts";
-import { endReasons } from "../../../protocol/model.ts";
-import { propose } from "../../deciding/loop/propose.ts";
-import { ApiWorld, settled, token, type Asked } from "../api-world.fixture.ts";
-import { enqueue } from "../tokens/app-role.fixture.ts";
-import { holder, skipAhead } from "../tokens/holders.fixture.ts";
+import { MessageReader } from "../src/client/message-reader.ts";
+import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { createProducer, type StreamItem } from "../src/producer/index.ts";
+import { limits } from "../src/protocol/limits.ts";
+import { encodePiece, pieceFlags } from "../src/protocol/log-push.ts";
+import { encodeLogEmitted, encodeLogRecord } from "../src/protocol/log-record.ts";
+import { endReasons } from "../src/protocol/model.ts";
+import { propose } from "../src/master/deciding/loop/propose.ts";
+import { ApiWorld, settled, token, type Asked } from "../src/master/api/api-world.fixture.ts";
+import { enqueue } from "../src/master/api/tokens/app-role.fixture.ts";
+import { holder, skipAhead } from "../src/master/api/tokens/holders.fixture.ts";
 
 let world: ApiWorld;
 let worker: number;
