@@ -91,6 +91,7 @@ import { handleAttemptSteps } from "./steps/attempt.ts";
 import { handleSendEvent } from "./steps/events.ts";
 import { handleSteps } from "./steps/list.ts";
 import { handleAppActivity } from "./apps/activity.ts";
+import { handleNamedStream, handleTaskStream } from "./logs/task-stream.ts";
 import { handleApps } from "./apps/list.ts";
 import { handleFindCached } from "./tasks/cached.ts";
 import { handleUndoWork } from "./steps/undo-work.ts";
@@ -163,6 +164,8 @@ const handlers = {
   logs: handleLogs,
   jobLogs: handleJobLogs,
   pushLogs: handlePushLogs,
+  taskStream: handleTaskStream,
+  namedStream: handleNamedStream,
 
   incidents: handleIncidents,
   report: handleReport,
