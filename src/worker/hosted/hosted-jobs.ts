@@ -18,7 +18,7 @@ export function hostedJobs(
   registering: () => Promise<unknown> | undefined,
 ): NamedJobs {
   let last: { readonly access: ClusterAccess; readonly client: WholeClient } | undefined;
-  const connect = async (signal: AbortSignal) => {
+  const connect = async (signal: AbortSignal | undefined) => {
     const access = await unlessAborted(finder.find(), signal);
     if (last?.access === access) return last;
     const transport = poolTransport(access.token, connectionsMax);
@@ -45,6 +45,14 @@ export function hostedJobs(
       const { access, client } = await connect(options.signal);
       try {
         yield* client.waitJobs(body, options);
+      } catch (error) {
+        throw explained(error, access);
+      }
+    },
+    async *namedStream(task, id, options) {
+      const { access, client } = await connect(options?.signal);
+      try {
+        yield* client.namedStream(task, id, options);
       } catch (error) {
         throw explained(error, access);
       }
