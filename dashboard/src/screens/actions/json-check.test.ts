@@ -3,6 +3,7 @@ import { expect, test } from "vitest";
 import { checkJson } from "./json-check.ts";
 
 const check = (text: string) => checkJson(text, 1_000);
+const normalized = (json: string) => JSON.stringify(JSON.parse(json));
 
 test.each([
   ["{“a”: 1}", 'Line 1, column 2: JSON needs straight double quotes. Replace “ with ".'],
@@ -42,14 +43,21 @@ test("a long integer keeps its digits, with a notice", () => {
   });
 });
 
-test("all JSON is accepted, and no damage gets past the check to make JSON.parse throw", () => {
+test("the check agrees with JSON.parse on damaged JSON, except where that would lose data", () => {
   const damage = fc.constantFrom(...Array.from('",:[]{}\\e-. '), "");
   fc.assert(
     fc.property(fc.json(), fc.nat(), damage, (json, place, char) => {
       expect(checkJson(json, Infinity).kind).toBe("valid");
       const at = place % json.length;
       const text = json.slice(0, at) + char + json.slice(at + 1);
-      expect(() => checkJson(text, Infinity)).not.toThrow();
+      const checked = checkJson(text, Infinity);
+      if (checked.kind === "invalid") {
+        if (!/rounded|twice/.test(checked.problem))
+          expect(() => JSON.parse(text)).toThrow(SyntaxError);
+      } else if (text.trim() !== "") {
+        expect(normalized(checked.json ?? "")).toBe(normalized(text));
+      }
     }),
+    { seed: 44, numRuns: 1_000 },
   );
 });
