@@ -9,7 +9,7 @@ import { isUnknown, type Sending } from "./sending.ts";
 export function ActionForm(props: {
   readonly verb: string;
   /** Undefined while the fields are invalid or incomplete. Nothing can be sent then. */
-  readonly request: { readonly command: string; readonly send: () => void } | undefined;
+  readonly request: { readonly command: string | undefined; readonly send: () => void } | undefined;
   readonly sending: Pick<Sending<unknown>, "isBusy" | "isInDoubt" | "error">;
   /** What the user needs to know after a try that got no response. */
   readonly doubt: ReactNode;
@@ -30,7 +30,7 @@ export function ActionForm(props: {
       }}
     >
       {children}
-      {request ? (
+      {request?.command ? (
         <div className="field">
           <span className="note">The equivalent command</span>
           <Command text={request.command} />

@@ -4,21 +4,24 @@ import { useQuery } from "@tanstack/react-query";
 import { useEffect, useMemo, useState } from "react";
 import type { Client, JobView } from "../../../../src/client/index.ts";
 import { pathOf } from "../../../../src/client/paths.ts";
+import { parseExact, stringifyExact } from "../../../../src/protocol/data/exact-json.ts";
 import { fromProblem, type Problem } from "../../../../src/protocol/errors.ts";
 import { limits } from "../../../../src/protocol/limits.ts";
 import { isEndState } from "../../../../src/protocol/model.ts";
-import { hookInputStart } from "../../../../src/protocol/model/hooks.ts";
 import type { EnqueuedView } from "../../../../src/protocol/routes/enqueue-routes.ts";
 import { useAccess } from "../../api/access.ts";
 import { client } from "../../api/client.ts";
 import { useApps, useTask } from "../../api/queries.ts";
-import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
+import { Command, Empty, Fact, Labels, Loading, Name, Trouble } from "../../ui/parts.tsx";
 import { shownState, State } from "../../ui/states.tsx";
 import { ActionButton } from "./action-dialog.tsx";
 import { ActionForm, Outcome } from "./action-form.tsx";
 import { commandOf } from "./commands.ts";
+import { copiedInput, copiedOptions, flagsOf } from "./job-copy.ts";
+import type { CopiedInput, CopiedOptions } from "./job-copy.ts";
 import { checkJson } from "./json-check.ts";
-import { isViewOf, JsonField, textOfView } from "./json-field.tsx";
+import { JsonField } from "./json-field.tsx";
+import { isViewOf, textOfView } from "./json-view.ts";
 import { forgetKey, keyFor, useSending } from "./sending.ts";
 
 const title = "Enqueue a job";
@@ -37,7 +40,7 @@ export function EnqueueTask({ task }: { readonly task?: string }) {
   );
 }
 
-/** The form begins with the job's input. Only Skein enqueues an undo. */
+/** The form begins with the job's input and options. Only Skein enqueues an undo. */
 export function EnqueueAgain({ job }: { readonly job: JobView }) {
   const { maySubmit } = useAccess();
   if (!maySubmit || job.app === undefined || job.tasks !== 1 || job.undoOf) return null;
@@ -65,16 +68,18 @@ function SameInputForm({ job }: { readonly job: JobView }) {
   const { data, error } = useTask(job.id, 0);
   if (error && !data) return <Trouble error={error} what="The job’s input" />;
   if (!data) return <Loading what="the job’s input" />;
-  // A hook's input only refers to the hook's event, which another job cannot read.
-  const isOfHook = JSON.stringify(data.input ?? null).startsWith(hookInputStart);
-  if (isOfHook) return <EnqueueForm tasks={[job.task]} />;
-  return <EnqueueForm tasks={[job.task]} input={textOfView(data.input ?? null)} />;
+  const copy = { input: copiedInput(data.input), options: copiedOptions(job) };
+  return <EnqueueForm tasks={[job.task]} copy={copy} />;
 }
 
-function EnqueueForm(props: { readonly tasks: readonly string[]; readonly input?: string }) {
-  const { tasks, input = "" } = props;
+interface Copy {
+  readonly input: CopiedInput;
+  readonly options: CopiedOptions;
+}
+
+function EnqueueForm({ tasks, copy }: { readonly tasks: readonly string[]; readonly copy?: Copy }) {
   const [task, setTask] = useState(tasks.length === 1 ? (tasks[0] ?? "") : "");
-  const [text, setText] = useState(input);
+  const [text, setText] = useState(copy?.input.kind === "copied" ? copy.input.text : "");
   const [typedId, setTypedId] = useState("");
   const checked = useMemo(() => checkJson(text, limits.enqueueInputBytesMax), [text]);
   const sending = useSending<Enqueued>();
@@ -83,13 +88,12 @@ function EnqueueForm(props: { readonly tasks: readonly string[]; readonly input?
   const id = isOwnId ? keyFor(`enqueue ${task}`) : typedId;
   // Another task or id would create a second job beside the one that may exist.
   const isFixed = sending.isBusy || sending.isInDoubt;
+  const flags = copy ? flagsOf(copy.options) : [];
+  const idFlag = isOwnId && !sending.isInDoubt ? [] : ["--id", id];
   const requestOf = (json: string | undefined) => ({
-    command: commandOf(
-      "enqueue",
-      json === undefined ? [task] : [task, json],
-      isOwnId && !sending.isInDoubt ? [] : ["--id", id],
-    ),
-    send: () => sending.send(() => enqueue({ task, id, isOwnId, json: json ?? "null" })),
+    command: flags && commandOf("enqueue", json ? [task, json] : [task], [...idFlag, ...flags]),
+    send: () =>
+      sending.send(() => enqueue({ task, id, isOwnId, json: json ?? "null" }, copy?.options)),
   });
   return (
     <ActionForm
@@ -99,9 +103,7 @@ function EnqueueForm(props: { readonly tasks: readonly string[]; readonly input?
       doubt={`A job with the id “${id}” may exist. It is safe to enqueue again, because that id creates only one job. If the job exists, it keeps the input that it has.`}
     >
       {tasks.length === 1 ? (
-        <p>
-          The new job runs <b>{task}</b> with that task’s default options.
-        </p>
+        <Plan task={task} copy={copy} />
       ) : (
         <TaskChoice tasks={tasks} task={task} isFixed={isFixed} onChoose={setTask} />
       )}
@@ -123,6 +125,44 @@ function EnqueueForm(props: { readonly tasks: readonly string[]; readonly input?
         />
       </label>
     </ActionForm>
+  );
+}
+
+function Plan({ task, copy }: { readonly task: string; readonly copy: Copy | undefined }) {
+  if (!copy) {
+    return (
+      <p>
+        The new job runs <b>{task}</b> with that task’s default options.
+      </p>
+    );
+  }
+  const { queue, priority, tenant, labels } = copy.options;
+  return (
+    <>
+      <p>
+        The new job runs <b>{task}</b> with these options of this job. All others, such as the
+        concurrency key and the retries, are the task’s defaults.
+      </p>
+      <dl className="facts">
+        <Fact name="Queue">
+          <Name text={queue} />
+        </Fact>
+        <Fact name="Priority">{priority}</Fact>
+        {tenant === undefined ? null : (
+          <Fact name="Tenant">
+            <Name text={tenant} />
+          </Fact>
+        )}
+        {Object.keys(labels).length === 0 ? null : (
+          <Fact name="Labels">
+            <Labels labels={labels} />
+          </Fact>
+        )}
+      </dl>
+      {copy.input.kind === "omitted" ? (
+        <p className="doubt">This job’s input was not copied, because it {copy.input.why}.</p>
+      ) : null}
+    </>
   );
 }
 
@@ -160,13 +200,14 @@ interface Enqueued extends Wanted {
   readonly kept?: unknown;
 }
 
-async function enqueue(wanted: Wanted): Promise<Enqueued> {
+async function enqueue(wanted: Wanted, options: CopiedOptions | undefined): Promise<Enqueued> {
   const { task, id, json } = wanted;
+  const member = { task, id, input: parseExact(json), ...options };
   // The client's own method would round a long integer. The response is trusted, as it is there.
   const { items } = (await client.request({
     method: "POST",
     path: pathOf("enqueue"),
-    body: `{"jobs":[{"task":${JSON.stringify(task)},"id":${JSON.stringify(id)},"input":${json}}]}`,
+    body: stringifyExact({ jobs: [member] }),
   })) as Awaited<ReturnType<Client["enqueue"]>>;
   const [job = { problem: {} }] = items;
   // The route's schema leaves the problem untyped.

@@ -1,7 +1,6 @@
-// A text area for JSON, with the result of its check, and the conversions between such text and a master's views.
+// A text area for JSON, with the result of its check.
 
 import { useId, useRef } from "react";
-import { parseForView } from "../../../../src/protocol/data/decode.ts";
 import type { CheckedJson } from "./json-check.ts";
 
 export function JsonField(props: {
@@ -50,15 +49,4 @@ export function JsonField(props: {
       </p>
     </div>
   );
-}
-
-/** A view has a tag in place of a long integer. The quotes inside a string are escaped, so none can match. */
-export function textOfView(value: unknown): string {
-  const tag = /\{\s*"\$skein": "BigInt",\s*"of": "(-?\d+)"\s*\}/g;
-  return JSON.stringify(value, null, 2).replace(tag, "$1");
-}
-
-/** Whether a master's view shows this JSON. */
-export function isViewOf(value: unknown, json: string): boolean {
-  return JSON.stringify(value) === JSON.stringify(parseForView(json));
 }

@@ -14,7 +14,8 @@ import { ActionForm, Outcome } from "./action-form.tsx";
 import { commandOf } from "./commands.ts";
 import { useJobForAction } from "./job-for-action.ts";
 import { checkJson, type CheckedJson } from "./json-check.ts";
-import { isViewOf, JsonField, textOfView } from "./json-field.tsx";
+import { JsonField } from "./json-field.tsx";
+import { isViewOf, textOfView } from "./json-view.ts";
 import { useSending } from "./sending.ts";
 
 interface Target {
@@ -35,19 +36,12 @@ export function SendEvent({ look, ...target }: Target & { readonly look?: "prima
   );
 }
 
-/** A button for each event that a suspended task waits for. */
-export function AwaitedEvents({ job, task }: Omit<Target, "name">) {
-  const { maySubmit } = useAccess();
-  const suspended = useJobForAction(job, maySubmit)?.suspended;
-  if (suspended?.task !== task) return null;
-  const events = suspended.waits.filter(({ kind }) => kind === "event");
-  return (
-    <div className="row awaited">
-      {events.map(({ name }) => (
-        <SendEvent key={name} job={job} task={task} name={name} look="primary" />
-      ))}
-    </div>
-  );
+/** The names of the events that a suspended task waits for, if the user may send them. */
+export function useEventsToSend(id: string, task: number): string[] {
+  const { maySubmit, mayChange } = useAccess();
+  const job = useJobForAction(id, maySubmit);
+  if (job?.suspended?.task !== task || !mayChange(job)) return [];
+  return job.suspended.waits.filter(({ kind }) => kind === "event").map(({ name }) => name);
 }
 
 function EventForm(target: Target) {

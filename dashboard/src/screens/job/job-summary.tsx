@@ -7,7 +7,7 @@ import { useErrors, useTasks, useWhy } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { percent } from "../../ui/format.ts";
 import { Ago, Card, Empty, Loading, Name, OnlyNow, Trouble } from "../../ui/parts.tsx";
-import { AwaitedEvents } from "../actions/send-event.tsx";
+import { SendEvent, useEventsToSend } from "../actions/send-event.tsx";
 import { saysMore, Why } from "../task/task-why.tsx";
 import { AskingCard } from "./asking.tsx";
 import { ContactSheet } from "./contact-sheet.tsx";
@@ -120,12 +120,27 @@ function OfFirst({ job }: { readonly job: JobView }) {
 
 export function Reason({ job, task }: { readonly job: string; readonly task: number }) {
   const { data: why, error } = useWhy(job, task);
+  const events = useEventsToSend(job, task);
+  // The master's sentences would tell the user to type a command. The job's facts list all of its waits.
+  if (events.length > 0) {
+    return (
+      <>
+        <p className="sentence small">
+          It is waiting for {events.length === 1 ? "an event" : "events"} that you can send.
+        </p>
+        <div className="row">
+          {events.map((name) => (
+            <SendEvent key={name} job={job} task={task} name={name} look="primary" />
+          ))}
+        </div>
+      </>
+    );
+  }
   if (error && !why) return <Trouble error={error} what="The reasons" />;
   if (!why) return <Loading what="the reasons" />;
   return (
     <>
       <p className="sentence small">{why.verdict}</p>
-      <AwaitedEvents job={job} task={task} />
       {saysMore(why) ? <Why why={why} /> : null}
     </>
   );

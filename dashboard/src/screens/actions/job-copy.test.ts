@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import { parseForView } from "../../../../src/protocol/data/decode.ts";
+import { copiedInput, flagsOf } from "./job-copy.ts";
+
+test.each(["null", '{"id":9007199254740993}', '["2027-03-01T09:00:00.000Z","19.99","12e45678"]'])(
+  "the input %s is copied exactly",
+  (json) => {
+    const copy = copiedInput(parseForView(json));
+    expect(copy.kind === "copied" && copy.text.replace(/\s/g, "")).toBe(json);
+  },
+);
+
+test.each([
+  ['{"stored":{"hash":"ab","size":20000}}', "stored separately"],
+  ['[{"$skein":"Map","of":[]}]', "JSON lacks"],
+  ['{"$skein":"BigInt","of":"5"}', "JSON lacks"],
+  ['{"value":{"$skein":0},"refs":[{"job":"4f2a"}]}', "JSON lacks"],
+  ["[0.12345678901234567890123]", "rounded"],
+])("the input %s is not copied, because the copy would differ", (json, why) => {
+  expect(copiedInput(parseForView(json))).toEqual({
+    kind: "omitted",
+    why: expect.stringContaining(why),
+  });
+});
+
+test("the command has the copied options, unless it would change a label", () => {
+  const options = { queue: "mail", priority: -1, tenant: "acme", labels: { order: "A=1" } };
+  expect(flagsOf(options)?.join(" ")).toBe(
+    "--queue mail --priority -1 --tenant acme --label order=A=1",
+  );
+  expect(flagsOf({ ...options, labels: { to: "a,b=c" } })).toBeUndefined();
+});
