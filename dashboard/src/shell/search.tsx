@@ -26,6 +26,8 @@ interface Hit {
 }
 
 const hitsMax = 12;
+const noHits =
+  "Nothing has this name, and no caller’s id or label has exactly this value. Skein’s own ids need at least 4 hex digits.";
 const idPattern = /^([0-9a-f]{4,16})(?:\/(\d{1,9}))?$/;
 const screens: readonly Hit[] = [
   { to: "/", kind: "screen", text: "Overview" },
@@ -60,7 +62,9 @@ function Search({ onClose }: { readonly onClose: () => void }) {
   const [at, setAt] = useState(0);
   const router = useRouter();
   const moment = useMoment();
-  const hits = useHits(text.trim()).slice(0, hitsMax);
+  const [isEntered, setEntered] = useState(false);
+  const { all, isSearching } = useHits(text.trim());
+  const hits = all.slice(0, hitsMax);
   const go = (hit: Hit | undefined) => {
     if (!hit) return;
     onClose();
@@ -69,12 +73,19 @@ function Search({ onClose }: { readonly onClose: () => void }) {
       : "";
     router.history.push(hit.to + kept);
   };
+  // Enter may come before the master has responded. The first hit is not the best one yet, unless it is a screen.
+  const mustWait = isSearching && at === 0 && hits[0]?.kind !== "screen";
+  useEffect(() => {
+    if (!isEntered || mustWait) return;
+    setEntered(false);
+    go(hits[at]);
+  });
   return (
     <div
       className="search"
       onKeyDown={(event) => {
         const by = { ArrowDown: 1, ArrowUp: -1 }[event.key];
-        if (event.key === "Enter") go(hits[at]);
+        if (event.key === "Enter") setEntered(true);
         if (by === undefined) return;
         event.preventDefault();
         setAt((at + by + hits.length) % Math.max(1, hits.length));
@@ -87,11 +98,12 @@ function Search({ onClose }: { readonly onClose: () => void }) {
         aria-expanded="true"
         aria-controls="hits"
         aria-activedescendant={hits[at] ? `hit-${at}` : undefined}
-        placeholder="4f2a91c0, 4f2a91c0/17, a caller’s id, a label’s value, a worker …"
+        placeholder="4f2a91c0/17, a caller’s id, a label’s value, a service, a worker …"
         value={text}
         onChange={(event) => {
           setText(event.target.value);
           setAt(0);
+          setEntered(false);
         }}
       />
       <ul id="hits" role="listbox" aria-label="Found">
@@ -107,17 +119,12 @@ function Search({ onClose }: { readonly onClose: () => void }) {
           </li>
         ))}
       </ul>
-      {hits.length === 0 ? (
-        <p className="dim">
-          Nothing has this name, and no caller’s id or label has exactly this value. Skein’s own ids
-          need at least 4 hex digits.
-        </p>
-      ) : null}
+      {hits.length === 0 ? <p className="dim">{isSearching ? "Searching …" : noHits}</p> : null}
     </div>
   );
 }
 
-function useHits(text: string): Hit[] {
+function useHits(text: string): { readonly all: Hit[]; readonly isSearching: boolean } {
   const workers = useWorkers().data?.items ?? [];
   const queues = useQueues().data?.items.filter(({ name }) => name !== servicesQueue) ?? [];
   const services = useServices().data?.items ?? [];
@@ -146,7 +153,7 @@ function useHits(text: string): Hit[] {
     })),
     ...(jobs.data?.items ?? []).map((job) => ({
       to: `/jobs/${job.id}`,
-      kind: job.queue === servicesQueue ? "service version" : `job, ${job.state}`,
+      kind: job.queue === servicesQueue ? "service version" : `job, ${shownState(job)}`,
       text: jobText(job),
     })),
     ...workers.map((one) => ({
@@ -162,21 +169,19 @@ function useHits(text: string): Hit[] {
   ];
   const wanted = text.toLowerCase();
   const named = all.filter((hit) => hit.text.toLowerCase().includes(wanted));
-  return ranked(text, { jump, named, labelled, called });
+  const found = { jump, named, labelled: labelled ?? [], called: called ?? [] };
+  return { all: ranked(text, found), isSearching: !labelled || !called };
 }
 
 interface Found {
   readonly jump: readonly Hit[];
   readonly named: readonly Hit[];
-  /** It is undefined until the master has answered. */
-  readonly labelled: readonly Hit[] | undefined;
+  readonly labelled: readonly Hit[];
   readonly called: readonly Hit[];
 }
 
 function ranked(text: string, { jump, named, labelled, called }: Found): Hit[] {
   const others = named.filter((hit) => !called.some(({ to }) => to === hit.to));
-  // Enter may come before the answer, and then leads to the list.
-  if (!labelled) return [...called, ...jump, ...others, listOf(text, "jobs with this label value")];
   // A short number, such as that of an order, only looks like an id.
   const first = text.length < 8 ? [...labelled, ...jump] : [...jump, ...labelled];
   if (jump.length > 0) return [...called, ...first, ...others];
@@ -201,8 +206,8 @@ function useSettled(text: string): boolean {
   return settled === text;
 }
 
-/** The jobs that have this caller's id, whatever their task. */
-function useCalled(text: string, isSettled: boolean): Hit[] {
+/** The jobs that have this caller's id, whatever their task. It is undefined until the master has responded. */
+function useCalled(text: string, isSettled: boolean): Hit[] | undefined {
   const apps = useQuery({
     queryKey: ["apps to search"],
     queryFn: ({ signal }) => client.apps({ signal }),
@@ -210,12 +215,15 @@ function useCalled(text: string, isSettled: boolean): Hit[] {
   });
   const tasks = apps.data?.items.flatMap((app) => app.tasks.map(({ name }) => name)) ?? [];
   const filters = callerFilters(text, tasks);
-  const { data = [] } = useRead({
+  const { data, error } = useRead({
     key: ["jobs by caller", filters],
-    enabled: text !== "" && isSettled,
+    enabled: text !== "" && isSettled && !apps.isLoading,
     ask: (options) =>
       Promise.all(filters.map((filter) => client.jobs({ filter, limit: labelledMax }, options))),
   });
+  if (text === "") return [];
+  // The list shows the error.
+  if (!data) return error ? [listOf(text, "jobs with this caller’s id", "callerId")] : undefined;
   const [exact] = data;
   const hits = data
     .flatMap(({ items }) => items)
@@ -230,22 +238,23 @@ function useCalled(text: string, isSettled: boolean): Hit[] {
   return [listOf(text, kind, "callerId"), ...hits];
 }
 
-/** The jobs that have a label with this value. It is undefined until the master has answered. */
+/** The jobs that have a label with this value. It is undefined until the master has responded. */
 function useLabelled(text: string, isSettled: boolean): Hit[] | undefined {
   const mayBeValue = text !== "" && text.length <= limits.labelCharsMax;
-  const { data } = useRead({
+  const { data, error } = useRead({
     key: ["jobs by value", text],
     enabled: mayBeValue && isSettled,
     ask: (options) => client.jobs({ filter: isTerm(anyLabel, text), limit: labelledMax }, options),
   });
   if (!mayBeValue) return [];
-  if (!data) return undefined;
-  const hits = data.items.map(({ id, labels, state, ...job }) => {
+  if (!data) return error ? [listOf(text, "jobs with this label value")] : undefined;
+  const hits = data.items.map((job) => {
+    const { id, labels } = job;
     const found = Object.fromEntries(Object.entries(labels).filter(([, value]) => value === text));
     const title = `${jobTitle(job)} ${shortId(id)}`;
     return {
       to: `/jobs/${id}`,
-      kind: `job with this label, ${state}`,
+      kind: `job with this label, ${shownState(job)}`,
       text: `${labelText(found)} · ${title}`,
     };
   });
