@@ -5,22 +5,22 @@ import { shortId } from "../../src/protocol/text.ts";
 import { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { figure, medianOf, type Row } from "../rows.ts";
 import { runSuite } from "../suite.ts";
-import { launch, logIn, whyNot } from "./browser.ts";
+import { launch, loads, logIn, whyNot } from "./browser.ts";
 import { timeLoads, type TimedPage } from "./page-loads.ts";
 import { fill, type Filled, type ShopSize } from "./shop-world.ts";
 import { shop } from "./shop.ts";
 
 const wholeSize: ShopSize = { ended: 1_000_000, waiting: 3_000 };
-const quickSize: ShopSize = { ended: 10_000, waiting: 30 };
+const quickSize: ShopSize = { ended: 2_000, waiting: 30 };
 const goal = { atMost: 1_000 };
 
 export function runAppPages(args: readonly string[]): Promise<void> {
   return runSuite("app-pages", args, (quick) => ({
-    pages: () => measure(quick ? quickSize : wholeSize),
+    pages: () => (quick ? measure(quickSize, 1) : measure(wholeSize, loads)),
   }));
 }
 
-async function measure(size: ShopSize): Promise<Row[]> {
+async function measure(size: ShopSize, laterLoads: number): Promise<Row[]> {
   const skipped = whyNot();
   if (skipped !== undefined) throw new Error(`The pages cannot be measured: ${skipped}.`);
   await using open = new Closer();
@@ -35,7 +35,9 @@ async function measure(size: ShopSize): Promise<Row[]> {
   const rows: Row[] = [{ what, value, unit: "/s", samples: [value] }];
   for (const page of pagesOf(filled)) {
     try {
-      rows.push(...rowsOf(page, await timeLoads(browser, session, page)));
+      const times = await timeLoads(browser, session, page, laterLoads);
+      console.error(`  ${page.what}: ${times.join(", ")} ms`);
+      rows.push(...rowsOf(page, times));
     } catch (error) {
       // The filling takes minutes, so one broken page must not cost the figures of the others.
       console.error(`  !!! the page "${page.what}" was NOT measured: ${String(error)}`);
@@ -63,6 +65,17 @@ function pagesOf({ old, flow }: Filled): TimedPage[] {
     path: filter === "" ? "/jobs" : `/jobs?filter=${encodeURIComponent(filter)}`,
     shows: [['.table[aria-label="Jobs"] [data-index]', text]],
   });
+  const search = (what: string, typed: string, found: string): TimedPage => ({
+    what,
+    ...overview,
+    input: {
+      give: async (tab) => {
+        await tab.keyboard.press("/");
+        await tab.locator(".search input").fill(typed);
+      },
+      shows: [["#hits li", found]],
+    },
+  });
   return [
     { what: "overview", ...overview },
     { what: "apps", path: "/apps", shows: figures },
@@ -82,19 +95,11 @@ function pagesOf({ old, flow }: Filled): TimedPage[] {
     list("delayed jobs", "state:delayed", "delayed"),
     list("ready jobs", "state:ready", "ready"),
     list("jobs with one caller's id", `callerId:${old.callerId}`, shortId(old.id)),
-    {
-      what: "search for a caller's id",
-      ...overview,
-      input: {
-        give: async (tab) => {
-          await tab.keyboard.press("/");
-          await tab.locator(".search input").fill(old.callerId);
-        },
-        shows: [["#hits li", shortId(old.id)]],
-      },
-    },
+    search("search for a caller's id", old.callerId, shortId(old.id)),
+    // The page looks a number up with each task's name before it.
+    search("search for an order's number", "17", "with this caller’s id"),
     { what: "queues", path: "/queues", shows: [[".queues li", shop.stuckQueue]] },
-    { what: "a job", path: `/jobs/${old.id}`, shows: [["main", old.callerId]] },
+    { what: "a job", path: `/jobs/${old.id}`, shows: [['pre[aria-label="Result"]']] },
     {
       what: `a flow of ${figure(shop.flowSteps)} steps`,
       path: `/jobs/${flow}`,

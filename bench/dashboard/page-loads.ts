@@ -1,6 +1,6 @@
 /** Times a page in Chromium until its content is visible. The clock is the page's own. */
 import type { Browser, BrowserContextOptions, Page as Tab } from "playwright-core";
-import { loads, viewport } from "./browser.ts";
+import { viewport } from "./browser.ts";
 
 /** A visible element that matches the selector, and contains the text. */
 type Content = readonly [selector: string, text?: string];
@@ -19,8 +19,9 @@ export interface TimedPage {
 const boundMs = 15_000;
 
 /**
- * Runs before the page's script. A request counts as open until its response begins, so that the event stream holds
- * up nothing. Content counts only while none is open, because a page fills in its figures and charts last.
+ * Runs before the page's script. A request counts as open until its JSON has arrived, so the event stream holds up
+ * nothing. Content counts only while none is open, because a page fills in its figures and charts last, and keeps the
+ * previous ones meanwhile.
  */
 const watcher = `{
   let open = 0;
@@ -30,7 +31,8 @@ const watcher = `{
     open++;
     try {
       const response = await send(...args);
-      if (response.status >= 500) refused.push(response.status + " " + response.url);
+      if (response.status >= 400) refused.push(response.status + " " + response.url);
+      if (response.headers.get("content-type")?.includes("json")) await response.clone().blob();
       return response;
     } finally {
       open--;
@@ -48,7 +50,8 @@ const watcher = `{
     for (let calmFrames = 0; calmFrames < 2; ) {
       await frame();
       const missing = contents.filter((one) => !isShown(one));
-      calmFrames = open === 0 && missing.length === 0 ? calmFrames + 1 : 0;
+      const isLoading = open > 0 || isShown([".loading"]);
+      calmFrames = !isLoading && missing.length === 0 ? calmFrames + 1 : 0;
       if (refused.length > 0) throw new Error("the master responded with " + refused.join(", "));
       if (performance.now() > ${boundMs})
         throw new Error(open + " requests are open, and it lacks " + JSON.stringify(missing));
@@ -62,13 +65,14 @@ export async function timeLoads(
   browser: Browser,
   session: BrowserContextOptions,
   page: TimedPage,
+  laterLoads: number,
 ): Promise<number[]> {
   const context = await browser.newContext({ viewport, ...session });
   try {
     await context.addInitScript(watcher);
     const tab = await context.newPage();
     const all: number[] = [];
-    while (all.length <= loads) all.push(Math.round(await timeLoad(tab, page)));
+    while (all.length <= laterLoads) all.push(Math.round(await timeLoad(tab, page)));
     return all;
   } finally {
     await context.close();
