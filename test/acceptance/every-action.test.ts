@@ -233,6 +233,7 @@ describe.skipIf(chromiumFound === undefined)(
 
 const commandsOfApps = (order: string, remind: string): readonly string[] => [
   "skein app list",
+  "skein app get",
   "skein enqueue remind --wait",
   `skein job change ${remind} --priority 1`,
   `skein job get ${order}`,

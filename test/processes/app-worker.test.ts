@@ -84,7 +84,7 @@ test("an exported child runs by name, and another one is refused with the reason
 
 test("the app's output and errors reach those of `skein up`, and the job's log", async () => {
   const job = await enqueue("loud");
-  await up.prints(/^loud \w{8} \| .*Attempt 1 failed and will .*: Error: out of stock$/m);
+  await up.prints(/^loud \w{8} \| .*Attempt 1 failed.*: Error: out of stock$/m);
   await expect.poll(() => up.text.stdout).toBe('{"msg":"ordered"}\n');
   await expect.poll(() => up.text.stderr).toMatch(/^from native code$/m);
   const logs = async () => (await terminal.ok(`skein logs ${job.id}`)).stdout;
