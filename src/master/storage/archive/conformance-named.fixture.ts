@@ -8,14 +8,15 @@ import type { ArchiveCase } from "./conformance.fixture.ts";
 import type { Measure } from "./named/measures.ts";
 import type { TaskActivityQuery, TasksMeasured } from "./named/task-activity.ts";
 
-const noon = 1_700_000_000_000;
+export const noon = 1_700_000_000_000;
 
-function measured(kind: Measure["kind"], each: readonly Partial<Measure>[]): TasksMeasured {
+export function measured(kind: Measure["kind"], each: readonly Partial<Measure>[]): TasksMeasured {
   const usual = { kind, task: "charge", count: 1, micros: 0, version: "v1", id: "a" };
-  return { kind: "measures", measures: each.map((more, job) => ({ ...usual, job, ...more })) };
+  const measures = each.map((more, job) => ({ ...usual, isResumed: false, job, ...more }));
+  return { kind: "measures", measures };
 }
 
-function queryOf(names: readonly string[], more: Partial<TaskActivityQuery> = {}) {
+export function queryOf(names: readonly string[], more: Partial<TaskActivityQuery> = {}) {
   const known = { app: "shop", failing: null, unfinished: noPhaseCounts() };
   const tasks = names.map((task) => ({ task, ...known }));
   return { tasks, span: "15m", now: noon + 60_000, limit: 10, ...more } as const;

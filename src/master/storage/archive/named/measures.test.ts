@@ -7,13 +7,17 @@ import type { AnswerOf, Request } from "../../../../core/machine.ts";
 import { StepCluster } from "../../../../core/steps/steps.fixture.ts";
 import { endReasons } from "../../../../protocol/model.ts";
 import { measuresOf } from "./measures.ts";
+import { MemoryTasks } from "./memory-tasks.fixture.ts";
 
 class MeasuredCluster extends StepCluster {
+  readonly tasks = new MemoryTasks();
   #measured: string[] = [];
 
   override ask<R extends Request>(request: R): AnswerOf<R> {
     const answer = super.ask(request);
-    for (const { kind, micros } of measuresOf(this.state, this.effects))
+    const measures = measuresOf(this.state, this.effects);
+    this.tasks.countMeasures(this.state.wall, measures);
+    for (const { kind, micros } of measures)
       this.#measured.push(kind === "started" ? `waited ${micros / 1_000}` : kind);
     return answer;
   }
@@ -22,14 +26,21 @@ class MeasuredCluster extends StepCluster {
     return this.#measured.splice(0);
   }
 
+  suspendedOrder() {
+    const job = enqueue(this, "order");
+    this.record(job, { type: "wait", name: "paid", ms: 3_600_000 });
+    this.suspend(job);
+    return job;
+  }
+
   pause(paused: boolean): void {
     this.setQueue({}, paused, "default");
   }
 }
 
-function open() {
+function open(attempts = 2) {
   const cluster = new MeasuredCluster();
-  const retry = { ...plainSpec.retry, attempts: 2, backoffMs: 5_000, backoffMaxMs: 5_000 };
+  const retry = { ...plainSpec.retry, attempts, backoffMs: 5_000, backoffMaxMs: 5_000 };
   return { cluster, worker: appWorker(cluster, "w1", manifestOf([{ name: "order", retry }])) };
 }
 
@@ -50,9 +61,7 @@ test("a wait excludes a delay and a backoff, and only the last failed attempt fa
 
 test("a suspension is neither a failure nor a wait", () => {
   const { cluster } = open();
-  const job = enqueue(cluster, "order");
-  cluster.record(job, { type: "wait", name: "paid", ms: 3_600_000 });
-  cluster.suspend(job);
+  const job = cluster.suspendedOrder();
   cluster.pause(true);
   cluster.wait(60_000);
   cluster.send(job, "paid");
@@ -67,4 +76,33 @@ test("a lost worker is no failure, and a job with its own code is not measured",
   cluster.submit({ spec: { task: "order" } });
   cluster.lose(worker);
   expect(cluster.take()).toEqual(["enqueued", "waited 0"]);
+});
+
+const failure = [{ task: 0, code: endReasons.error.code }];
+
+test.for([1, 2])(
+  "new suspensions hide no flow that always fails after its wait: %i",
+  (attempts) => {
+    const { cluster, worker } = open(attempts);
+    for (const job of Array.from({ length: 30 }, () => cluster.suspendedOrder()).slice(0, 5)) {
+      cluster.send(job, "paid");
+      cluster.report(worker, job, failure);
+      cluster.suspendedOrder();
+      cluster.suspendedOrder();
+    }
+    expect(cluster.tasks.failingTasks).toMatchObject([{ task: "order", jobs: 5 }]);
+  },
+);
+
+test("a few jobs that fail before their wait do not condemn a flow whose others are suspended", () => {
+  const { cluster, worker } = open();
+  for (let n = 0; n < 4; n++) {
+    const job = enqueue(cluster, "order");
+    cluster.report(worker, job, failure);
+    cluster.wait(5_000);
+    cluster.report(worker, job, failure);
+    cluster.suspendedOrder();
+    cluster.suspendedOrder();
+  }
+  expect(cluster.tasks.failingTasks).toEqual([]);
 });

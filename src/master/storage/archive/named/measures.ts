@@ -1,6 +1,7 @@
 // Turns the effects of a batch into measures of named tasks. The archive and the metrics both count these, so they
 // agree on what a failure, a wait and a run are.
 
+import { attemptOf } from "../../../../core/columns.ts";
 import type { Effect } from "../../../../core/effect.ts";
 import type { Job, State } from "../../../../core/state.ts";
 import { endReason, endReasons } from "../../../../protocol/model.ts";
@@ -24,6 +25,8 @@ export interface Measure {
   readonly version: string;
   /** For a failure: the job's id. */
   readonly id: string;
+  /** For a failed attempt: an earlier one ended without failing, usually in a suspension. */
+  readonly isResumed: boolean;
 }
 
 export function measuresOf(state: State, effects: readonly Effect[]): Measure[] {
@@ -60,7 +63,9 @@ function isMeasured(effect: Effect): effect is Measured {
 function measure(state: State, job: Job, effect: Measured, measures: Measure[]): void {
   const add = (kind: Measure["kind"], count = 1, micros = 0, version = "") => {
     const id = kind === "failed" || kind === "attemptFailed" ? job.id : "";
-    measures.push({ kind, task: job.spec.task, job: job.number, count, micros, version, id });
+    const isResumed = kind === "attemptFailed" && hasResumed(job, effect);
+    const { task } = job.spec;
+    measures.push({ kind, task, job: job.number, count, micros, version, id, isResumed });
   };
   if (effect.kind === "jobCreated") add("enqueued");
   else if (effect.kind === "jobEnded") {
@@ -81,6 +86,12 @@ function measure(state: State, job: Job, effect: Measured, measures: Measure[]):
       else if (charged) add("attemptFailed", times, micros, version);
     });
   }
+}
+
+/** The state counts a failure only if another attempt follows it. */
+function hasResumed({ tasks }: Job, effect: Measured): boolean {
+  const failures = tasks.run?.failures[0] ?? 0;
+  return effect.kind === "attempt" ? effect.attempt > failures : attemptOf(tasks, 0) > failures + 1;
 }
 
 function versionOn({ workers, definitions }: State, job: Job, worker: number): string {

@@ -1,6 +1,9 @@
 // Decides whether a named task is failing, from the latest attempt of each of its recent jobs. Counting jobs instead
 // of attempts keeps one bad input with many retries from condemning a task, and a successful retry takes its job's
-// failure back. A job that waits for its next attempt counts as failed, and a suspended one as sound.
+// failure back. A job that waits for its next attempt counts as failed.
+//
+// A suspended job counts as sound, because it has passed the point at which others fail. That is not so once a job has
+// failed after a suspension: the suspensions of new jobs would then hide a flow whose last step always fails.
 
 import { pastLimits } from "../../../../protocol/limits/past.ts";
 import type { Measure } from "./measures.ts";
@@ -21,9 +24,10 @@ export interface RecentJobs {
 interface RecentJob {
   readonly job: number;
   readonly wall: number;
-  readonly state: "sound" | "retrying" | "failed";
-  /** Absent for a sound job. */
+  readonly state: "succeeded" | "suspended" | "retrying" | "failed";
+  /** These are absent for a sound job. */
   readonly id?: string;
+  readonly isResumed?: boolean;
 }
 
 export interface FailingTask extends Pick<RecentJobs, "deploy" | "hasWorked"> {
@@ -49,18 +53,21 @@ export function noRecentJobs(): RecentJobs {
 
 /** Returns whether `recent` has changed. */
 export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number): boolean {
-  const { kind, job, version, id } = measure;
+  const { kind, job, version, id, isResumed } = measure;
   if (kind === "enqueued" || kind === "started" || kind === "succeeded") return false;
   if (isNoNews(recent, measure, wall)) return false;
   if (version !== "" && version !== recent.version) noteVersion(recent, version);
   const at = recent.jobs.findIndex((one) => one.job === job);
-  if (at >= 0) recent.jobs.splice(at, 1);
-  if (kind === "failed") recent.jobs.push({ job, wall, state: "failed", id });
-  else if (kind === "attemptFailed") recent.jobs.push({ job, wall, state: "retrying", id });
+  const [before] = at < 0 ? [] : recent.jobs.splice(at, 1);
+  if (kind === "failed") recent.jobs.push({ ...before, job, wall, state: "failed", id });
+  else if (kind === "attemptFailed")
+    recent.jobs.push({ job, wall, state: "retrying", id, isResumed });
   else if (kind !== "cancelled") {
-    recent.jobs.push({ job, wall, state: "sound" });
+    recent.jobs.push({ job, wall, state: kind === "attemptSuspended" ? "suspended" : "succeeded" });
     recent.hasWorked = true;
   }
+  if (recent.jobs.some((one) => one.isResumed))
+    recent.jobs = recent.jobs.filter(({ state }) => state !== "suspended");
   dropOld(recent.jobs, wall);
   judge(recent);
   // During a rolling deploy, the successes of the old version prove nothing about the new one.
@@ -68,10 +75,11 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
   return true;
 }
 
-/** Another success of a busy task without failures changes no verdict. Skipping it spares the archive a write. */
+/** Another sound job of a busy task without failures changes no verdict. Skipping it spares the archive a write. */
 function isNoNews(recent: RecentJobs, { kind, version }: Measure, wall: number): boolean {
   const { jobs } = recent;
-  if (kind !== "attemptSucceeded" || version !== recent.version) return false;
+  const isSound = kind === "attemptSucceeded" || kind === "attemptSuspended";
+  if (!isSound || version !== recent.version) return false;
   const isFresh = wall - (jobs[0]?.wall ?? 0) < freshMs;
   return isFresh && jobs.length === pastLimits.failingJobsMax && !jobs.some(isBad);
 }
@@ -102,7 +110,7 @@ function endsWell(jobs: readonly RecentJob[]): boolean {
 }
 
 function isBad({ state }: RecentJob): boolean {
-  return state !== "sound";
+  return state === "retrying" || state === "failed";
 }
 
 /** The tasks that are failing. The one that began last comes first, because it is the news. */
