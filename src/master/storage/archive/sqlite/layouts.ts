@@ -188,7 +188,16 @@ export const factTables = `
 /** The figures of named tasks (task-activity-table.ts). Old versions ignore them, which only leaves a gap in the charts. */
 export const taskTables = `
   CREATE TABLE IF NOT EXISTS task_steps (
-    ms INTEGER NOT NULL, step INTEGER NOT NULL, json TEXT NOT NULL, PRIMARY KEY (ms, step)
+    ms INTEGER NOT NULL, step INTEGER NOT NULL, last_wall INTEGER NOT NULL, json TEXT NOT NULL,
+    PRIMARY KEY (ms, step)
   ) STRICT;
   CREATE TABLE IF NOT EXISTS task_recent (task TEXT PRIMARY KEY, json TEXT NOT NULL) STRICT;
+  -- If an old version has moved the watermark alone, these are no longer the recent jobs.
+  INSERT OR IGNORE INTO meta (key, value) VALUES ('tasks_at', -1);
+  DELETE FROM task_recent
+    WHERE (SELECT count(DISTINCT value) FROM meta WHERE key IN ('watermark', 'tasks_at')) > 1;
 `;
+
+/** An old version does not know the other keys, so they show whether it has written to the archive. */
+export const setWatermark =
+  "UPDATE meta SET value = ? WHERE key IN ('watermark', 'narrow_at', 'tasks_at')";

@@ -5,8 +5,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { totalOf } from "../../../../protocol/apps/task-activity-text.ts";
 import { parseFilter } from "../../../../protocol/filter.ts";
 import type { ArchiveEvent } from "../archive.ts";
+import { measured, noon, queryOf } from "../conformance-named.fixture.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent, type TestJob } from "../job-events.fixture.ts";
 import { openArchiveConnection, single, type ArchiveConnection } from "./connection.ts";
@@ -257,4 +259,32 @@ test("jobs are found by their app, also in the groups that 0.7.0 stored without 
   // An old group could hold both jobs of bo, so it must not reveal the command.
   expect(await listed("app:shop")).toEqual([1]);
   expect(await listed("app:bank label.order=A-2")).toEqual([2]);
+});
+
+const threeFailures = measured("attemptFailed", [{}, {}, {}]);
+
+test("a take-back keeps an earlier verdict on a task, and the replay counts nothing twice", () => {
+  const mail = {
+    index: 2,
+    wall: noon + 1,
+    events: [measured("attemptFailed", [{ task: "mail" }])],
+  };
+  store.add({ index: 1, wall: noon, events: [threeFailures] });
+  store.add(mail);
+  store.commit();
+  takeBack(connection, { index: 1, wall: noon, nextJob: 3, jobs: [] });
+  restart();
+  store.add(mail);
+  expect(totalOf(store.tasks.activity(queryOf(["mail"], { span: "24h" })).attempts)).toBe(1);
+  expect(store.tasks.failing).toMatchObject([{ task: "charge" }]);
+});
+
+test("the verdicts on tasks are dropped once an old version has added batches", () => {
+  add(threeFailures);
+  store.commit();
+  restart();
+  expect(store.tasks.failing).toHaveLength(1);
+  connection.db.exec("UPDATE meta SET value = 9 WHERE key IN ('watermark', 'narrow_at')");
+  restart();
+  expect(store.tasks.failing).toEqual([]);
 });

@@ -6,6 +6,7 @@
 import type { StatementSyncInstance } from "@photostructure/sqlite";
 import { begin, single, type ArchiveConnection } from "./connection.ts";
 import { JobTable } from "./job-table.ts";
+import { setWatermark } from "./layouts.ts";
 import { QueueActivityTable } from "./queue-activity-table.ts";
 import { TaskActivityTable } from "./task-activity-table.ts";
 import { blockAt, inputAt, TaskReads } from "./task-reads.ts";
@@ -143,8 +144,7 @@ export class ArchiveStore {
     this.jobs.commit();
     this.activity.flush();
     this.tasks.commit();
-    this.#statements.setMeta.run(this.#added, "watermark");
-    this.#statements.setMeta.run(this.#added, "narrow_at");
+    this.#statements.setWatermark.run(this.#added);
     this.timeline.commit(this.#maker.memory());
     this.connection.db.exec("COMMIT");
     this.#committed = this.#added;
@@ -253,7 +253,7 @@ function prepareAll({ db }: ArchiveConnection) {
       "SELECT page_count AS total, freelist_count AS free, page_size AS size " +
         "FROM pragma_page_count, pragma_freelist_count, pragma_page_size",
     ),
-    setMeta: prepare("UPDATE meta SET value = ? WHERE key = ?"),
+    setWatermark: prepare(setWatermark),
     lack: prepare("INSERT INTO lacks (first, last) VALUES (?, ?)"),
     lacks: prepare("SELECT first, last FROM lacks ORDER BY first"),
     insertInputs: prepare("INSERT INTO inputs (at, count, bytes) VALUES (?, ?, ?)"),

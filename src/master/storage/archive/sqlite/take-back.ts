@@ -4,6 +4,7 @@
 import type { Agreed } from "../archive.ts";
 import { takeoverFields } from "../job-json.ts";
 import type { ArchiveConnection } from "./connection.ts";
+import { setWatermark } from "./layouts.ts";
 import { blockAt, inputAt } from "./task-reads.ts";
 import { ArchiveStore } from "./store.ts";
 
@@ -47,8 +48,7 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   }
   store.jobs.commit();
   const meta = "UPDATE meta SET value = ? WHERE key = ";
-  run(`${meta}'watermark'`, to.index);
-  run(`${meta}'narrow_at'`, to.index);
+  run(setWatermark, to.index);
   run(`${meta}'timeline_memory'`, "[]");
   run(`${meta}'timeline_floor' AND CAST(value AS INTEGER) > ?`, `${to.index}.0`, to.index);
   db.exec("COMMIT");

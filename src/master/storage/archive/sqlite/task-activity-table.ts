@@ -25,6 +25,8 @@ export class TaskActivityTable {
   #open: readonly OpenStep[] = [];
   #from = -Infinity;
   #isDirty = false;
+  /** The latest time that they have counted. */
+  #lastWall = 0;
   /** The task that has not run for the longest time comes first. */
   #recent = new Map<string, RecentJobs>();
   #changed = new Set<string>();
@@ -78,10 +80,10 @@ export class TaskActivityTable {
     this.#isDirty = this.hasNews = false;
   }
 
-  /** Deletes the steps that began after a time. The recent jobs go too, because their numbers will be reused. */
+  /** Deletes the rows that have counted anything after a time. The replay would count it again. */
   takeBack(wall: number): void {
     this.#statements.removeAfter.run(wall);
-    this.#statements.clearRecent.run();
+    this.#statements.removeRecentAfter.run(wall);
     this.drop();
   }
 
@@ -95,13 +97,14 @@ export class TaskActivityTable {
   #openAt(wall: number): readonly OpenStep[] {
     if (wall < this.#from || wall >= this.#from + shortestMs) {
       this.#writeSteps();
-      this.#from = wall - (wall % shortestMs);
+      this.#from = this.#lastWall = wall - (wall % shortestMs);
       this.#open = Object.values(taskSpans).map(({ stepMs, points }) => {
         const number = Math.floor(wall / stepMs);
         return { stepMs, points, number, step: this.#read(stepMs, number) };
       });
     }
     this.#isDirty = true;
+    this.#lastWall = Math.max(this.#lastWall, Math.floor(wall));
     return this.#open;
   }
 
@@ -113,7 +116,7 @@ export class TaskActivityTable {
   #writeSteps(): void {
     if (!this.#isDirty) return;
     for (const { stepMs, points, number, step } of this.#open) {
-      this.#statements.setStep.run(stepMs, number, JSON.stringify([...step]));
+      this.#statements.setStep.run(stepMs, number, this.#lastWall, JSON.stringify([...step]));
       this.#statements.removeBefore.run(stepMs, number - points);
     }
     this.#isDirty = false;
@@ -141,12 +144,15 @@ export class TaskActivityTable {
 function prepareAll({ db }: ArchiveConnection) {
   return {
     step: db.prepare("SELECT json FROM task_steps WHERE ms = ? AND step = ?"),
-    setStep: db.prepare("INSERT OR REPLACE INTO task_steps VALUES (?, ?, ?)"),
+    setStep: db.prepare(
+      "INSERT INTO task_steps VALUES (?, ?, ?, ?) ON CONFLICT DO UPDATE " +
+        "SET last_wall = max(last_wall, excluded.last_wall), json = excluded.json",
+    ),
     removeBefore: db.prepare("DELETE FROM task_steps WHERE ms = ? AND step < ?"),
-    removeAfter: db.prepare("DELETE FROM task_steps WHERE ms * step > ?"),
+    removeAfter: db.prepare("DELETE FROM task_steps WHERE last_wall > ?"),
     recent: db.prepare("SELECT task, json FROM task_recent ORDER BY rowid"),
     setRecent: db.prepare("INSERT OR REPLACE INTO task_recent VALUES (?, ?)"),
     removeRecent: db.prepare("DELETE FROM task_recent WHERE task = ?"),
-    clearRecent: db.prepare("DELETE FROM task_recent"),
+    removeRecentAfter: db.prepare("DELETE FROM task_recent WHERE json ->> '$.jobs[#-1].wall' > ?"),
   };
 }
