@@ -18,6 +18,7 @@ import { openArchiveConnection, single } from "./connection.ts";
 import { layouts } from "./layouts.ts";
 import { ArchiveStore } from "./store.ts";
 import type { Archive, ArchiveEvent } from "../archive.ts";
+import { noon, queryOf } from "../conformance-named.fixture.ts";
 import { outcome, outcomesEvent } from "../conformance.fixture.ts";
 import { endEvent, jobEvent } from "../job-events.fixture.ts";
 import { openArchive } from "./sqlite-archive.ts";
@@ -358,4 +359,17 @@ test("ends of a job are read in pieces, each once, or only those that a worker h
   } finally {
     connection.db.close();
   }
+});
+
+test("a backlog that no batch changes wakes no thread, and its charts have no gaps", async () => {
+  const archive = await open();
+  const wakeUps = vi.spyOn(Worker.prototype, "postMessage");
+  onTestFinished(() => wakeUps.mockRestore());
+  const now = noon + 3_600_000;
+  for (let wall = noon; wall <= now; wall += 5_000) archive.sampleBacklogs(wall, [["charge", 7]]);
+  expect(wakeUps).toHaveBeenCalledTimes(1);
+  const backlogOf = async (span: "15m" | "24h") =>
+    (await archive.taskActivity(queryOf(["charge"], { now, span }))).items[0]?.backlog.slice(0, -1);
+  expect(new Set(await backlogOf("15m"))).toEqual(new Set([7]));
+  expect((await backlogOf("24h"))?.slice(-3)).toEqual([0, 7, 7]);
 });

@@ -14,7 +14,7 @@ import { describeCause, fromPlain, StoreError, type PlainStoreError } from "../.
 import type { ArchiveOptions } from "./connection.ts";
 import { PackWriter, sizeOf, type ArchiveCalls, type ArchiveNotice } from "./wire.ts";
 import type { CallerRef } from "../../../../protocol/apps/caller-id.ts";
-import type { Backlogs } from "../named/task-activity.ts";
+import { IdleSamples } from "../named/idle-samples.ts";
 import { IdFilter } from "../id-filter.ts";
 
 /** An archive that can be copied and replaced. */
@@ -67,6 +67,10 @@ class SqliteArchive implements ArchiveFile {
   #packed = new PackWriter();
   #packedItems = 0;
   #ids = new IdFilter(() => this.#call("idFilter"));
+  readonly #samples = new IdleSamples((sample) => {
+    // Samples must not pile up while the disk is full, and a missing one only leaves a dip in a chart.
+    if (!this.trouble && !this.#replacing) this.#thread.send("sampleBacklogs", sample);
+  });
   #sending: NodeJS.Timeout | undefined;
   #sentBytes = 0;
   #closing: Promise<void> | undefined;
@@ -204,11 +208,10 @@ class SqliteArchive implements ArchiveFile {
     if (!this.#isDead()) this.#thread.send("skip", [range]);
   }
 
-  sampleBacklogs(wall: number, backlogs: Backlogs): void {
-    // Samples must not pile up while the disk is full, and a missing one only leaves a dip in a chart.
-    if (this.trouble || this.#replacing || this.#closing) return;
+  sampleBacklogs(...sample: Parameters<Archive["sampleBacklogs"]>): void {
+    if (this.#closing) return;
     this.#send();
-    this.#thread.send("sampleBacklogs", [wall, backlogs]);
+    this.#samples.add(this.added, sample);
   }
 
   /** Any trouble but a full disk requires reopening the archive. Batches added until then are dropped. */
@@ -238,6 +241,7 @@ class SqliteArchive implements ArchiveFile {
     if (this.#replacing) return this.#replacing.then(() => this.#call(method, ...args));
     if (this.#isDead()) return Promise.reject(this.trouble);
     this.#send(); // A read must see everything that was added before it.
+    if (method === "taskActivity" || method === "queueActivity") this.#samples.flush();
     return this.#thread.call(method, ...args);
   }
 
@@ -294,6 +298,7 @@ class SqliteArchive implements ArchiveFile {
 
   async #close(): Promise<void> {
     this.#send();
+    this.#samples.flush();
     await this.#thread.call("close").catch(() => {
       // The archive is already dead or never opened, so only the thread is left to stop.
     });
