@@ -8,9 +8,13 @@ import { WorkerEnds } from "./worker-ends.ts";
 /** The task name of each job, by job number. */
 const state = {
   jobs: new Map([
-    [1, { spec: { task: "shade" } }],
-    [2, { spec: { task: "encode" } }],
+    [1, { spec: { task: "shade", code: { kind: "function" } } }],
+    [2, { spec: { task: "encode", code: { kind: "function" } } }],
+    [3, { spec: { task: "charge", code: { kind: "app" } } }],
   ]),
+  workers: new Map(
+    ["v1", "v2", "v2"].map((version, at) => [at + 1, { info: { app: { version } } }]),
+  ),
 } as unknown as State;
 
 function world() {
@@ -53,6 +57,15 @@ describe("a worker that fails what others do well", () => {
 });
 
 describe("a worker is not blamed", () => {
+  test("for a bad deploy, unless the same version works elsewhere", () => {
+    const { ends, end } = world();
+    end(3, 1, 500, succeeded);
+    end(3, 2, 40, error);
+    expect(ends.of(2).fault).toBeNull();
+    end(3, 3, 40, succeeded);
+    expect(ends.of(2).fault).toContain("on other workers, 0 of 40");
+  });
+
   test("for a job that fails everywhere", () => {
     const { ends, end } = world();
     for (const worker of [1, 2]) end(1, worker, 50, error);

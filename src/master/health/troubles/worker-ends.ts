@@ -2,7 +2,7 @@
 // them. Every master counts durable batches in memory, so a restarted master begins at zero.
 //
 // Workers are compared only on tasks of the same name, so one that got nothing but a broken job is not
-// blamed.
+// blamed. For an app they must also run the same version, or the workers of a bad deploy would be blamed.
 
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
@@ -87,7 +87,10 @@ export class WorkerEnds {
 
   #endsOf(state: State, job: JobNumber, worker: WorkerNumber): FailureCounts {
     const { names, ends } = this.#slice();
-    return endsIn(ends, names.of(state.jobs.get(job)?.spec.task ?? ""), worker);
+    const spec = state.jobs.get(job)?.spec;
+    const name = names.of(spec?.task ?? "");
+    const app = spec?.code.kind === "app" ? state.workers.get(worker)?.info.app : undefined;
+    return endsIn(ends, app ? `${name} ${app.version}` : name, worker);
   }
 
   #slice(): Slice {
