@@ -85,8 +85,8 @@ export function addTaskGauges(
   registry.gauge(
     {
       name: "skein_app_unfinished_jobs",
-      help: `Unfinished named jobs, by task and state. Only the ready ones are a backlog. ${same} ${named.bound}`,
-      labels: ["task", "state"],
+      help: `Unfinished named jobs, by task and phase. Only the ready ones are a backlog. ${same} ${named.bound}`,
+      labels: ["task", "phase"],
     },
     () => master.loop.peek((state) => unfinishedSamples(state, (task) => named.tasks.of(task))),
   );

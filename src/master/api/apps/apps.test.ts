@@ -184,12 +184,16 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
   expect((await world.get("/v1/apps:activity?limit=1")).json["items"]).toHaveLength(1);
   expect(said(await world.get("/v1/apps:activity?app=bank"))).toMatch(/^404 There is no app bank/);
   expect((await world.get("/v1/status")).json["verdict"]).toContain("Task pay is failing.");
+  const hashes = ["1".repeat(64), "2".repeat(64)];
+  const body = JSON.stringify({ argv: ["true"], hashes, leader: true });
+  const drill = await world.call("PUT", `/v1/drills/${"a".repeat(16)}`, { body });
+  expect(said(drill), "a failing task prevents no drill").toContain("no standby is up to date");
   expect((await world.get("/metrics")).text.split("\n")).toEqual(
     expect.arrayContaining([
       'skein_app_attempts_total{task="pay",outcome="failed"} 3',
       'skein_app_jobs_total{task="mail",outcome="succeeded"} 1',
       'skein_app_wait_seconds_count{task="pay"} 3',
-      'skein_app_unfinished_jobs{task="pay",state="retrying"} 3',
+      'skein_app_unfinished_jobs{task="pay",phase="retrying"} 3',
       'skein_app_task_failing{task="pay"} 1',
     ]),
   );
