@@ -11,6 +11,7 @@ import {
   totalOf,
 } from "../../protocol/apps/task-activity-text.ts";
 import type { TaskActivity } from "../../protocol/apps/task-activity.ts";
+import { shellWord } from "../../protocol/command-line.ts";
 import { countsIn, countsText, notReadyPhases } from "../../protocol/states/shown-states.ts";
 import { paceText } from "../../protocol/summary-text.ts";
 import { ago, count, listed } from "../../protocol/text.ts";
@@ -50,7 +51,7 @@ export function stepsAfter({ items: [worst] }: AppActivityView): Suggestion[] {
   if (!worst) return [];
   const { retrying } = worst.unfinished;
   const has = worst.failing ?? { failed: totalOf(worst.failed), retrying };
-  const filter = `--filter '${failuresFilter(worst.task, has)}'`;
+  const filter = `--filter ${shellWord(failuresFilter(worst.task, has))}`;
   if (has.failed > 0) return [["errors", `skein job errors ${filter}`]];
   return has.retrying > 0 ? [["errors", `skein job list ${filter}`]] : [];
 }
