@@ -117,7 +117,6 @@ export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks
     >
       <title>{tooltip.join("\n")}</title>
       <line x1="0" x2={points.length} y1={height} y2={height} />
-      <path d={bars.join("")} />
       {marks.map(({ at: wall, text }) => (
         <line
           key={text}
@@ -128,6 +127,7 @@ export function Bars({ title, from, stepMs, points, tone, format, max = 0, marks
           y2={height}
         />
       ))}
+      <path d={bars.join("")} />
     </svg>
   );
 }
