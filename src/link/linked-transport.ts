@@ -1,5 +1,6 @@
 // Puts links under the HTTP transport of a client, which keeps retrying and failing over as it does without them.
 
+import { eventsType } from "../client/paths.ts";
 import type { Transport, TransportResponse } from "../client/transport.ts";
 import { linkedRoutes, linkHeader } from "../protocol/routes/link.ts";
 import type { LinkResponse } from "./link.ts";
@@ -17,6 +18,11 @@ export function linkedTransport(http: Transport, links: Links): Transport {
     if (response.status < 300 && response.header(linkHeader)) links.offered(origin);
     return response;
   };
+}
+
+/** A stream of events may stay open for days, so it must not use up the connections of other requests. */
+export function withStreamsApart(requests: Transport, streams: Transport): Transport {
+  return (request) => (request.headers["accept"] === eventsType ? streams : requests)(request);
 }
 
 function responseOf({ status, header, text }: LinkResponse): TransportResponse {

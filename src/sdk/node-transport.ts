@@ -5,9 +5,8 @@ import { setMaxListeners } from "node:events";
 import type { Readable } from "node:stream";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
-import { eventsType } from "../client/paths.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
-import { linkedTransport } from "../link/linked-transport.ts";
+import { linkedTransport, withStreamsApart } from "../link/linked-transport.ts";
 import { Links } from "../link/links.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { Exchange } from "./exchange.ts";
@@ -66,10 +65,7 @@ export async function openNodeTransport(
     };
   };
   const links = new Links((target, signal) => dialer.connectionTo(target, signal));
-  const [requests, streams] = [sends(connectionsMax), sends(null)];
-  // A stream of events may stay open for days, so it must not use up the connections of other calls.
-  const http: Transport = (request) =>
-    (request.headers["accept"] === eventsType ? streams : requests)(request);
+  const http = withStreamsApart(sends(connectionsMax), sends(null));
   return {
     transport: Object.assign(linkedTransport(http, links), { aside: sends(1) }),
     close: async () => {

@@ -142,18 +142,18 @@ test("a stalled reader does not hold up a flood, which ends in a gap at the limi
 });
 
 test("open streams leave connections for other calls, and end with their signal or a cancel", async () => {
-  const { id } = await skein.enqueue("silent", null, { delay: "1h" });
-  const job = skein.job("silent", id);
+  const { id } = await skein.enqueue("own-prints", false, { delay: "1h" });
+  const [job, own] = [skein.job("own-prints", id), hosted.jobs.job("own-prints", id)];
   const stop = new AbortController();
-  const produced = createProducer({ url: cluster.url, token: cluster.token }).job("silent", id);
-  const aborted = [job, produced].map((one) =>
+  const produced = createProducer({ url: cluster.url, token: cluster.token }).job("own-prints", id);
+  const aborted = [job, produced, own].map((one) =>
     all(one.stream({ signal: stop.signal })).catch(String),
   );
-  const readers = Array.from({ length: 260 }, () => all(job.stream()));
-  await job.view();
+  const readers = [job, own].flatMap((one) => Array.from({ length: 260 }, () => all(one.stream())));
+  await Promise.all([job.view(), own.view()]);
   stop.abort(new Error("enough"));
-  expect(await Promise.all(aborted)).toEqual(["Error: enough", "Error: enough"]);
-  await job.cancel();
+  expect(await Promise.all(aborted)).toEqual(aborted.map(() => "Error: enough"));
+  await own.cancel();
   expect((await Promise.all(readers)).flat()).toEqual([]);
 });
 

@@ -3,7 +3,7 @@
 
 import type { Transport } from "../../client/transport.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
-import { linkedTransport } from "../../link/linked-transport.ts";
+import { linkedTransport, withStreamsApart } from "../../link/linked-transport.ts";
 import { Links } from "../../link/links.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { HttpPool } from "../sessions/http-pool.ts";
@@ -12,8 +12,8 @@ import { HttpPool } from "../sessions/http-pool.ts";
 export function poolTransport(token: string, connections: number): Transport {
   const dialer = new Dialer({ pin: parseToken(token)?.pin });
   const links = new Links((target, signal) => dialer.connectionTo(target, signal));
-  const transport = linkedTransport(sendOn(dialer, connections), links);
-  return Object.assign(transport, { aside: sendOn(dialer, 1) });
+  const http = withStreamsApart(sendOn(dialer, connections), sendOn(dialer, Infinity));
+  return Object.assign(linkedTransport(http, links), { aside: sendOn(dialer, 1) });
 }
 
 function sendOn(dialer: Dialer, connections: number): Transport {
