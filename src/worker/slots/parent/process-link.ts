@@ -150,7 +150,7 @@ export class ProcessLink implements SlotLink {
 
   #print(seq: number, record: LogEntry): void {
     if (this.#slot.open.has(seq)) return this.#slot.onPrinted(seq, record);
-    if (this.#process.app?.onOutput) return;
+    if (this.#process.app?.onOutput || record.stream === "emitted") return;
     const text = Buffer.from(record.bytes).toString("utf8").trimEnd();
     this.#support.log.info("output from a shared slot outside any attempt", {
       slot: this.#id,
