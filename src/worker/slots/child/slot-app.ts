@@ -5,7 +5,7 @@ import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { appEnvName, functionText, hashOfNames } from "../common/app-launch.ts";
 import type { AppExports, AppOrder } from "../common/app-launch.ts";
-import { toTaskError } from "../common/task-errors.ts";
+import { causePrefix, toTaskError } from "../common/task-errors.ts";
 import type { SlotDescribed, SlotLeaving, SlotReady } from "../common/wire.ts";
 import { adoptApp, offerProducer, tasksAmong, valuesAmong, whileLoading } from "./slot-module.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
@@ -131,6 +131,7 @@ function problemText(error: unknown): string {
   const { name, message, stack = "" } = toTaskError(error);
   const frames = stack
     .split("\n")
-    .filter((line) => /^\s+at |^caused by: /.test(line) && !line.includes("node:"));
+    .filter((line) => /^\s+at /.test(line) || line.startsWith(causePrefix))
+    .filter((line) => !line.includes("node:"));
   return [`${name}: ${message}`, ...frames.slice(0, stackLinesMax)].join("\n");
 }

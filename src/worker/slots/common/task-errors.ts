@@ -6,6 +6,9 @@ import type { TaskError } from "../../../protocol/model.ts";
 
 const hintCharsMax = 1_000;
 
+/** Begins the line of each cause in a stack. */
+export const causePrefix = "caused by: ";
+
 export function errorJson(error: TaskError): string {
   const text = JSON.stringify(error);
   if (text.length * 3 <= limits.errorBytesMax) return text;
@@ -73,7 +76,7 @@ function stackOf(thrown: ErrorLike): string {
   for (let depth = 0; depth < 5 && cause !== undefined && cause !== null; depth++) {
     const known: ErrorLike | undefined = isErrorLike(cause) ? cause : undefined;
     const why = known ? textOr(known.stack, textOr(known.message, "")) : shortInspect(cause);
-    text += `\ncaused by: ${why}`;
+    text += `\n${causePrefix}${why}`;
     cause = known?.cause;
   }
   return asWritten(text);
