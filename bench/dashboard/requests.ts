@@ -20,6 +20,7 @@ export const left: Readonly<Partial<Record<string, string>>> = {
   payload: "a file of any size, sent unchanged",
   outcomes: "a stream that lasts as long as its job",
   results: "a stream that lasts as long as its job",
+  ...leftFor("simulated workers emit nothing", "taskStream namedStream"),
   ...leftFor(
     "`--app` measures its page",
     "apps appActivity steps jobCounts jobErrors queueActivity",
