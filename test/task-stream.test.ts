@@ -2,7 +2,7 @@
 
 import type { Socket } from "node:net";
 import { crc32 } from "node:zlib";
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { MessageReader } from "../src/client/message-reader.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
 import { createProducer, type StreamItem } from "../src/producer/index.ts";
@@ -14,6 +14,7 @@ import { propose } from "../src/master/deciding/loop/propose.ts";
 import { ApiWorld, settled, token, type Asked } from "../src/master/api/api-world.fixture.ts";
 import { enqueue } from "../src/master/api/tokens/app-role.fixture.ts";
 import { holder, skipAhead } from "../src/master/api/tokens/holders.fixture.ts";
+import { AttemptLog } from "../src/worker/logs/attempt-log.ts";
 
 let world: ApiWorld;
 let worker: number;
@@ -161,6 +162,42 @@ test("a cursor stays with its job when a retry takes over the id, and not after 
   expect((await read()).brief).toEqual(["a=3"]);
   await world.call("DELETE", `/v1/jobs/${old}`);
   await expect.poll(async () => (await world.get(resumed)).status).toBe(404);
+});
+
+test("the values of an attempt whose process has died are followed by a gap", async () => {
+  await push(recordsOf("a\n1"));
+  await run(["a\n1"], { code: endReasons.crashed.code });
+  const { items, brief } = await read();
+  expect(brief).toEqual(["a=1", "gap"]);
+  expect((await read(`${path}?after=${items[1]?.cursor}`)).brief).toEqual([]);
+});
+
+test("values that a worker could not write are a gap, even if the log is long enough", async () => {
+  const log = new AttemptLog({ job, task: 0, attempt: 1 }, "");
+  const emit = (text: string) => log.add({ stream: "emitted", bytes: Buffer.from(text) }, 1, 1_000);
+  emit("a\n1");
+  log.take();
+  log.hasLost = true;
+  emit("a\n2");
+  await push(log.take());
+  await run(["a\n1", "a\n2"]);
+  expect((await read()).brief).toEqual(["gap", "a=2"]);
+});
+
+test("streams cannot fill the port, and one over the limit is accepted when another has closed", async () => {
+  const { taskStreamsMax } = limits;
+  expect(taskStreamsMax).toBeLessThan(world.api.server.maxConnections - 1_000);
+  Object.assign(limits, { taskStreamsMax: 1 });
+  onTestFinished(() => void Object.assign(limits, { taskStreamsMax }));
+  const headers = { authorization: `Bearer ${token}` };
+  const open = () => fetch(`http://127.0.0.1:${world.port}${path}`, { headers });
+  const first = await open();
+  const refused = await open();
+  expect(refused.headers.get("retry-after")).toBe("5");
+  expect(await refused.json()).toMatchObject({ code: "overloaded" });
+  await first.body?.cancel();
+  await expect.poll(async () => (await open()).status).toBe(200);
+  world.api.server.closeAllConnections();
 });
 
 test("a reader of a waiting job gets ticks, and causes no reads", async () => {

@@ -15,7 +15,8 @@
 //   no tag                the output up to the next such mark belongs to no step
 //   1 step                a name: the output up to the next such mark belongs to this step
 //   2 emitted             the step's name or nothing, a newline, and the JSON of a value of `ctx.emit`. Without the
-//                         JSON, it says that this value and all later ones were dropped.
+//                         JSON, it says that this value and all later ones were dropped. Without any content, it says
+//                         that values may be missing here, because a write failed.
 
 // Every runtime has these, but this layer is compiled without their types.
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };

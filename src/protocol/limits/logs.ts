@@ -96,11 +96,12 @@ export const logLimits = {
    */
   emitBytesMax: 64 * kib,
   /**
-   * Maximum number of open streams of emitted values. The leader serves them all, and buffers for each.
+   * Maximum number of open streams of emitted values. The leader serves them all, and its port must keep
+   * some of its 4,096 connections for other requests.
    * @reached `overloaded`; retry in 5 s.
    * @user
    */
-  taskStreamsMax: 5_000,
+  taskStreamsMax: 3_000,
   /**
    * Interval of the keep-alives in such a stream. Proxies commonly close a response that is silent for 30 s.
    * @reached The leader sends a `tick`. A client reconnects after three intervals without data.

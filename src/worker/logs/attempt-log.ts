@@ -40,6 +40,7 @@ export class AttemptLog {
   #isCut = false;
   /** The log says that it has dropped a value. */
   #hasDropped = false;
+  #hasEmitted = false;
   #pending: Uint8Array[] = [];
   #markedAt = 0;
   /** The step that the last mark names. */
@@ -66,6 +67,7 @@ export class AttemptLog {
   /** Returns how many bytes were kept. At the size limit, a final record says that the log was cut. */
   add(entry: LogEntry, wall: number, bytesMax: number): number {
     if (entry.stream !== "emitted") return this.#addOutput(entry, wall, bytesMax);
+    this.#hasEmitted = true;
     this.#usedBytes += emittedHeadBytes + entry.bytes.length;
     this.#hasDropped = this.#usedBytes > bytesMax;
     const content = this.#hasDropped ? droppedValue : entry.bytes;
@@ -113,6 +115,7 @@ export class AttemptLog {
       // The note repeats the last timestamp, which may have been lost too.
       const words = "output missing: it could not be written to the worker's disk";
       records.unshift(encodeLogTime(this.pendingAt), note(words));
+      if (this.#hasEmitted) records.unshift(encodeLogEmitted(this.pendingAt, new Uint8Array(0)));
     }
     this.#pending = [];
     this.pendingBytes = 0;

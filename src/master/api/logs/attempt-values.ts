@@ -47,6 +47,7 @@ export class AttemptValues {
   #records = this.#readerAt(0);
   #position = 0;
   #hasHole = false;
+  #hasValues = false;
   #worker = "";
 
   constructor(context: ApiContext, options: AttemptValuesOptions) {
@@ -55,7 +56,15 @@ export class AttemptValues {
   }
 
   /** Reads as far as possible, and follows a running attempt. Returns false if it must be called again. */
-  async read({ worker, end }: StreamedAttempt): Promise<boolean> {
+  async read(attempt: StreamedAttempt): Promise<boolean> {
+    if (!(await this.#readLog(attempt))) return false;
+    // A first value is sent immediately, so an attempt without one has lost none.
+    if (attempt.end?.hasCrashed && this.#hasValues)
+      await this.#o.onFound([this.#gap(Infinity, "its process died")]);
+    return true;
+  }
+
+  async #readLog({ worker, end }: StreamedAttempt): Promise<boolean> {
     this.#worker = worker || this.#worker;
     this.#silent = new Set();
     if (this.#hasAll(end)) return true;
@@ -159,6 +168,8 @@ export class AttemptValues {
   }
 
   #parse({ buffer, byteOffset, length }: Uint8Array, offset: number): Found {
+    this.#hasValues = true;
+    if (length === 0) return this.#gap(offset, "its worker could not write to its disk");
     const text = Buffer.from(buffer, byteOffset, length).toString();
     const at = text.indexOf("\n");
     if (at === text.length - 1)

@@ -24,6 +24,8 @@ export interface AttemptEnd {
   /** Undefined if the worker has not reported the end. */
   readonly logBytes: number | undefined;
   readonly isLost: boolean;
+  /** The process has died, perhaps with values that its worker has neither received nor counted. */
+  readonly hasCrashed: boolean;
 }
 
 export interface TaskAttempts {
@@ -101,7 +103,10 @@ function ended({
   // An end that a master has decided has neither a run time nor a size.
   const isKnown = micros > 0 || logBytes > 0 || code === endReasons.givenBack.code;
   const isLost = code === endReasons.workerLost.code || code === endReasons.poison.code;
-  return { attempt, worker, end: { wall, logBytes: isKnown ? logBytes : undefined, isLost } };
+  const { crashed, outOfMemory, slotDied } = endReasons;
+  const hasCrashed = [crashed, outOfMemory, slotDied].some((reason) => reason.code === code);
+  const end = { wall, logBytes: isKnown ? logBytes : undefined, isLost, hasCrashed };
+  return { attempt, worker, end };
 }
 
 /** Waits for changes to a job's attempts without polling, so a reader of a suspended job costs nothing. */
