@@ -53,9 +53,15 @@ async function relay(job: NamedJob, after: string | undefined, response: ServerR
   response.setHeader("content-type", "text/event-stream");
   response.setHeader("cache-control", "no-store");
   response.setHeader("x-accel-buffering", "no");
-  for await (const item of job.stream({ after, signal })) {
-    const hasRoom = response.write(`id: ${item.cursor}\ndata: ${JSON.stringify(item)}\n\n`);
-    if (!hasRoom) await once(response, "drain", { signal });
+  // A proxy would time out while the job waits. Browsers ignore this line.
+  const keepAlive = setInterval(() => response.write(":\n\n"), 15_000);
+  try {
+    for await (const item of job.stream({ after, signal })) {
+      const hasRoom = response.write(`id: ${item.cursor}\ndata: ${JSON.stringify(item)}\n\n`);
+      if (!hasRoom) await once(response, "drain", { signal });
+    }
+  } finally {
+    clearInterval(keepAlive);
   }
   const { state } = await job.view({ signal });
   response.write(`event: end\ndata: ${state}\n\n`);
