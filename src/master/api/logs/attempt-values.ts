@@ -58,7 +58,7 @@ export class AttemptValues {
   /** Reads as far as possible, and follows a running attempt. Returns false if it must be called again. */
   async read(attempt: StreamedAttempt): Promise<boolean> {
     if (!(await this.#readLog(attempt))) return false;
-    // A first value is sent immediately, so an attempt without one has lost none.
+    // Most attempts emit nothing, and one that does usually sends its first value immediately.
     if (attempt.end?.hasCrashed && this.#hasValues)
       await this.#o.onFound([this.#gap(Infinity, "its process died")]);
     return true;
