@@ -73,6 +73,12 @@ export function isTerm(field: string, ...values: readonly string[]): string {
   return `${field}${sign}${values.map(valueText).join(",")}`;
 }
 
+/** The filter term for exactly the jobs that are shown in a state. `state:running` and `state:open` match more. */
+export function stateTerm(state: string): string {
+  const isWider = [jobStates, jobPhases].every((all) => all.some((one) => one === state));
+  return isTerm(isWider ? "phase" : "state", state);
+}
+
 function valueText(value: string): string {
   return value !== "" && !/[\s,"]/.test(value) ? value : JSON.stringify(value);
 }

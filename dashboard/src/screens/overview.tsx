@@ -19,7 +19,7 @@ import { TasksCard, useNamedFailures } from "./apps/tasks-card.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
-import { stateTerm } from "../../../src/protocol/states/shown-states.ts";
+import { stateTerm } from "../../../src/protocol/filter-fields.ts";
 import { callerIdOf } from "../../../src/protocol/summary-text.ts";
 import { JobsByState } from "./jobs/jobs-by-state.tsx";
 

@@ -9,7 +9,7 @@ import { Card, Empty, Fact, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Running } from "./overview.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap, tilesOf } from "./workers/heat-map.tsx";
-import { stateTerm } from "../../../src/protocol/states/shown-states.ts";
+import { stateTerm } from "../../../src/protocol/filter-fields.ts";
 import { JobsByState } from "./jobs/jobs-by-state.tsx";
 
 export function PastOverview() {

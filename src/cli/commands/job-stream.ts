@@ -39,9 +39,9 @@ export function defineStream(stream: Command, cli: Cli): void {
       signal,
     })) {
       isEmpty = false;
-      const line = options.json ? JSON.stringify(item) : lineOf(item, cli);
-      const to = options.json || item.kind === "value" ? "stdout" : "stderr";
-      await writeRecord({ stream: to, bytes: Buffer.from(`${line}\n`) }, cli);
+      const to = item.kind === "value" ? "stdout" : "stderr";
+      if (options.json) cli.jsonLine(item);
+      else await writeRecord({ stream: to, bytes: Buffer.from(`${lineOf(item, cli)}\n`) }, cli);
     }
     if (isEmpty) cli.say(cli.err.dim(`${shortId(id)} emitted nothing.`));
   });

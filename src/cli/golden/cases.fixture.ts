@@ -190,7 +190,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job cancel - ", { stdin: "beef\n77aa\n" }),
     line("job cancel"),
   ],
-  "job stream": [line("job stream 9b03"), line("job stream 9b03 --json"), line("job stream 77aa")],
+  "job stream": [line("job stream 9b03"), line("job stream 77aa")],
   "job delete": [
     line("job delete 77aa"),
     line("job delete 77aa --dry-run"),

@@ -1,8 +1,7 @@
 // The one word for each state in all text for people (docs/states.md). The API's `state` keeps its released values,
 // some of which cover several of these. A master of 0.7.0 sends no `phase`, so its jobs get the best word that is known.
 
-import { isTerm } from "../filter-fields.ts";
-import { endStates, jobPhases, jobStates } from "../model.ts";
+import { endStates, jobPhases } from "../model.ts";
 import type { JobPhase, PhaseCounts, TaskCounts } from "../model.ts";
 import { servicesQueue } from "../model/services.ts";
 import { count } from "../text.ts";
@@ -86,10 +85,4 @@ export function unfinishedTasks(
 ): ShownCounts {
   if (phases) return countsIn(phases.tasks);
   return Object.entries({ waiting, running: assigned }).filter(([, n]) => n > 0);
-}
-
-/** The filter term for exactly the jobs that are shown in a state. `state:running` and `state:open` match more. */
-export function stateTerm(state: string): string {
-  const isWider = [jobStates, jobPhases].every((all) => all.some((one) => one === state));
-  return isTerm(isWider ? "phase" : "state", state);
 }

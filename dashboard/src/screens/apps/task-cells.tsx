@@ -13,12 +13,8 @@ import {
   totalOf,
 } from "../../../../src/protocol/apps/task-activity-text.ts";
 import type { TaskActivity } from "../../../../src/protocol/apps/task-activity.ts";
-import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import {
-  countsIn,
-  notReadyPhases,
-  stateTerm,
-} from "../../../../src/protocol/states/shown-states.ts";
+import { isTerm, stateTerm } from "../../../../src/protocol/filter-fields.ts";
+import { countsIn, notReadyPhases } from "../../../../src/protocol/states/shown-states.ts";
 import { paceText } from "../../../../src/protocol/summary-text.ts";
 import { count, plural } from "../../../../src/protocol/text.ts";
 import { percent } from "../../ui/format.ts";

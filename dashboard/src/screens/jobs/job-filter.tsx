@@ -2,13 +2,12 @@
 
 import { useState } from "react";
 import type { JobCountsView } from "../../../../src/client/index.ts";
-import type { filterFields } from "../../../../src/protocol/filter-fields.ts";
+import { stateTerm, type filterFields } from "../../../../src/protocol/filter-fields.ts";
 import { endStates, jobPhases } from "../../../../src/protocol/model.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { termsOf, typedFilter, valuesOf, without, withoutState } from "../../api/filter.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { State } from "../../ui/states.tsx";
-import { stateTerm } from "../../../../src/protocol/states/shown-states.ts";
 import { useIsPast } from "../../api/moment.ts";
 
 const states = [...jobPhases, ...endStates];

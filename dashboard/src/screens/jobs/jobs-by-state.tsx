@@ -2,8 +2,8 @@
 
 import { Link } from "@tanstack/react-router";
 import type { QueueView } from "../../../../src/client/index.ts";
-import { isTerm } from "../../../../src/protocol/filter-fields.ts";
-import { countsIn, stateTerm } from "../../../../src/protocol/states/shown-states.ts";
+import { isTerm, stateTerm } from "../../../../src/protocol/filter-fields.ts";
+import { countsIn } from "../../../../src/protocol/states/shown-states.ts";
 import { count } from "../../../../src/protocol/text.ts";
 import { State } from "../../ui/states.tsx";
 
