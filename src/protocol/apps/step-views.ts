@@ -84,6 +84,8 @@ export const stepsSchema = z.object({
   items: z.array(stepSchema),
   /** The times at which the task was held and then retried manually. Absent if there are none. */
   released: z.array(z.string()).optional(),
+  /** When the task ended. Absent until then. */
+  ended: z.string().optional(),
   undo: undoSchema.optional(),
   /** The reason that the items may be incomplete. */
   partial: z.string().optional(),

@@ -35,12 +35,14 @@ export async function handleSteps(context: ApiContext, call: Call<"steps">): Pro
   await addChildStates(master.archive, items);
   const released = records.filter(({ type }) => type === "reset").map(recordedAt);
   const undo = hasEnded ? await undoOfTask(master, { job: number, task }) : undefined;
+  const outcome = hasEnded ? (await master.archive.task(number, task)).outcome : undefined;
   const partial = lackingPart(master.archive);
   return {
     job: view.id,
     task,
     items,
     ...(released.length > 0 && { released }),
+    ...(outcome && { ended: new Date(outcome.wall).toISOString() }),
     ...(undo && { undo }),
     ...(partial !== undefined && { partial }),
   };

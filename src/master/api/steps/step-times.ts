@@ -19,9 +19,10 @@ export class StepTimes {
   readonly #inheritedAt: number;
 
   constructor(job: JobView, records: readonly ArchivedStep[], attempts: readonly Attempt[]) {
-    // A task that is cancelled between two attempts lists its last attempt twice. The first entry is the real one.
-    for (const one of attempts.toReversed()) this.#attempts.set(one.attempt, one);
-    for (const [attempt, one] of this.#attempts) this.#starts.set(attempt, latestStartOf(one));
+    for (const one of attempts) {
+      this.#attempts.set(one.attempt, one);
+      this.#starts.set(one.attempt, latestStartOf(one));
+    }
     this.#ends = attempts.map(({ attempt, ended }) => ({
       attempt,
       ended: ended === null ? Infinity : Date.parse(ended),

@@ -103,6 +103,18 @@ test("views, why and metrics show a suspension as a wait, and nothing calls it a
   expect((await stepsOf(id))[1]?.state).toBe("abandoned");
 });
 
+test("a task that is cancelled while suspended has its attempt once, and its steps say when it ended", async () => {
+  await add(0, waitForPay);
+  await suspend(1);
+  await world.post(`${named}/cancel`, {});
+  const read = async (path: string) => (await world.get(`/v1/jobs/${id}/${path}`)).json;
+  const once = [{ attempt: 1, worker: "w1" }];
+  expect(await read("tasks/0")).toMatchObject({ state: "cancelled", attempts: once });
+  expect((await read("tasks/0/why"))["attempts"]).toMatchObject(once);
+  expect((await read("attempts"))["items"]).toMatchObject(once);
+  expect((await read("steps"))["ended"]).toBe((await viewOf(world, id)).ended);
+});
+
 test("a repeated event is never called late, even when its job has ended or is retired", async () => {
   expect([await send("paid"), await send("paid", {}, `/v1/jobs/${id}`)]).toEqual([
     "accepted",

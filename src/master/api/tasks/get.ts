@@ -8,7 +8,7 @@ import { isReferenceLine } from "../../../protocol/lines.ts";
 import { taskState, type Code } from "../../../protocol/model.ts";
 import type { TaskDetailView, TaskView } from "../../../protocol/views.ts";
 import type { AttemptRecord, RecordedOutcome } from "../../storage/archive/archive.ts";
-import { attemptStateOf } from "../../storage/archive/ended-attempts.ts";
+import { attemptStateOf, endsAttempt } from "../../storage/archive/ended-attempts.ts";
 import { heldDevices } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
@@ -60,7 +60,8 @@ export async function readTask(
   const view = ended && live ? { ...ended, fence: live.view.fence } : (ended ?? live?.view);
   if (!view) throw noSuchTask(id, number);
   const all = attempts.map((attempt) => attemptView(id, number, attempt));
-  if (outcome && outcome.attempt > 0) all.push(lastView(id, number, outcome, live?.worker ?? ""));
+  if (outcome && endsAttempt(outcome, attempts))
+    all.push(lastView(id, number, outcome, live?.worker ?? ""));
   const isArchived = all.some(({ attempt }) => attempt === live?.current?.attempt);
   if (live?.current && !outcome && !isArchived) all.push(live.current);
   for (const one of all) {

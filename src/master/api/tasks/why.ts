@@ -15,6 +15,7 @@ import { endReasons, type Amounts, type Labels } from "../../../protocol/model.t
 import { plural, timeSpan } from "../../../protocol/text.ts";
 import type { WhyView } from "../../../protocol/views.ts";
 import type { AttemptRecord, TaskRecord } from "../../storage/archive/archive.ts";
+import { endsAttempt } from "../../storage/archive/ended-attempts.ts";
 import { errorMessage, firstLine } from "../../storage/archive/error-message.ts";
 import { whyNoRoom } from "../../health/troubles/of-database.ts";
 import { memoryReasons } from "../../health/troubles/of-memory.ts";
@@ -330,7 +331,7 @@ function attemptsOf(
           : attemptText(record, { failures, tries, mayAsk, isLast }),
       };
     });
-  if (outcome && outcome.attempt > 0) {
+  if (outcome && endsAttempt(outcome, attempts)) {
     const { attempt, worker } = outcome;
     const text = `${sentence(endText(outcome))}. It ran for ${timeSpan(runMsOf(outcome))}.`;
     told.push({ attempt, worker, text });

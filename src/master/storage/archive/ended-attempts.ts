@@ -64,7 +64,11 @@ export interface AttemptRow extends EndedAttempt {
 export interface AttemptSources {
   readonly blocks: Iterator<AttemptBlock>;
   readonly rows: Iterator<AttemptRow>;
+  /** The rows of one task. */
+  readonly rowsOf: (job: number, task: number) => readonly Numbered[];
 }
+
+type Numbered = Pick<EndedAttempt, "attempt">;
 
 /** One page examines at most this many attempts, even if few of them match. */
 const lookedMax = 50_000;
@@ -94,9 +98,21 @@ export function pageOfAttempts(query: AttemptsQuery, sources: AttemptSources): E
       place = { ...place, ...outcome.place };
       outcome = next(outcomes);
     }
-    if (item && holds(terms, (field) => valueOf(item, field))) items.push(plain(item));
+    if (!item || !holds(terms, (field) => valueOf(item, field))) continue;
+    // The outcome that a worker has reported always ends its attempt.
+    const isByLeader = !isRow && item.worker === "";
+    if (!isByLeader || endsAttempt(item, sources.rowsOf(item.job, item.task)))
+      items.push(plain(item));
   }
   return { items, next: undefined };
+}
+
+/**
+ * Whether a task's outcome also ended an attempt. If the leader ends a task between two attempts, for example by a
+ * cancellation during a backoff, the outcome has the number of an attempt that had already ended and has its own row.
+ */
+export function endsAttempt(outcome: Numbered, rows: readonly Numbered[]): boolean {
+  return outcome.attempt > 0 && rows.every(({ attempt }) => attempt !== outcome.attempt);
 }
 
 function next<T>(from: Iterator<T>): T | undefined {

@@ -353,7 +353,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
       .map(({ seq, job, task, record }) => ({ seq, job, task, ...record }))
       .filter((row) => isOf(row) && row.seq < before.seq)
       .toReversed();
-    return pageOfAttempts(query, { blocks: blocks.values(), rows: rows.values() });
+    const rowsOf = (job: number, at: number) => rows.filter((r) => r.job === job && r.task === at);
+    return pageOfAttempts(query, { blocks: blocks.values(), rows: rows.values(), rowsOf });
   }
 
   async job(ref: number | string): Promise<readonly JobRow[]> {

@@ -7,7 +7,6 @@ import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./ro
 import { gapsIn, type Span } from "./time-scale.ts";
 
 interface Known {
-  readonly attempts: readonly Attempt[];
   readonly calls: readonly Row[];
   readonly life: Span;
 }
@@ -35,8 +34,8 @@ const gaps = {
 /** A shorter stretch of an attempt without a call gets no row. */
 const outsideMsMin = 1_000;
 
-export function attemptRows(flow: Flow, { attempts, calls, life }: Known): Row[] {
-  const runs = runsOf(attempts, calls, life);
+export function attemptRows(flow: Flow, { calls, life }: Known): Row[] {
+  const runs = runsOf(flow.task.attempts, calls, life);
   const waits = calls.filter(({ step }) => step?.kind !== "step");
   const uncovered = gapsIn(life, calls).filter(({ from, to }) => to - from >= outsideMsMin);
   const rows = runs.flatMap((run, index) => {

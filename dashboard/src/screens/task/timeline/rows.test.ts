@@ -34,7 +34,7 @@ function flowOf(
   return {
     job: { id: "j", created: iso(0), ended: null, after: [], retryOf: null },
     task: { task: 0, state: "succeeded", ...task },
-    steps: { job: "j", task: 0, items },
+    steps: { job: "j", task: 0, items, ended: task.attempts.at(-1)?.ended ?? undefined },
     now: 9_000,
   };
 }
@@ -115,8 +115,8 @@ test("a step of 0.7.0 is a moment inside its attempt, and an inherited step take
   expect(timeSpent(rows, life)).toEqual([{ use: "run", ms: 50 }]);
 });
 
-test("a cancellation ends an open wait, and does not repeat the suspended attempt", () => {
+test("a cancellation ends an open wait", () => {
   const open: StepView = { ...paid(10, 0), state: "abandoned", ended: null };
-  const attempts = [attempt(1, 0, 10, suspended), attempt(1, 500, 500, { state: "cancelled" })];
-  expect(linesOf(flowOf([open], { state: "cancelled", attempts }))).toEqual(["paid 10-500"]);
+  const flow = flowOf([open], { state: "cancelled", attempts: [attempt(1, 0, 10, suspended)] });
+  expect(linesOf({ ...flow, steps: { ...flow.steps, ended: iso(500) } })).toEqual(["paid 10-500"]);
 });

@@ -17,15 +17,13 @@ export interface FlowRows {
 
 export function rowsOf(flow: Flow): FlowRows {
   const { job, task, steps, now } = flow;
-  const attempts = new Map<number, Attempt>();
-  // A task that is cancelled between two attempts lists its last attempt twice.
-  for (const one of task.attempts) if (!attempts.has(one.attempt)) attempts.set(one.attempt, one);
-  const end = isEndState(task.state) ? timeOf(task.attempts.at(-1)?.ended ?? job.ended, now) : now;
+  const attempts = new Map(task.attempts.map((one) => [one.attempt, one]));
+  const end = isEndState(task.state) ? timeOf(steps.ended ?? job.ended, now) : now;
   const life = lasting(Date.parse(job.created), end);
   const calls = steps.items.flatMap((step) =>
     step.kind === "step" ? tryRows(step, attempts) : waitRow(step, life.to),
   );
-  const between = attemptRows(flow, { attempts: [...attempts.values()], calls, life });
+  const between = attemptRows(flow, { calls, life });
   const inherited = calls.filter(({ step }) => step?.inherited);
   const own = [...between, ...calls.filter(({ step }) => !step?.inherited)];
   // The end of an attempt begins at its last call, which may have taken no time.

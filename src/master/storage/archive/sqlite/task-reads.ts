@@ -231,6 +231,7 @@ export class TaskReads {
     return pageOfAttempts(query, {
       blocks: this.#blocksDown(query, before),
       rows: this.#rowsDown(query, before.seq),
+      rowsOf: (job, task) => this.#statements.attempts.all(job, task) as StoredAttempt[],
     });
   }
 
