@@ -1,5 +1,6 @@
 // Reads a view that has figures which only the leader knows, and only about now.
 
+import type { StepsView } from "../protocol/apps/step-views.ts";
 import type { WorkerView } from "../protocol/views.ts";
 import type { CallOptions } from "./calls.ts";
 import { onAbort } from "./wait.ts";
@@ -39,6 +40,15 @@ export function wholeWhy<View extends { readonly state: string }, Options extend
   ask: (options: Options) => Promise<View>,
 ): Promise<View> {
   return orFromLeader(options, ask, ({ state }) => state !== "assigned");
+}
+
+/** Only the leader knows which steps an assigned task is running. */
+export function wholeSteps<Options extends CallOptions>(
+  options: Options,
+  ask: (options: Options) => Promise<StepsView>,
+  isAssigned: boolean,
+): Promise<StepsView> {
+  return orFromLeader(options, ask, ({ running }) => !isAssigned || running !== undefined);
 }
 
 export function hasUse(workers: readonly Pick<WorkerView, "state" | "measured">[]): boolean {

@@ -15,7 +15,7 @@ import type { Devices, WorkerInfo } from "./model/workers.ts";
 import type { RangeOrigin } from "./model.ts";
 import type { Manifest } from "./model/apps.ts";
 import type { ServedFunction } from "./model/services.ts";
-import type { FollowUp } from "./model/steps.ts";
+import type { FollowUp, LongStepOfTask } from "./model/steps.ts";
 import type { AttemptFacts } from "./compute/facts.ts";
 import type { AttemptSuspension } from "./outcome-block.ts";
 
@@ -103,6 +103,8 @@ export interface WorkerProgress {
   /** Attempts that began to run. */
   readonly started: readonly AttemptRange[];
   readonly tasks: readonly TaskProgress[];
+  /** Only for orders with `stepsVersion: 2`. */
+  readonly steps?: readonly LongStepOfTask[];
   readonly load: WorkerLoad;
 }
 

@@ -66,6 +66,23 @@ describe("what a worker tells of an attempt", () => {
     ]);
   });
 
+  it("has the 20 long steps that were reported last, beside the progress", () => {
+    const job = cluster.submit();
+    const long = (name: string) => {
+      const step = { job: job.number, task: 0, attempt, name, afterMs: 0, runMs: 1_000 };
+      hints.takeSteps(cluster.state, worker, [step], 5_000);
+    };
+    const names = () => hints.stepsOf(job.number, 0).map(({ name }) => name);
+    long("outer");
+    expect(hints.progressOf(job.number, 0)).toBeUndefined();
+    progress(job, 0);
+    for (let n = 0; n < 30; n++) for (const name of [`inner ${n}`, "outer"]) long(name);
+    expect([names().length, names()[0], names().at(-1)]).toEqual([20, "inner 11", "outer"]);
+    expect(hints.progressOf(job.number, 0)).toEqual({ percent: 5 });
+    report(job, 0);
+    expect(names()).toEqual([]);
+  });
+
   it("is not kept when its job has ended", () => {
     const job = cluster.submit();
     report(job, 0);

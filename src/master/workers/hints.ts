@@ -1,5 +1,5 @@
-// Hints from workers that are not journaled: which attempts have started, and their progress. Losing a hint
-// does no harm, so the oldest are dropped to bound memory.
+// Hints from workers that are not journaled: which attempts have started, their progress, and their long steps.
+// Losing a hint does no harm, so the oldest are dropped to bound memory.
 //
 // - A hint belongs to one attempt and ends with it. It says nothing about the task's next attempt.
 // - A hint that arrives after its attempt or job has ended is ignored. So is one from another worker.
@@ -8,19 +8,25 @@ import type { StartedAttempt } from "../../core/workers/worker.ts";
 import type { Effect } from "../../core/effect.ts";
 import type { State } from "../../core/state.ts";
 import { isCurrent } from "../../core/tasks.ts";
+import { limits } from "../../protocol/limits.ts";
 import type { AttemptRange, TaskProgress, WorkerProgress } from "../../protocol/messages.ts";
+import type { LongStep, LongStepOfTask } from "../../protocol/model/steps.ts";
 import { decodeOutcomes } from "../../protocol/outcome-block.ts";
 
 /** The limit per worker. */
 const startedMax = 4_096;
 const progressMax = 100_000;
-/** The limit on the total length of all progress messages. */
+/** The limit on the total length of all progress messages and names of steps. */
 const textMax = 16 * 1024 * 1024;
+/** The limit per attempt. A step that has ended is not reported again, so it is dropped before those that run. */
+const stepsMax = 20;
+
+/** `wall` is the time at which the leader heard of it. */
+export type HeardStep = LongStep & { readonly wall: number };
 
 interface Progress {
-  readonly attempt: number;
-  readonly percent: number;
-  readonly message?: string;
+  readonly said?: Pick<TaskProgress, "percent" | "message">;
+  readonly steps?: readonly HeardStep[];
 }
 
 /** One value per task, grouped by job, oldest first. */
@@ -35,7 +41,21 @@ export class Hints {
   /** Records a worker's hints. */
   take(state: State, worker: number, said: Pick<WorkerProgress, "started" | "tasks">): void {
     for (const range of said.started) this.#start(state, worker, range);
-    for (const progress of said.tasks) this.#keep(state, worker, progress);
+    for (const { job, task, attempt, percent, message } of said.tasks) {
+      if (!runsOn(state, worker, [job, task, attempt])) continue;
+      this.#keep(job, task, { said: message === undefined ? { percent } : { percent, message } });
+    }
+  }
+
+  takeSteps(state: State, worker: number, steps: readonly LongStepOfTask[], wall: number): void {
+    for (const { job, task, name, attempt, afterMs, runMs } of steps) {
+      if (!runsOn(state, worker, [job, task, attempt])) continue;
+      // The bound keeps every time that a view derives from these a valid date.
+      if (afterMs + runMs > limits.stepWaitMaxMs) continue;
+      const others = this.stepsOf(job, task).filter((step) => step.name !== name);
+      const step = { name, attempt, afterMs, runMs, wall };
+      this.#keep(job, task, { steps: [...others, step].slice(-stepsMax) });
+    }
   }
 
   /** Attempts of the worker that are known to have begun. */
@@ -51,11 +71,13 @@ export class Hints {
     return this.#started.get(worker)?.attempts.get(job)?.get(task) === attempt;
   }
 
-  progressOf(job: number, task: number): Pick<TaskProgress, "percent" | "message"> | undefined {
-    const found = this.#progress.get(job)?.get(task);
-    if (!found) return undefined;
-    const { percent, message } = found;
-    return message === undefined ? { percent } : { percent, message };
+  progressOf(job: number, task: number): Progress["said"] {
+    return this.#progress.get(job)?.get(task)?.said;
+  }
+
+  /** The long steps of the task's current attempt. Only its records say which of them have ended. */
+  stepsOf(job: number, task: number): readonly HeardStep[] {
+    return this.#progress.get(job)?.get(task)?.steps ?? [];
   }
 
   /** Drops the hints of the attempts that a durable batch ended. */
@@ -83,13 +105,8 @@ export class Hints {
     }
   }
 
-  #keep(
-    state: State,
-    worker: number,
-    { job, task, attempt, percent, message }: TaskProgress,
-  ): void {
-    if (!runsOn(state, worker, [job, task, attempt])) return;
-    const progress = message === undefined ? { attempt, percent } : { attempt, percent, message };
+  #keep(job: number, task: number, change: Progress): void {
+    const progress = { ...this.#progress.get(job)?.get(task), ...change };
     this.#count(put(this.#progress, job, task, progress), -1);
     this.#count(progress, 1);
     while (this.#progressCount > progressMax || this.#textLength > textMax) {
@@ -102,7 +119,8 @@ export class Hints {
   #count(progress: Progress | undefined, by: 1 | -1): void {
     if (!progress) return;
     this.#progressCount += by;
-    this.#textLength += by * (progress.message?.length ?? 0);
+    this.#textLength += by * (progress.said?.message?.length ?? 0);
+    for (const { name } of progress.steps ?? []) this.#textLength += by * name.length;
   }
 
   /** Most tasks are too short to have hints, so most blocks need not be decoded. */

@@ -20,7 +20,6 @@ import { limits } from "../../protocol/limits.ts";
 import type {
   MasterMessage,
   SentMessage,
-  TaskProgress,
   WorkerHello,
   WorkerMessage,
   WorkerProgress,
@@ -102,8 +101,8 @@ export class WorkerSessions {
     return [...this.#sessions.values()].some((one) => one.hello?.id === id && one.heardAt >= since);
   }
 
-  progressOf(job: number, task: number): Pick<TaskProgress, "percent" | "message"> | undefined {
-    return this.#hints.progressOf(job, task);
+  get hints(): Pick<Hints, "progressOf" | "stepsOf"> {
+    return this.#hints;
   }
 
   isStarted(worker: number, attempt: StartedAttempt): boolean {
@@ -473,9 +472,12 @@ export class WorkerSessions {
   }
 
   #progress({ worker, incarnation }: WorkerSession, message: WorkerProgress): void {
-    this.#ports.loop.peek((state) => this.#hints.take(state, worker, message));
+    const { loop, clock } = this.#ports;
+    const { steps } = message;
+    loop.peek((state) => this.#hints.take(state, worker, message));
+    if (steps) loop.peek((state) => this.#hints.takeSteps(state, worker, steps, clock.wall()));
     this.serving.takeLoads(worker, message.load.replicas);
-    if (this.conditions.take(worker, incarnation, message.load)) this.#ports.loop.poke();
+    if (this.conditions.take(worker, incarnation, message.load)) loop.poke();
     lendWaitingResults(this.#ports, worker, message.load);
   }
 

@@ -249,6 +249,11 @@ function checkProgress(progress: Fields): void {
     }
     if (message !== undefined) checkText(of, "message", Infinity);
   }
+  for (const step of progress["steps"] === undefined ? [] : list(progress, "steps")) {
+    const of = asFields(step, "steps");
+    for (const name of ["job", "task", "attempt", "afterMs", "runMs"]) checkWhole(of, name);
+    checkText(of, "name", limits.stepNameCharsMax);
+  }
   const load = asFields(progress["load"], "load");
   for (const name of ["slotsBusy", "slots", "spoolBytes", "memoryFreeMiB", "diskFreeBytes"]) {
     checkWhole(load, name);

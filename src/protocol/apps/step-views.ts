@@ -67,6 +67,10 @@ export const stepSchema = z.object({
 });
 export type StepView = z.infer<typeof stepSchema>;
 
+/** A step whose function has run for a second or more, and that has no record yet. */
+const runningSchema = z.object({ name: z.string(), attempt: z.int(), started: z.string() });
+export type RunningStepView = z.infer<typeof runningSchema>;
+
 export const undoSchema = z.object({
   task: z.int(),
   /** The undo's job, or its latest retry. It is null while the undo is pending. */
@@ -82,6 +86,8 @@ export const stepsSchema = z.object({
   task: z.int(),
   /** In the order in which they were first recorded. */
   items: z.array(stepSchema),
+  /** Up to 20 steps, in the order of their beginnings. Only the leader knows them, so a standby omits this. */
+  running: z.array(runningSchema).optional(),
   /** The times at which the task was held and then retried manually. Absent if there are none. */
   released: z.array(z.string()).optional(),
   /** When the task ended. Absent until then. */

@@ -87,6 +87,16 @@ export interface StepTiming {
   readonly runMs: number;
 }
 
+/** A step whose function is still running, with its run time so far. It is a hint, and is not recorded. */
+export interface LongStep extends StepTiming {
+  readonly name: string;
+}
+
+export interface LongStepOfTask extends LongStep {
+  readonly job: number;
+  readonly task: number;
+}
+
 /** Why a task was woken: its abandoned function made a late call, or its process did not confirm that it was idle. */
 export type WakeCause = "late" | "unconfirmed";
 

@@ -78,6 +78,7 @@ export class WorkerAttempts {
           const text = message === undefined ? {} : { message };
           hints.progress({ job: job.number, task, attempt, percent, ...text });
         },
+        longStep: ({ job, task }, step) => hints.longStep({ job: job.number, task, ...step }),
         copying: (given, lane) => this.waiting.add(given, lane),
         ended: (outcomes) => {
           this.waiting.ended(outcomes);

@@ -13,6 +13,7 @@ import type { Log } from "../../lib/log.ts";
 import { isReferenceLine } from "../../protocol/lines.ts";
 import type { AttemptRange } from "../../protocol/messages.ts";
 import { endReasons, unstartedCode } from "../../protocol/model.ts";
+import type { LongStep } from "../../protocol/model/steps.ts";
 import type { ResolvedInput, ResolveInput } from "../payloads/inputs.ts";
 import type { RangeList } from "../reports/ranges.ts";
 import type { SlotAttempt, SlotOutcome } from "../slots/executor.ts";
@@ -30,6 +31,7 @@ export interface LaneEvents {
   /** The attempt has run, and its result is not secured yet. */
   copying(attempt: SlotAttempt, lane: Lane): void;
   progress(attempt: SlotAttempt, percent: number, message?: string): void;
+  longStep(attempt: SlotAttempt, step: LongStep): void;
   /** Resources may have been freed. */
   changed(): void;
 }
@@ -74,6 +76,7 @@ export class SlotLanes {
         onDropped: (attempts) => this.#dropped(lane, attempts),
         onStarted: (given) => this.#started(lane, given),
         onProgress: (given, percent, message) => options.events.progress(given, percent, message),
+        onLongStep: (given, step) => options.events.longStep(given, step),
         onExit: (reason) => this.#exited(lane, reason),
       }),
     });

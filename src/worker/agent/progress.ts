@@ -1,9 +1,10 @@
-// Sends informational updates: started attempts, task progress, and the worker's load. They are not
-// journaled, so they are coalesced to at most 10 frames per second and 4 notices per second per task.
+// Sends informational updates: started attempts, task progress, long steps, and the worker's load. They are
+// not journaled, so they are coalesced to at most 10 frames per second and 4 notices per second per task.
 
 import type { CancelTimer, Clock } from "../../lib/clock.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { TaskProgress, WorkerLoad, WorkerProgress } from "../../protocol/messages.ts";
+import type { LongStepOfTask } from "../../protocol/model/steps.ts";
 import { RangeList } from "../reports/ranges.ts";
 
 const frameMs = 100;
@@ -11,6 +12,8 @@ const taskMs = 250;
 const loadMs = 5_000;
 /** The maximum number of tracked tasks. Notices for further tasks are dropped. */
 const tasksMax = 10_000;
+/** The maximum number of long steps per frame. Their slots report the others again. */
+const stepsMax = 1_000;
 
 interface Notice {
   latest: TaskProgress | undefined;
@@ -23,6 +26,7 @@ export class ProgressHints {
   readonly #send: (message: WorkerProgress) => void;
   readonly #started = new RangeList();
   readonly #tasks = new Map<string, Notice>();
+  readonly #steps: LongStepOfTask[] = [];
   #timer: CancelTimer | undefined;
   #loadTimer: CancelTimer | undefined;
   #isLoadDue = false;
@@ -62,6 +66,7 @@ export class ProgressHints {
     this.#timer = undefined;
     this.#loadTimer = undefined;
     this.#started.take();
+    this.#steps.length = 0;
     for (const notice of this.#tasks.values()) notice.latest = undefined;
   }
 
@@ -79,6 +84,12 @@ export class ProgressHints {
     else if (this.#tasks.size < tasksMax) {
       this.#tasks.set(key, { latest: notice, sentAt: Number.NEGATIVE_INFINITY });
     }
+    this.#arm();
+  }
+
+  longStep(step: LongStepOfTask): void {
+    if (!this.#loadTimer || this.#steps.length >= stepsMax) return;
+    this.#steps.push(step);
     this.#arm();
   }
 
@@ -111,8 +122,9 @@ export class ProgressHints {
     }
     const started = this.#started.take();
     if (later) this.#arm();
-    if (!always && started.length === 0 && tasks.length === 0) return;
-    this.#send({ kind: "progress", started, tasks, load: this.#load() });
+    if (!always && started.length + tasks.length + this.#steps.length === 0) return;
+    const steps = this.#steps.length > 0 && { steps: this.#steps.splice(0) };
+    this.#send({ kind: "progress", started, tasks, ...steps, load: this.#load() });
   }
 }
 

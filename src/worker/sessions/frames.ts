@@ -110,7 +110,11 @@ export function messageBytes(message: WorkerMessage): number {
           (message.held.length + message.started.length) * 48,
       );
     case "progress":
-      return 512 + message.started.length * 48 + message.tasks.length * 128;
+      return (
+        512 +
+        message.started.length * 48 +
+        (message.tasks.length + (message.steps?.length ?? 0)) * 128
+      );
     case "logChunk":
       return message.bytes.length + 256;
     case "have":

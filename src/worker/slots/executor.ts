@@ -14,6 +14,7 @@
 //   fails.
 // - A shared slot (`JobDescriptor.perSlot`) runs all its attempts at once. If it dies, each of them has an outcome.
 
+import type { LongStep } from "../../protocol/model/steps.ts";
 import type { OutcomeItem } from "../../protocol/outcome-block.ts";
 import type { JobDescriptor, Round, ServingReplica } from "../../protocol/messages.ts";
 import type { RangeOrigin } from "../../protocol/model.ts";
@@ -54,6 +55,8 @@ export interface SlotHandlers {
   /** Names the running attempt, at most once every 50 ms. Short attempts are not reported. */
   readonly onStarted: (given: SlotAttempt) => void;
   readonly onProgress: (given: SlotAttempt, percent: number, message?: string) => void;
+  /** Repeated while a step's function runs, from its first second on. */
+  readonly onLongStep?: (given: SlotAttempt, step: LongStep) => void;
   /** A shared slot stops accepting attempts because it is retiring or blocked, or resumes once it is unblocked. */
   readonly onTaking?: (isTaking: boolean) => void;
   /** Repeated while the inspector of the slot's process is open and its event loop responds. */

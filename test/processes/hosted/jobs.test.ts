@@ -84,11 +84,16 @@ describe("a hosted worker", () => {
     const app = await stage.newApp();
     const [parent, other] = [watched(app), watched(app)];
     const ran: string[] = [];
+    const runningOf = async (id: string) => (await stage.admin.steps(id)).running;
     const double = defineTask({ name: "double", run: (n: number) => 2 * n });
     const flow = defineTask({
       name: "flow",
       run: async (_: unknown, ctx) => {
-        const large = await ctx.step("large", () => (ran.push("large"), "x".repeat(200_000)));
+        const large = await ctx.step("large", async () => {
+          ran.push("large");
+          await expect.poll(() => runningOf(ctx.job)).toMatchObject([{ name: "large" }]);
+          return "x".repeat(200_000);
+        });
         const paid = await ctx.waitFor<number>("paid", { timeout: "1h" });
         const doubled = await ctx.invoke("double", double, paid ?? 0);
         return `${await ctx.skein.run(double, doubled)}${large}`;

@@ -65,7 +65,7 @@ export async function withValues(master: Master, jobs: readonly JobView[]): Prom
 
 export function withProgress({ sessions }: Master, job: JobView): JobView {
   const runs = job.tasks === 1 && job.counts.assigned === 1;
-  const progress = runs ? sessions.progressOf(job.number, 0) : undefined;
+  const progress = runs ? sessions.hints.progressOf(job.number, 0) : undefined;
   return progress ? { ...job, progress } : job;
 }
 

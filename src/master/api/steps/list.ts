@@ -27,10 +27,13 @@ export async function handleSteps(context: ApiContext, call: Call<"steps">): Pro
     (row) => ({ view: viewOfRow(row), hasEnded: true }),
   );
   if (task >= view.tasks) throw noSuchTask(view.id, task);
+  const long = master.sessions.hints.stepsOf(number, task);
   const records = await master.archive.steps(number, task, 0);
   // The attempts are read second, so that they include the attempt of every record.
-  const attempts = records.length > 0 ? (await readTask(context, number, task)).attempts : [];
-  const items = itemsOf(records, new StepTimes(view, records, attempts));
+  const hasSteps = records.length + long.length > 0;
+  const attempts = hasSteps ? (await readTask(context, number, task)).attempts : [];
+  const times = new StepTimes(view, { records, long }, attempts);
+  const items = itemsOf(records, times);
   for (const item of items) if (hasEnded && item.state === "waiting") item.state = "abandoned";
   await addChildStates(master.archive, items);
   const released = records.filter(({ type }) => type === "reset").map(recordedAt);
@@ -41,6 +44,7 @@ export async function handleSteps(context: ApiContext, call: Call<"steps">): Pro
     job: view.id,
     task,
     items,
+    ...(master.loop.leads && { running: times.running() }),
     ...(released.length > 0 && { released }),
     ...(outcome && { ended: new Date(outcome.wall).toISOString() }),
     ...(undo && { undo }),

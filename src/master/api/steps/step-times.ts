@@ -5,20 +5,30 @@
 // the best estimate: a record that has waited out an outage does not move its step.
 
 import { latestStartOf } from "../../../protocol/apps/step-durations.ts";
-import type { TryView } from "../../../protocol/apps/step-views.ts";
+import type { RunningStepView, TryView } from "../../../protocol/apps/step-views.ts";
+import type { StepTiming } from "../../../protocol/model/steps.ts";
 import type { JobView, TaskDetailView } from "../../../protocol/views.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
+import type { HeardStep } from "../../workers/hints.ts";
 
 type Attempt = TaskDetailView["attempts"][number];
 
+interface Known {
+  readonly records: readonly ArchivedStep[];
+  readonly long: readonly HeardStep[];
+}
+
 export class StepTimes {
+  readonly #known: Known;
   readonly #attempts = new Map<number, Attempt>();
   readonly #ends: readonly { readonly attempt: number; readonly ended: number }[];
   readonly #starts = new Map<number, number>();
   /** The time of the batch in which a retry got its records. */
   readonly #inheritedAt: number;
 
-  constructor(job: JobView, records: readonly ArchivedStep[], attempts: readonly Attempt[]) {
+  constructor(job: JobView, known: Known, attempts: readonly Attempt[]) {
+    const { records, long } = known;
+    this.#known = known;
     for (const one of attempts) {
       this.#attempts.set(one.attempt, one);
       this.#starts.set(one.attempt, latestStartOf(one));
@@ -27,12 +37,8 @@ export class StepTimes {
       attempt,
       ended: ended === null ? Infinity : Date.parse(ended),
     }));
-    for (const { wall, call } of records) {
-      if (!call?.timing) continue;
-      const { attempt, afterMs, runMs } = call.timing;
-      const known = this.#starts.get(attempt) ?? Infinity;
-      this.#starts.set(attempt, Math.min(known, wall - runMs - afterMs));
-    }
+    for (const { wall, call } of records) if (call?.timing) this.#heard(call.timing, wall);
+    for (const step of long) this.#heard(step, step.wall);
     // The later parts of a large retry are added after its creation.
     const copied = records.find(({ call }) => call?.timing?.attempt === 0)?.wall;
     this.#inheritedAt = copied ?? (job.retryOf === null ? -Infinity : Date.parse(job.created));
@@ -50,13 +56,32 @@ export class StepTimes {
     const attempt = (timing ?? this.#ends.find(({ ended }) => ended >= record.wall))?.attempt;
     if (attempt === undefined) return known;
     const version = this.#attempts.get(attempt)?.version;
-    const started = timing && new Date((this.#starts.get(attempt) ?? 0) + timing.afterMs);
     return {
       attempt,
       ...(version !== undefined && { version }),
-      ...(started && { started: started.toISOString() }),
+      ...(timing && { started: this.#startOf(timing) }),
       ...known,
     };
+  }
+
+  /** A step runs at most once per attempt, so a record from its attempt means that it has ended. */
+  running(): RunningStepView[] {
+    const { records, long } = this.#known;
+    const isRecorded = ({ name, attempt }: HeardStep) =>
+      records.some((record) => record.name === name && record.call?.timing?.attempt === attempt);
+    return long
+      .filter((step) => this.#attempts.get(step.attempt)?.ended === null && !isRecorded(step))
+      .toSorted((a, b) => a.afterMs - b.afterMs)
+      .map((step) => ({ name: step.name, attempt: step.attempt, started: this.#startOf(step) }));
+  }
+
+  #heard({ attempt, afterMs, runMs }: StepTiming, wall: number): void {
+    const known = this.#starts.get(attempt) ?? Infinity;
+    this.#starts.set(attempt, Math.min(known, wall - runMs - afterMs));
+  }
+
+  #startOf({ attempt, afterMs }: StepTiming): string {
+    return new Date((this.#starts.get(attempt) ?? 0) + afterMs).toISOString();
   }
 }
 

@@ -36,7 +36,7 @@ export function liveTaskView(master: Master, state: State, job: Job, task: numbe
   const view = recordedTaskView(state, job, task);
   if (view.state !== "assigned") return view;
   const running = isRunning(master, job, task);
-  const progress = master.sessions.progressOf(job.number, task) ?? null;
+  const progress = master.sessions.hints.progressOf(job.number, task) ?? null;
   return { ...view, state: running ? "running" : "assigned", progress };
 }
 

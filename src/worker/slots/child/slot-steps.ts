@@ -1,8 +1,10 @@
 // Connects the steps of an attempt to its slot, and ends an attempt that they have halted.
 
+import { clearTimeout, setTimeout } from "node:timers";
 import { systemClock } from "../../../lib/clock.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
+import type { StepTiming } from "../../../protocol/model/steps.ts";
 import { errorJson } from "../common/task-errors.ts";
 import { Halt } from "../steps/step-halts.ts";
 import { Suspended, type Drain } from "../steps/step-port.ts";
@@ -21,6 +23,10 @@ import type { TaskDefinition } from "./slot-scope.ts";
 import { failureOf, serialise } from "./slot-result.ts";
 import { isWrapOf, outsideWrap } from "./slot-wrap.ts";
 
+/** A step is reported once it has run this long. The report is repeated, because a new leader does not have it. */
+const longStepMs = 1_000;
+const longStepRepeatMs = 10_000;
+
 export function beginSteps(
   host: AttemptHost,
   attempt: RunnerAttempt,
@@ -33,11 +39,7 @@ export function beginSteps(
   attempt.context = context;
   const steps = new StepRun({
     port: skeinOf(host, attempt).stepPort(),
-    stopwatch: {
-      attempt: attempt.attempt,
-      // An application's tests may replace the clock under a hosted worker.
-      elapsedMs: () => Math.max(0, Math.round(performance.now() - attempt.startedAt)),
-    },
+    timeStep: isCurrent ? (name) => timeStep(host, attempt, name) : undefined,
     code: isCurrent ? host.scope.codeOf(job) : undefined,
     encode: (value) => (codec ? codec.encode(value) : serialise(value)),
     decode: (json): unknown => (codec ? codec.decode(json, host.files.makeFile) : JSON.parse(json)),
@@ -67,6 +69,27 @@ export function beginSteps(
   attempt.steps = steps;
   if (host.drain) drainSteps(attempt, host.drain);
   return steps;
+}
+
+function timeStep(host: AttemptHost, attempt: RunnerAttempt, name: string): () => StepTiming {
+  // An application's tests may replace the clock under a hosted worker.
+  const elapsedMs = () => Math.max(0, Math.round(performance.now() - attempt.startedAt));
+  const afterMs = elapsedMs();
+  const timing = () => ({
+    attempt: attempt.attempt,
+    afterMs,
+    runMs: Math.max(0, elapsedMs() - afterMs),
+  });
+  const report = () => {
+    if (!host.isRunning(attempt)) return;
+    host.outbox.send({ kind: "longStep", seq: attempt.seq, step: { name, ...timing() } });
+    timer = setTimeout(report, longStepRepeatMs).unref();
+  };
+  let timer = setTimeout(report, longStepMs).unref();
+  return () => {
+    clearTimeout(timer);
+    return timing();
+  };
 }
 
 /** The members of a gang restart together, so none is handed over by itself. */

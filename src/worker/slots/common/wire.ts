@@ -12,6 +12,7 @@ import type {
   RangeOrigin,
   TaskError,
 } from "../../../protocol/model.ts";
+import type { LongStep } from "../../../protocol/model/steps.ts";
 import type { AttemptPass, SlotAnswer, SlotQuestion, SlotRead } from "./file-questions.ts";
 
 // ── worker to slot ───────────────────────────────────────────────────────────────────────
@@ -269,6 +270,13 @@ export interface SlotProgress {
   readonly message?: string;
 }
 
+/** Unlike progress, this does not reset the idle timeout. */
+export interface SlotLongStep {
+  readonly kind: "longStep";
+  readonly seq: number;
+  readonly step: LongStep;
+}
+
 export interface SlotDropped {
   readonly kind: "dropped";
   readonly seqs: readonly number[];
@@ -334,6 +342,7 @@ export type FromSlot =
   | SlotUsed
   | SlotLog
   | SlotProgress
+  | SlotLongStep
   | SlotDropped
   | SlotGroup
   | SlotInterrupted

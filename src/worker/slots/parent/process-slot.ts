@@ -202,6 +202,10 @@ export class ProcessSlot implements Slot {
         return this.#process.services.printed(message);
       case "progress":
         return this.#onProgress(message.seq, message.percent, message.message);
+      case "longStep": {
+        const entry = this.#queue.find(message.seq);
+        return entry && this.#handlers.onLongStep?.(entry.given, message.step);
+      }
       case "dropped":
         return this.#onDropped(message.seqs);
       case "group":

@@ -156,6 +156,10 @@ export class SharedSlot<Link extends SlotLink> implements Slot {
         return this.link.services.printed(message);
       case "progress":
         return this.#onProgress(message.seq, message.percent, message.message);
+      case "longStep": {
+        const entry = this.#open.get(message.seq);
+        return entry && this.#handlers.onLongStep?.(entry.given, message.step);
+      }
       case "dropped":
         return this.#onDropped(message.seqs);
       case "interrupted":

@@ -1,7 +1,7 @@
 // What the steps of an attempt need from outside. A slot connects this to the leader, and `runTask` to memory.
 
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
-import type { StepAsk, StepRecord } from "../../../protocol/model/steps.ts";
+import type { StepAsk, StepRecord, StepTiming } from "../../../protocol/model/steps.ts";
 import type { ErrorClass } from "./error-shape.ts";
 import type { Halt } from "./step-halts.ts";
 
@@ -64,8 +64,8 @@ export interface StepHost {
   readonly port: StepPort;
   /** The simulator has its own. */
   readonly timers?: StepTimers;
-  /** Without it, steps are not timed. `elapsedMs` is a non-negative integer that counts from the attempt's start. */
-  readonly stopwatch?: { readonly attempt: number; elapsedMs(): number };
+  /** Called when a step's function begins. Call the result when it has ended. Without it, steps are not timed. */
+  readonly timeStep?: ((name: string) => () => StepTiming) | undefined;
   /** From `codeDigest`. It is undefined below feature level 8, where only the records of 0.7.0 can be written. */
   readonly code: string | undefined;
   readonly encode: (value: unknown) => string;

@@ -139,7 +139,7 @@ export class StepWork {
     const scope: { call: Call | undefined } = { call };
     let value: unknown;
     let thrown: { readonly error: unknown } | undefined;
-    const stopTiming = this.#startTiming();
+    const stopTiming = this.#o.host.timeStep?.(call.name);
     this.running.add(call);
     try {
       value = await inStep.run(scope, (): unknown => act());
@@ -148,18 +148,10 @@ export class StepWork {
     }
     scope.call = undefined;
     this.running.delete(call);
-    call.timing = stopTiming();
+    call.timing = stopTiming?.();
     if (thrown) return this.#threw(call, thrown.error);
     await this.#recordValue(call, value);
     return true;
-  }
-
-  #startTiming(): () => StepTiming | undefined {
-    const { stopwatch } = this.#o.host;
-    if (!stopwatch) return () => undefined;
-    const { attempt } = stopwatch;
-    const afterMs = stopwatch.elapsedMs();
-    return () => ({ attempt, afterMs, runMs: Math.max(0, stopwatch.elapsedMs() - afterMs) });
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
