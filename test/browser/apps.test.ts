@@ -291,7 +291,9 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const row = (text: string) => timeline.getByRole("listitem").filter({ hasText: text });
     await row("try 1").getByText(`Error: The bank did not respond for ${customer}`).waitFor();
     await row("confirm").getByText("succeeded").waitFor();
-    await row("Version changed").getByText("v8 → v9").waitFor();
+    await row("Version changed")
+      .getByText(/^v\d → v\d$/)
+      .waitFor();
     await row("boarded").getByRole("button", { name: "Send" }).waitFor();
     await timeline.getByRole("button", { name: "hotel" }).click();
     await timeline.getByLabel("Value", { exact: true }).getByText("ana@example.com").waitFor();
@@ -303,6 +305,17 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await dashboard.client.cancelJob(tour);
     await timeline.getByLabel("Find a step").fill("undo");
     await row("Undo").getByText("succeeded").waitFor();
+  });
+
+  test("the timeline and the command line name the step in which a job is stuck", async () => {
+    await dashboard.client.enqueue({ jobs: [{ task: "remind", id: "stuck", input: "fax" }] });
+    const { id } = await dashboard.client.namedJob("remind", "stuck");
+    const page = await pageAt(`/jobs/${id}`);
+    await page.getByRole("listitem").filter({ hasText: "dial" }).getByText("running").waitFor();
+    expect((await skein(dashboard.cluster, "job", "get", id)).stdout).toMatch(
+      /in step +"dial", for/,
+    );
+    await dashboard.client.cancelJob(id);
   });
 
   test("a timeline of 1,000 steps draws few rows, and reaches any by keyboard, name or failure", async () => {

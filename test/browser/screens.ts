@@ -140,7 +140,7 @@ async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: re
       await page.goto(dashboard.cluster.url + path);
       await page.getByText(shown).first().waitFor({ state: "attached" });
       if (name === "app-timeline")
-        await page.getByRole("region", { name: "Timeline" }).scrollIntoViewIfNeeded();
+        await page.locator(".flow").evaluate((chart) => chart.scrollIntoView({ block: "end" }));
       await picture(page, `${name}-${look}`);
     }
     await page.close();

@@ -24,7 +24,9 @@ export const remind = defineTask({
   name: "remind",
   queue: "mail",
   retry: { attempts: 1 },
-  run: (format) => {
+  run: (format, ctx) => {
+    if (format === "fax")
+      return ctx.step("dial", () => sleep(60_000, null, { signal: ctx.signal }));
     if (format === "html") throw new Error("The template is missing");
     return "sent";
   },

@@ -2,7 +2,7 @@
 // (live.ts), with slow polling as a fallback. Only the hooks that are built on reads.ts may be used in the past.
 
 import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
-import { orFromLeader, hasUse, wholeWhy } from "../../../src/client/from-leader.ts";
+import { orFromLeader, hasUse, wholeSteps, wholeWhy } from "../../../src/client/from-leader.ts";
 import type {
   EventView,
   GridView,
@@ -309,16 +309,19 @@ export const useJobUse = ({ id, ended }: JobView) =>
     refetchInterval: ended === null && fallbackMs,
   });
 
-export const useSteps = (job: string, task: number) =>
+export const useSteps = (job: string, task: number, isRunning = false) =>
   useQuery({
     queryKey: ["steps", job, task],
     queryFn: ({ signal }) =>
-      client.steps(job, { task, signal }).catch((error: unknown) => {
-        // During an upgrade, the page may reach a master that knows no steps.
-        if (error instanceof SkeinError && error.code === "not_yet") return null;
-        throw error;
-      }),
-    refetchInterval: fallbackMs,
+      wholeSteps({ task, signal }, (one) => client.steps(job, one), isRunning).catch(
+        (error: unknown) => {
+          // During an upgrade, the page may reach a master that knows no steps.
+          if (error instanceof SkeinError && error.code === "not_yet") return null;
+          throw error;
+        },
+      ),
+    // A step that is running produces no events.
+    refetchInterval: isRunning ? 2_000 : fallbackMs,
   });
 
 /** A child or an undo of the job that the page shows. Its row is useful without it, so an error is not shown. */

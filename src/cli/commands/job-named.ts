@@ -1,6 +1,7 @@
 // skein job change|send|delete, and the steps that `skein job get` shows: what the jobs of an application need.
 
 import type { Command } from "commander";
+import { wholeSteps } from "../../client/from-leader.ts";
 import type { JobView, Client } from "../../client/index.ts";
 import { pathOf } from "../../client/paths.ts";
 import { duration, fromNow, shortId, plural, stepNotes } from "../../protocol/text.ts";
@@ -18,7 +19,7 @@ import { usageError } from "../text/errors.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { lacksRoute } from "../../protocol/old-messages.ts";
 import { durationOf } from "../../protocol/apps/step-durations.ts";
-import type { StepView, WaitView } from "../../protocol/apps/step-views.ts";
+import type { StepsView, StepView, WaitView } from "../../protocol/apps/step-views.ts";
 import { shellWord } from "../../protocol/command-line.ts";
 import { exitCodes } from "../process/exit-codes.ts";
 import { table, type Column } from "../text/render.ts";
@@ -26,7 +27,7 @@ import type { Suggestion } from "../text/wrap.ts";
 import type { DeletedView } from "../../protocol/apps/deleted-view.ts";
 import type { BulkOptions } from "../invocation/bulk-jobs.ts";
 import { bulkOptions } from "../invocation/lists.ts";
-import { shownState } from "../../protocol/states/shown-states.ts";
+import { shownState, shownStepState } from "../../protocol/states/shown-states.ts";
 
 interface ChangeOptions extends ClusterOptions {
   readonly at?: string;
@@ -139,16 +140,17 @@ export async function stepsOfJob(
   job: JobView,
   client: Client,
   cli: Cli,
-): Promise<readonly StepView[]> {
-  if (job.tasks !== 1 || job.kind !== "function") return [];
+): Promise<StepsView | undefined> {
+  if (job.tasks !== 1 || job.kind !== "function") return undefined;
+  const call = { signal: cli.io.signal };
   try {
-    return (await client.steps?.(job.id, { signal: cli.io.signal }))?.items ?? [];
+    return await wholeSteps(call, (one) => client.steps(job.id, one), job.counts.assigned > 0);
   } catch (error) {
     if (!(error instanceof SkeinError)) throw error;
     // The job itself is known, and people ask most when the archive is in trouble.
     if (!lacksRoute(error) && error.code !== "not_found")
       cli.say(`Its steps cannot be read: ${error.message}`);
-    return [];
+    return undefined;
   }
 }
 
@@ -169,8 +171,8 @@ export function sendSteps({ id, tasks, suspended }: JobView): readonly Suggestio
 }
 
 /** The latest steps. The JSON of `skein job get` has all. */
-export function stepsTable(steps: readonly StepView[], { ended }: JobView, cli: Cli): string {
-  const end = ended === null ? cli.now() : Date.parse(ended);
+export function stepsTable(steps: readonly StepView[], job: JobView, cli: Cli): string {
+  const end = job.ended === null ? cli.now() : Date.parse(job.ended);
   const earlier = steps.length - shownMax;
   const shown = steps.slice(-shownMax);
   const measures: readonly Column<StepView>[] = [
@@ -182,7 +184,7 @@ export function stepsTable(steps: readonly StepView[], { ended }: JobView, cli: 
     [
       { title: "STEP", cell: ({ name }) => name, shrinks: true },
       { title: "KIND", cell: ({ kind }) => kind },
-      { title: "STATE", cell: stateOf },
+      { title: "STATE", cell: (step) => stateOf(step, job) },
       ...measures.filter(({ cell }) => shown.some((step) => cell(step) !== "")),
       { title: "DETAIL", cell: detailOf, shrinks: true },
     ],
@@ -194,9 +196,8 @@ export function stepsTable(steps: readonly StepView[], { ended }: JobView, cli: 
     : rows;
 }
 
-function stateOf(step: StepView): string {
-  // The wait for a child is done even if the child has failed.
-  const state = step.childState ?? step.state.replace("_", " ");
+function stateOf(step: StepView, job: JobView): string {
+  const state = shownStepState(step, job);
   const notes = stepNotes(step);
   return notes.length > 0 ? `${state} (${notes.join(", ")})` : state;
 }

@@ -2,6 +2,7 @@
 
 import { orFromLeader } from "../../client/from-leader.ts";
 import type { Client, JobUseView, JobView } from "../../client/index.ts";
+import type { RunningStepView } from "../../protocol/apps/step-views.ts";
 import { commandLine } from "../../protocol/command-line.ts";
 import { environmentText } from "../../protocol/compute/environment.ts";
 import type { Cli, ReadOptions, Reader } from "../invocation/cli.ts";
@@ -33,10 +34,13 @@ export async function showJob(
   options: ReadOptions,
   cli: Cli,
 ): Promise<void> {
-  const done = present ? await stepsOfJob(job, present, cli) : [];
+  const { items: done = [], running = [] } =
+    (present && (await stepsOfJob(job, present, cli))) ?? {};
   const use = present && (await useOfJob(job, present, cli));
-  if (options.json) cli.json({ ...job, ...(done.length > 0 && { steps: done }), use });
-  else {
+  if (options.json) {
+    const runningSteps = running.length > 0 && { runningSteps: running };
+    cli.json({ ...job, ...(done.length > 0 && { steps: done }), ...runningSteps, use });
+  } else {
     const table = done.length > 0 ? `${stepsTable(done, job, cli)}\n` : "";
     const failure = await failureFields(job, reader, cli);
     const from = present && done.length > 0 ? await retryFromOf(job, present, cli) : undefined;
@@ -46,8 +50,13 @@ export async function showJob(
       ...childSteps(job),
       ...undoSteps(job),
     ]);
-    cli.print(`${jobPage(job, { failure, use: use ? useFields(use) : [] }, cli)}\n${table}${next}`);
+    const news = [...failure, ...running.map((step) => runningField(step, cli))];
+    cli.print(`${jobPage(job, { news, use: use ? useFields(use) : [] }, cli)}\n${table}${next}`);
   }
+}
+
+function runningField({ name, started }: RunningStepView, cli: Cli): PageField {
+  return ["in step", `${JSON.stringify(name)}, for ${between(started, null, cli.now())}`];
 }
 
 async function retryFromOf(job: JobView, client: Client, cli: Cli): Promise<string | undefined> {
@@ -100,7 +109,7 @@ async function failureFields(job: JobView, reader: Reader, cli: Cli): Promise<Pa
 
 function jobPage(
   job: JobView,
-  { failure, use }: Record<"failure" | "use", readonly PageField[]>,
+  { news, use }: Record<"news" | "use", readonly PageField[]>,
   cli: Cli,
 ): string {
   const style = cli.out;
@@ -115,7 +124,7 @@ function jobPage(
       ["job", job.id],
       ["caller's id", callerIdOf(job)],
       ["state", `${state(shownState(job), style)}${job.reason === null ? "" : `: ${job.reason}`}`],
-      ...failure,
+      ...news,
       ["undo", undosText(job, cli), "verbatim"],
       [
         "progress",

@@ -24,6 +24,14 @@ export function shownState(view: InState): string {
   return view.asleep === true ? "sleeping" : stateWord(view.state);
 }
 
+/** The wait for a child is done even if the child has failed. A task with an open wait may also be running. */
+export function shownStepState(
+  { state, childState }: { readonly state: string; readonly childState?: string | undefined },
+  task: Pick<InState, "suspended">,
+): string {
+  return childState ?? (state === "waiting" && task.suspended ? "suspended" : stateWord(state));
+}
+
 /** For a value of the API about which nothing else is known. */
 export function stateWord(state: string): string {
   return state === "backoff" ? "retrying" : state.replace("_", " ");

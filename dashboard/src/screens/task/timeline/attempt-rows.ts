@@ -17,12 +17,23 @@ interface Run extends Span {
   readonly tries: readonly Row[];
 }
 
+/** They are named after the task's states. The end of a backoff and of a dependency is not recorded. */
 const gaps = {
-  queue: { name: "Queue", about: "The task was waiting for a worker." },
-  delay: { name: "Delay", about: "The job was not due yet." },
+  queue: {
+    name: "Ready",
+    note: "in the queue",
+    about: "The task was waiting for a worker, a limit or the end of a pause.",
+  },
+  delay: { name: "Delayed", about: "The job was not due yet." },
+  blocked: {
+    name: "Blocked",
+    note: "then ready",
+    about: "The task was waiting for other jobs, and then in the queue.",
+  },
   backoff: {
-    name: "Backoff",
-    about: "The delay before a retry, and the wait for a worker after it.",
+    name: "Retrying",
+    note: "backoff and queue",
+    about: "The backoff after the previous attempt, and the time in the queue after that.",
   },
   held: { name: "Held", about: "The task had failed, and was waiting for a manual retry." },
   handOver: {
@@ -62,8 +73,9 @@ function runsOf(attempts: readonly Attempt[], calls: readonly Row[], life: Span)
     const tries = triesOf.get(attempt) ?? [];
     const to = Math.max(reached, timeOf(attempt.ended, life.to));
     const measured = latestStartOf(attempt);
-    // If the leader ended the task, nothing says when its last attempt began.
-    const assigned = attempt.runMs === 0 ? reached : timeOf(attempt.started, to);
+    // If the leader ended the task, only the steps of its last attempt say when that began.
+    const isUnknown = attempt.runMs === 0 && tries.length === 0;
+    const assigned = isUnknown ? reached : timeOf(attempt.started, to);
     const start = Number.isFinite(measured) ? measured : assigned;
     const from = Math.max(reached, Math.min(start, to, ...tries.map((row) => row.from)));
     reached = to;
@@ -82,11 +94,8 @@ function gapRows(flow: Flow, gap: Span, before: Attempt | undefined, waits: read
     ...rowOf("queue", until, gap.to),
   ];
   const { job, task, steps } = flow;
-  if (!before) {
-    const rows = thenQueue("delay", Math.max(gap.from, Math.min(gap.to, timeOf(job.due, 0))));
-    const note = job.after.length > 0 ? "and dependencies" : undefined;
-    return rows.map((row) => ({ ...row, note }));
-  }
+  if (!before && job.after.length > 0) return rowOf("blocked", gap.from, gap.to);
+  if (!before) return thenQueue("delay", Math.max(gap.from, Math.min(gap.to, timeOf(job.due, 0))));
   if (before.reason === endReasons.suspended.name)
     return rowOf("queue", wakeTime(gap, waits), gap.to);
   if (before.reason === endReasons.drained.name) return rowOf("handOver", gap.from, gap.to);
@@ -152,7 +161,9 @@ function endRow(run: Run, waits: readonly Row[]): Row | undefined {
   const common = { key: `end ${attempt.attempt}`, name, state, attempt, version };
   const span = lasting(from, run.to);
   if (ended === null) {
-    const about = "A step is recorded when it ends, and appears under its name from then on.";
+    if (tries.some(({ isOpen }) => isOpen)) return undefined;
+    const about =
+      "A step that is running appears after a few seconds, unless it blocks the event loop.";
     return {
       ...common,
       ...span,

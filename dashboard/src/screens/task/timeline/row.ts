@@ -24,6 +24,7 @@ export const uses = [
   "held",
   "handOver",
   "delay",
+  "blocked",
   "child",
   "event",
   "sleep",

@@ -55,13 +55,13 @@ test("the rows account for the queue, a backoff, a wait and a deploy, and count 
   ];
   const flow = flowOf(items, { attempts });
   expect(linesOf(flow)).toEqual([
-    "Queue 0-10",
+    "Ready 0-10",
     "pay 10-30",
-    "Backoff 30-100",
+    "Retrying 30-100",
     "pay 100-150",
     "mail 100-130",
     "paid 150-5000",
-    "Queue 5000-5200",
+    "Ready 5000-5200",
     "Version changed 5200-5200",
   ]);
   const { rows, life } = rowsOf(flow);
@@ -87,7 +87,7 @@ test("a hand-over, a lost worker, slow code between steps and a running attempt 
     "a 2000-2010",
     "Hand-over 2010-2500",
     "Attempt 2 2500-3000",
-    "Queue 3000-3100",
+    "Ready 3000-3100",
     "b 3100-3200",
     "Attempt 3 3200-now",
   ]);
@@ -102,7 +102,7 @@ test("the time in which a task is held is not called backoff", () => {
   });
   expect(linesOf(flow)).toEqual(["a 0-10", "Held 10-now"]);
   const released = { ...flow, steps: { ...flow.steps, released: [iso(8_000)] } };
-  expect(linesOf(released)).toEqual(["a 0-10", "Held 10-8000", "Queue 8000-now"]);
+  expect(linesOf(released)).toEqual(["a 0-10", "Held 10-8000", "Ready 8000-now"]);
 });
 
 test("a step of 0.7.0 is a moment inside its attempt, and an inherited step takes no time", () => {
@@ -119,4 +119,22 @@ test("a cancellation ends an open wait", () => {
   const open: StepView = { ...paid(10, 0), state: "abandoned", ended: null };
   const flow = flowOf([open], { state: "cancelled", attempts: [attempt(1, 0, 10, suspended)] });
   expect(linesOf({ ...flow, steps: { ...flow.steps, ended: iso(500) } })).toEqual(["paid 10-500"]);
+});
+
+test("the time in the queue before a cancelled attempt is not called run time", () => {
+  const attempts = [attempt(1, 8_000, 8_000, { state: "cancelled" })];
+  const flow = flowOf([step("a", tried(1, 5_000, 10))], { state: "cancelled", attempts });
+  expect(linesOf(flow)).toEqual(["Ready 0-5000", "a 5000-5010", "Attempt 1 5010-8000"]);
+});
+
+test("a step that is running has a row until its attempt ends", () => {
+  const items = [step("pay", tried(1, 0, 10, { error: declined }))];
+  const linesWith = (second: Partial<Attempt>) => {
+    const attempts = [attempt(1, 0, 10, failed), attempt(2, 50, 90, second)];
+    const flow = flowOf(items, { state: "running", attempts });
+    const running = [{ name: "pay", attempt: 2, started: iso(60) }];
+    return linesOf({ ...flow, steps: { ...flow.steps, running } }).slice(2);
+  };
+  expect(linesWith({ state: "running", ended: null, runMs: null })).toEqual(["pay 60-now"]);
+  expect(linesWith(failed)).toEqual(["Attempt 2 50-90", "Retrying 90-now"]);
 });

@@ -3,6 +3,7 @@
 import { durationOf } from "../../../../../src/protocol/apps/step-durations.ts";
 import type { StepView, TryView } from "../../../../../src/protocol/apps/step-views.ts";
 import { isEndState } from "../../../../../src/protocol/model.ts";
+import { shownStepState } from "../../../../../src/protocol/states/shown-states.ts";
 import { stepNotes } from "../../../../../src/protocol/text.ts";
 import { attemptRows } from "./attempt-rows.ts";
 import { lasting, moment, timeOf, type Attempt, type Flow, type Row } from "./row.ts";
@@ -20,9 +21,10 @@ export function rowsOf(flow: Flow): FlowRows {
   const attempts = new Map(task.attempts.map((one) => [one.attempt, one]));
   const end = isEndState(task.state) ? timeOf(steps.ended ?? job.ended, now) : now;
   const life = lasting(Date.parse(job.created), end);
-  const calls = steps.items.flatMap((step) =>
-    step.kind === "step" ? tryRows(step, attempts) : waitRow(step, life.to),
+  const recorded = steps.items.flatMap((step) =>
+    step.kind === "step" ? tryRows(step, attempts) : waitRow(step, task, life.to),
   );
+  const calls = [...recorded, ...runningRows(flow, attempts)];
   const between = attemptRows(flow, { calls, life });
   const inherited = calls.filter(({ step }) => step?.inherited);
   const own = [...between, ...calls.filter(({ step }) => !step?.inherited)];
@@ -57,8 +59,31 @@ function tryRows(step: StepView, attempts: ReadonlyMap<number, Attempt>): Row[] 
   });
 }
 
-function waitRow(step: StepView, end: number): Row {
-  const { kind, name, began, ended, state, childState, child, error } = step;
+function runningRows({ steps, now }: Flow, attempts: ReadonlyMap<number, Attempt>): Row[] {
+  return (steps.running ?? []).flatMap(({ name, started, ...running }): Row[] => {
+    const attempt = attempts.get(running.attempt);
+    // The two views are fetched separately.
+    if (attempt?.ended !== null) return [];
+    const tries = steps.items.find((one) => one.kind === "step" && one.name === name)?.tries ?? [];
+    const row: Row = {
+      // It keeps this key when it is recorded.
+      key: `step ${tries.length} ${name}`,
+      kind: "step",
+      name,
+      ...lasting(Date.parse(started), now),
+      state: "running",
+      isOpen: true,
+      note: tries.length > 0 ? `try ${tries.length + 1}` : undefined,
+      version: attempt.version,
+      step: { name, kind: "step", state: "waiting", began: null, ended: null },
+      attempt,
+    };
+    return [row];
+  });
+}
+
+function waitRow(step: StepView, task: Flow["task"], end: number): Row {
+  const { kind, name, began, ended, state, child, error } = step;
   const to = timeOf(ended, end);
   const isMoment = durationOf(step, end) === undefined;
   const isEarly = kind === "event" && began === null && state === "done" && !step.inherited;
@@ -67,7 +92,7 @@ function waitRow(step: StepView, end: number): Row {
     kind,
     name,
     ...(isMoment ? moment(to) : lasting(timeOf(began, to), to)),
-    state: childState ?? (step.stopped && state === "timed_out" ? "stopped" : state),
+    state: step.stopped && state === "timed_out" ? "stopped" : shownStepState(step, task),
     isOpen: state === "waiting",
     note: [isEarly ? "event, not awaited when it arrived" : kind, ...stepNotes(step)].join(", "),
     error,

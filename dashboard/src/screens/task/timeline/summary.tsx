@@ -11,10 +11,11 @@ const phrases: Readonly<Record<Use, string>> = {
   step: "in steps",
   failure: "in failed tries",
   queue: "in the queue",
-  backoff: "in backoff",
+  backoff: "retrying (backoff and queue)",
   held: "held",
   handOver: "in hand-overs",
   delay: "delayed",
+  blocked: "blocked or in the queue",
   child: "waiting for children",
   event: "waiting for events",
   sleep: "in sleeps",
@@ -38,7 +39,7 @@ export function Summary({ rows, life, isLive }: FlowRows & { readonly isLive: bo
         {longest?.ms ? (
           <>
             {" "}
-            The longest is{" "}
+            The longest of these is{" "}
             <b>
               <Name text={longest.name} />
             </b>

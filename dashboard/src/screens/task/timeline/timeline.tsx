@@ -15,13 +15,14 @@ import { timeScale } from "./time-scale.ts";
 
 /** Shows nothing for a task that has neither steps nor an undo. */
 export function Timeline(props: { readonly job: string; readonly task: number }) {
-  const { data: steps, error } = useSteps(props.job, props.task);
   const job = useJob(props.job).data;
   const task = useTask(props.job, props.task).data;
+  const isRunning = task?.state === "running" || task?.state === "assigned";
+  const { data: steps, error } = useSteps(props.job, props.task, isRunning);
   const undo = useLinkedJob(steps?.undo?.job ?? undefined);
   if (error && !steps) return <Trouble error={error} what="Its timeline" />;
   if (!steps || !job || !hasAttempts(task)) return null;
-  if (steps.items.length === 0 && !steps.undo) return null;
+  if (steps.items.length === 0 && !steps.running?.length && !steps.undo) return null;
   return <Chart job={job} task={task} steps={steps} undo={undo} />;
 }
 
@@ -52,8 +53,9 @@ function Chart({ job, task, steps, undo }: Omit<Flow, "now"> & { readonly job: J
   const isUntimed = flow.rows.some(
     ({ step, ms }) => step?.kind === "step" && !step.inherited && ms === undefined,
   );
+  const calls = new Set(flow.rows.flatMap(({ step }) => (step ? `${step.kind} ${step.name}` : [])));
   return (
-    <Card title="Timeline" wide note={steps.partial ?? plural(steps.items.length, "step")}>
+    <Card title="Timeline" wide note={steps.partial ?? plural(calls.size, "step")}>
       <Summary {...flow} isLive={isLive} />
       {isUntimed ? (
         <p className="note partial">
