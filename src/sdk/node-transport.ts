@@ -6,7 +6,7 @@ import type { Readable } from "node:stream";
 import type { Pool } from "undici";
 import type { Transport } from "../client/index.ts";
 import type { Dialer } from "../lib/tls/dialer.ts";
-import { linkedTransport } from "../link/linked-transport.ts";
+import { linkedTransport, withStreamsApart } from "../link/linked-transport.ts";
 import { Links } from "../link/links.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { Exchange } from "./exchange.ts";
@@ -30,7 +30,7 @@ export async function openNodeTransport(
   const closing = new AbortController();
   // Each connection listens while it opens.
   setMaxListeners(0, closing.signal);
-  const sends = (connections: number): Transport => {
+  const sends = (connections: number | null): Transport => {
     const pools = new Map<string, Pool>();
     const poolOf = (origin: string): Pool => {
       const known = pools.get(origin);
@@ -65,8 +65,9 @@ export async function openNodeTransport(
     };
   };
   const links = new Links((target, signal) => dialer.connectionTo(target, signal));
+  const http = withStreamsApart(sends(connectionsMax), sends(null));
   return {
-    transport: Object.assign(linkedTransport(sends(connectionsMax), links), { aside: sends(1) }),
+    transport: Object.assign(linkedTransport(http, links), { aside: sends(1) }),
     close: async () => {
       links.close();
       closing.abort();

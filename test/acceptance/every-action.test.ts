@@ -30,6 +30,7 @@ const withoutCommand: Readonly<Record<string, string>> = {
   namedResults: "a command follows one job",
   namedJob:
     "`skein job list --filter callerId:ID` finds the job, and the other commands take its own id",
+  namedStream: "the same",
   cancelNamedJob: "the same",
   retryNamedJob: "the same",
   changeNamedJob: "the same",
@@ -233,6 +234,7 @@ describe.skipIf(chromiumFound === undefined)(
 
 const commandsOfApps = (order: string, remind: string): readonly string[] => [
   "skein app list",
+  "skein app get",
   "skein enqueue remind --wait",
   `skein job change ${remind} --priority 1`,
   `skein job get ${order}`,
@@ -259,6 +261,7 @@ const commandsFor = (job: string, waits: string): readonly string[] => [
   `skein why ${job}/0`,
   `skein logs ${job}`,
   `skein logs ${job}/0`,
+  `skein job stream ${job}/0`,
   `skein results ${job}`,
   `skein job cancel ${waits}`,
   "skein job cancel --filter state:unfinished --dry-run",

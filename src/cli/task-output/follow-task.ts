@@ -58,7 +58,7 @@ export async function* startedAttempts(
   let whyAt = performance.now() + whyAfterMs;
   for (;;) {
     const view = await client.task(job, task, { signal });
-    const next = view.attempts.find((one) => one.attempt > shown && one.state !== "given_back");
+    const next = view.attempts.find((one) => one.attempt > shown && mayHavePrinted(one));
     if (next) {
       cli.progress("");
       yield next;
@@ -93,6 +93,11 @@ export async function followAttemptBriefly(
   const builds = new BuildOutput(cli, write);
   await followAttempt(client, address, attempt, cli, signal, (record) => builds.push(record));
   await builds.end();
+}
+
+/** A cancelled attempt may have a log although its record has none. */
+export function mayHavePrinted(attempt: AttemptView): boolean {
+  return attempt.state !== "given_back" || !hasNoLog(attempt);
 }
 
 /** Streams one attempt's output until the attempt ends. */

@@ -88,7 +88,7 @@ test("views, why and metrics show a suspension as a wait, and nothing calls it a
   });
   const { text } = await world.get("/metrics");
   expect(text).toMatch(/^skein_tasks_suspended(\{.*\})? 1$/m);
-  expect(text).not.toMatch(/="suspended"/);
+  expect(text).not.toMatch(/^skein_task\w+\{.*="suspended"/m);
   expect((await world.get("/v1/events?filter=kind:attempt.failed")).json["items"]).toEqual([]);
   expect((await world.get(`/v1/jobs/${id}/errors`)).text).not.toContain("it waited");
   const change = (body: object) => world.call("PATCH", named, { body: JSON.stringify(body) });

@@ -8,14 +8,15 @@ import type { ArchiveCase } from "./conformance.fixture.ts";
 import type { Measure } from "./named/measures.ts";
 import type { TaskActivityQuery, TasksMeasured } from "./named/task-activity.ts";
 
-const noon = 1_700_000_000_000;
+export const noon = 1_700_000_000_000;
 
-function measured(kind: Measure["kind"], each: readonly Partial<Measure>[]): TasksMeasured {
+export function measured(kind: Measure["kind"], each: readonly Partial<Measure>[]): TasksMeasured {
   const usual = { kind, task: "charge", count: 1, micros: 0, version: "v1", id: "a" };
-  return { kind: "measures", measures: each.map((more, job) => ({ ...usual, job, ...more })) };
+  const measures = each.map((more, job) => ({ ...usual, isResumed: false, job, ...more }));
+  return { kind: "measures", measures };
 }
 
-function queryOf(names: readonly string[], more: Partial<TaskActivityQuery> = {}) {
+export function queryOf(names: readonly string[], more: Partial<TaskActivityQuery> = {}) {
   const known = { app: "shop", failing: null, unfinished: noPhaseCounts() };
   const tasks = names.map((task) => ({ task, ...known }));
   return { tasks, span: "15m", now: noon + 60_000, limit: 10, ...more } as const;
@@ -41,6 +42,17 @@ export const namedCases: readonly ArchiveCase[] = [
       deepEqual(items[0]?.failedAttempts.slice(-4), [3, 0, 0, 0]);
       await archive.flush();
       deepEqual(archive.failingTasks, []);
+    },
+  },
+  {
+    name: "a queue's series has the most tasks that were ready in each step",
+    async run({ open }) {
+      await using archive = await open();
+      for (const ready of [2, 7, 3]) archive.sampleBacklogs(noon, [], [["mail", ready]]);
+      const query = { queues: ["mail", "idle"], span: "15m", now: noon + 10_000 } as const;
+      const [mail, idle] = await archive.queueActivity(query);
+      deepEqual(mail?.ready?.slice(-3), [0, 7, 0]);
+      deepEqual(idle?.ready?.slice(-3), [0, 0, 0]);
     },
   },
   {
