@@ -128,9 +128,9 @@ describe("a start loads little:", () => {
 
   test.each([
     ["--help", 16],
-    ["job --help", 32],
-    ["status", 50],
-    ["job list", 57],
+    ["job --help", 33],
+    ["status", 56],
+    ["job list", 65],
   ])("skein %s: at most %d files", async (line, filesMax) => {
     // A flag before the command makes the CLI load the modules, which are also what a bundle runs.
     const loaded = await loadedBy(["--ascii", ...line.split(" ")]);

@@ -103,7 +103,7 @@ export interface PresentClient
     HookClient,
     ServiceClient,
     StepClient,
-    TaskStreamClient,
+    Added<TaskStreamClient>,
     TokenClient {
   readonly clientId: string;
   /** Its token is the pass of an attempt, which sleeps while this client waits for a child. */

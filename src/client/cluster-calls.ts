@@ -25,6 +25,11 @@ export type LoginCode = Answer<"loginCode">;
 export type SteppedDown = Answer<"stepDown">;
 
 interface AddedClusterCalls {
+  /** The figures of named tasks over 15 minutes or 24 hours, worst first. */
+  appActivity(
+    query?: Partial<Query<"appActivity">>,
+    options?: CallOptions,
+  ): Promise<AppActivityView>;
   /** Removes an app's versions that have no workers, so that another app can take their task names. */
   readonly removeApp: (app: string, options?: CallOptions) => Promise<Answer<"removeApp">>;
 }
@@ -64,11 +69,6 @@ export interface ClusterClient extends Added<AddedClusterCalls> {
   endDrill(id: string, options?: CallOptions): Promise<{ readonly id: string }>;
   /** The apps that workers have loaded, with their versions and tasks. */
   apps(options?: CallOptions): Promise<{ readonly items: readonly AppView[] }>;
-  /** The figures of named tasks over 15 minutes or 24 hours, worst first. */
-  appActivity(
-    query?: Partial<Query<"appActivity">>,
-    options?: CallOptions,
-  ): Promise<AppActivityView>;
   workers(query?: Partial<Query<"workers">>, options?: CallOptions): Promise<Page<WorkerView>>;
   worker(worker: string, options?: CallOptions): Promise<WorkerDetailView>;
   workerAttempts(

@@ -45,10 +45,13 @@ export interface ProducerOptions {
 interface Connection {
   enqueue(task: string, input: unknown, options: EnqueueOptions): Promise<Enqueued>;
   enqueueMany(jobs: Iterable<JobToEnqueue>, options: NamedCallOptions): Promise<Enqueued[]>;
-  job(task: string, id: string): NamedJob;
+  job(task: string, id: string): ConnectedJob;
   /** The connections of 0.7.0 lack it. */
   readonly [sendNamed]?: SendNamed;
 }
+
+/** The handles of 0.7.0 have no stream. */
+type ConnectedJob = Omit<NamedJob, "stream"> & Partial<Pick<NamedJob, "stream">>;
 
 interface QueueCalls<App> {
   /**
@@ -147,7 +150,8 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
     sql: (task, input, given) =>
       enqueueSql(task, input, { ...given, schema: given?.schema ?? options.schema }),
     job: (task, id) => {
-      const on = <T>(act: (job: NamedJob) => Promise<T>) => use((jobs) => act(jobs.job(task, id)));
+      const on = <T>(act: (job: ConnectedJob) => Promise<T>) =>
+        use((jobs) => act(jobs.job(task, id)));
       return {
         task,
         id,
