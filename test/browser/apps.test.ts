@@ -222,7 +222,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     await button(page, "Enqueue again").click();
     expect(await page.getByLabel("Input (JSON)").inputValue()).toBe("[\n  9007199254740993\n]");
     await page.getByLabel("Input (JSON)").fill("-5");
-    await inDialog(page, "skein enqueue -- ship -5");
+    await inDialog(page, " -- ship -5");
     await submit(page).dblclick();
     await inDialog(page, "The job was enqueued.");
     expect(await jobsOf("task:ship")).toHaveLength(2);

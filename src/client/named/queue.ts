@@ -11,13 +11,16 @@ import type { NamedQueue, QueueBulkResult, QueuedJob, QueueListOptions } from ".
 import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";
-import { jobPhases } from "../../protocol/model.ts";
+import type { jobPhases } from "../../protocol/model.ts";
 
 /** A request for this many takes a fraction of a second, so a producer does not take its master for silent. */
 const jobsAtOnce = 200;
 const retriable = ["failed", "cancelled"];
 const ends = [...retriable, "succeeded"];
-const states = [...jobPhases, ...ends];
+// Importing this list would add the entire model to the producer's bundle.
+// oxfmt-ignore
+const phases: typeof jobPhases = ["ready", "running", "delayed", "retrying", "suspended", "held", "blocked", "open"];
+const states = [...phases, ...ends];
 
 type Filter = Pick<QueueListOptions, "state" | "task" | "olderThan">;
 
