@@ -1,4 +1,5 @@
 /** Times a page in Chromium until its content is visible. The clock is the page's own. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Browser, BrowserContextOptions, Page as Tab } from "playwright-core";
 import { viewport } from "./browser.ts";
 
@@ -17,6 +18,8 @@ export interface TimedPage {
 }
 
 const boundMs = 15_000;
+/** A new context starts processes of its own, which a browser that is already open has. */
+const tabStartMs = 1_500;
 
 /**
  * Runs before the page's script. A request counts as open until its JSON has arrived, so the event stream holds up
@@ -71,6 +74,7 @@ export async function timeLoads(
   try {
     await context.addInitScript(watcher);
     const tab = await context.newPage();
+    await sleep(tabStartMs);
     const all: number[] = [];
     while (all.length <= laterLoads) all.push(Math.round(await timeLoad(tab, page)));
     return all;

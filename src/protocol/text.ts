@@ -15,6 +15,11 @@ export function duration(ms: number): string {
   return both(Math.floor(hours / 24), "d", hours % 24, "h");
 }
 
+/** Like `duration`, for run times that are compared with each other: "240 ms", "1.2 s". */
+export function runTime(ms: number): string {
+  return ms < 999.5 ? `${Math.max(0, Math.round(ms))} ms` : duration(ms);
+}
+
 function both(large: number, unit: string, small: number, smaller: string): string {
   return small === 0 ? `${large}${unit}` : `${large}${unit} ${small}${smaller}`;
 }

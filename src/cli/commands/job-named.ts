@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import { wholeSteps } from "../../client/from-leader.ts";
 import type { JobView, Client } from "../../client/index.ts";
 import { pathOf } from "../../client/paths.ts";
-import { duration, fromNow, shortId, plural, stepNotes } from "../../protocol/text.ts";
+import { fromNow, runTime, shortId, plural, stepNotes } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { jobArgument } from "../invocation/id-arguments.ts";
@@ -204,7 +204,7 @@ function stateOf(step: StepView, job: JobView): string {
 
 function tookOf(step: StepView, end: number): string {
   const ms = durationOf(step, end);
-  return ms === undefined ? "" : duration(ms);
+  return ms === undefined ? "" : runTime(ms);
 }
 
 function versionsOf({ tries = [] }: StepView): string {

@@ -16,7 +16,6 @@ import { resend, unanswered } from "./resend.ts";
 import { isRetried, randomId } from "./tries.ts";
 import type { Limit, NamedRequest, Send } from "./tries.ts";
 import type { NamedCallOptions, NamedJob, NamedResultOptions } from "./types.ts";
-import { timeSpan } from "../../protocol/text.ts";
 
 export interface Line {
   readonly send: Send;
@@ -132,14 +131,10 @@ async function resultOf(
       );
     }
     if (performance.now() < end) continue;
-    throw new SkeinError(
-      "wait_expired",
-      `Job ${jobId} did not finish within ${timeSpan(timeoutMs)}.`,
-      {
-        job: jobId,
-        hint: "The job is still active. Wait for its result again, or cancel it.",
-      },
-    );
+    throw new SkeinError("wait_expired", `Job ${jobId} did not finish within ${timeoutMs} ms.`, {
+      job: jobId,
+      hint: "The job is still active. Wait for its result again, or cancel it.",
+    });
   }
 }
 

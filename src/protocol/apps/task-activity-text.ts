@@ -1,7 +1,7 @@
 // How the master, the dashboard and the command line describe the figures of a named task.
 
 import { isTerm } from "../filter-fields.ts";
-import { count, duration } from "../text.ts";
+import { count, runTime } from "../text.ts";
 import type { AppActivityView, TaskActivity } from "./task-activity.ts";
 
 type Failing = NonNullable<TaskActivity["failing"]>;
@@ -46,6 +46,5 @@ export function failuresFilter(task: string, has: Pick<Failing, "failed" | "retr
 /** Formats a percentile. */
 export function timeText(ms: number | null): string {
   if (ms === null) return "–";
-  if (ms < 1) return "<1 ms";
-  return ms < 999.5 ? `${Math.round(ms)} ms` : duration(ms);
+  return ms < 1 ? "<1 ms" : runTime(ms);
 }

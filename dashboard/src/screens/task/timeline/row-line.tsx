@@ -2,7 +2,7 @@
 
 import { Link } from "@tanstack/react-router";
 import type { MouseEvent } from "react";
-import { duration, shortId } from "../../../../../src/protocol/text.ts";
+import { runTime, shortId } from "../../../../../src/protocol/text.ts";
 import { useLinkedJob } from "../../../api/queries.ts";
 import { dayAndTime, exactTime } from "../../../ui/format.ts";
 import { Icon } from "../../../ui/icons.tsx";
@@ -48,7 +48,7 @@ export function RowLine(props: {
         </button>
         <Status row={row} />
         <Track row={row} scale={scale} />
-        <span className="flow-took num">{ms === undefined ? "" : duration(ms)}</span>
+        <span className="flow-took num">{ms === undefined ? "" : runTime(ms)}</span>
         <span className="flow-version-name note">
           {version === undefined ? null : <Name text={version} />}
         </span>

@@ -1,6 +1,6 @@
 // The top of a timeline, which says where the task's time went. Its list is also the legend of the bars.
 
-import { duration } from "../../../../../src/protocol/text.ts";
+import { runTime } from "../../../../../src/protocol/text.ts";
 import { percent } from "../../../ui/format.ts";
 import { Name } from "../../../ui/parts.tsx";
 import type { Use } from "./row.ts";
@@ -34,7 +34,7 @@ export function Summary({ rows, life, isLive }: FlowRows & { readonly isLive: bo
   return (
     <div className="flow-summary">
       <p className="sentence small">
-        {isLive ? "So far it has taken" : "It took"} <b>{duration(totalMs)}</b>, and spent{" "}
+        {isLive ? "So far it has taken" : "It took"} <b>{runTime(totalMs)}</b>, and spent{" "}
         {percent(most.ms / totalMs)} of that {phrases[most.use]}.
         {longest?.ms ? (
           <>
@@ -43,7 +43,7 @@ export function Summary({ rows, life, isLive }: FlowRows & { readonly isLive: bo
             <b>
               <Name text={longest.name} />
             </b>
-            , at {duration(longest.ms)}.
+            , at {runTime(longest.ms)}.
           </>
         ) : null}
       </p>
@@ -56,7 +56,7 @@ export function Summary({ rows, life, isLive }: FlowRows & { readonly isLive: bo
         {spent.map(({ use, ms }) => (
           <li key={use}>
             <span className={`swatch flow-${use}`} aria-hidden="true" />
-            <b>{duration(ms)}</b> {phrases[use]}
+            <b>{runTime(ms)}</b> {phrases[use]}
           </li>
         ))}
       </ul>
