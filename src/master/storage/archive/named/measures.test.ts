@@ -94,6 +94,16 @@ test.for([1, 2])(
   },
 );
 
+test("a few jobs that fail after their wait do not condemn a flow whose others have succeeded", () => {
+  const { cluster, worker } = open(1);
+  const orders = Array.from({ length: 50 }, () => cluster.suspendedOrder());
+  for (const [n, job] of orders.entries()) {
+    cluster.send(job, "paid");
+    cluster.report(worker, job, n < 47 ? [{ task: 0 }] : failure);
+  }
+  expect(cluster.tasks.failingTasks).toEqual([]);
+});
+
 test("a few jobs that fail before their wait do not condemn a flow whose others are suspended", () => {
   const { cluster, worker } = open();
   for (let n = 0; n < 4; n++) {

@@ -80,6 +80,8 @@ function isNoNews(recent: RecentJobs, { kind, version }: Measure, wall: number):
   const { jobs } = recent;
   const isSound = kind === "attemptSucceeded" || kind === "attemptSuspended";
   if (!isSound || version !== recent.version) return false;
+  // Suspensions leave the window when a job fails after one, so successes must take their place.
+  if (kind === "attemptSucceeded" && jobs.some(({ state }) => state === "suspended")) return false;
   const isFresh = wall - (jobs[0]?.wall ?? 0) < freshMs;
   return isFresh && jobs.length === pastLimits.failingJobsMax && !jobs.some(isBad);
 }
