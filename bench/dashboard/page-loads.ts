@@ -34,7 +34,8 @@ const watcher = `{
     open++;
     try {
       const response = await send(...args);
-      if (response.status >= 400) refused.push(response.status + " " + response.url);
+      const isEmptyLog = response.status === 404 && response.url.includes("/logs?");
+      if (response.status >= 400 && !isEmptyLog) refused.push(response.status + " " + response.url);
       if (response.headers.get("content-type")?.includes("json")) await response.clone().blob();
       return response;
     } finally {

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { StreamItem } from "../../client/index.ts";
 import { shortId } from "../../protocol/text.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
-import type { Cli } from "../invocation/cli.ts";
+import { jsonLineOf, type Cli } from "../invocation/cli.ts";
 import { taskArgument } from "../invocation/id-arguments.ts";
 import { clusterOptions, described } from "../invocation/options.ts";
 import { usageError } from "../text/errors.ts";
@@ -39,9 +39,10 @@ export function defineStream(stream: Command, cli: Cli): void {
       signal,
     })) {
       isEmpty = false;
-      const to = item.kind === "value" ? "stdout" : "stderr";
-      if (options.json) cli.jsonLine(item);
-      else await writeRecord({ stream: to, bytes: Buffer.from(`${lineOf(item, cli)}\n`) }, cli);
+      const line = options.json ? jsonLineOf(item) : lineOf(item, cli);
+      const to = options.json || item.kind === "value" ? "stdout" : "stderr";
+      // Unlike `cli.print`, this waits for a slow reader.
+      await writeRecord({ stream: to, bytes: Buffer.from(`${line}\n`) }, cli);
     }
     if (isEmpty) cli.say(cli.err.dim(`${shortId(id)} emitted nothing.`));
   });

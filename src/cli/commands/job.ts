@@ -112,7 +112,7 @@ function defineCancel(cancel: Command, cli: Cli): void {
   described(cancel, "Cancel a job's unfinished tasks.", [
     "skein job cancel 4f2a",
     "skein job cancel - < ids.txt",
-    "skein job cancel --filter 'label.team=film state:waiting' --dry-run",
+    "skein job cancel --filter 'label.team=film state:ready' --dry-run",
   ]);
   clusterOptions(
     jsonOption(

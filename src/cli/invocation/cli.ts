@@ -42,6 +42,10 @@ export interface ReadOptions extends ClusterOptions {
 /** Version of the documents that --json prints. */
 const apiVersion = "skein/v1";
 
+export function jsonLineOf(document: object): string {
+  return JSON.stringify({ apiVersion, ...document });
+}
+
 export class Cli {
   readonly io: Io;
   readonly flags: CliFlags;
@@ -121,7 +125,7 @@ export class Cli {
 
   /** Prints a document on one line, for commands that print several or keep running. */
   jsonLine(document: object): void {
-    this.print(`${JSON.stringify({ apiVersion, ...document })}\n`);
+    this.print(`${jsonLineOf(document)}\n`);
   }
 
   get canShowProgress(): boolean {

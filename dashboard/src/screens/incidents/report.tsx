@@ -16,7 +16,7 @@ import { SpanForm } from "./span-form.tsx";
 
 export function IncidentReport() {
   const { incident } = useParams({ from: "/incidents/$incident" });
-  useCli([{ does: "This report", command: `skein incident ${shellWord(incident)}` }]);
+  useCli([{ does: "This report", command: `skein incident get ${shellWord(incident)}` }]);
   return <Report reported={{ incident }} name={`Incident ${incident}`} />;
 }
 

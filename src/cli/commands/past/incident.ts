@@ -97,7 +97,7 @@ async function showList(options: IncidentOptions, cli: Cli): Promise<void> {
   if (newest) cli.print(listPage(list.items, cli));
   if (list.partial !== undefined) cli.say(local(list.partial, cli.io.now()));
   const when = Object.keys(span).length > 0 ? "in that time range" : "in the last week";
-  cli.say(newest ? `Full report: skein incident ${newest.id}` : `No incidents ${when}.`);
+  cli.say(newest ? `Full report: skein incident get ${newest.id}` : `No incidents ${when}.`);
 }
 
 function local(sentence: string, today: number): string {
