@@ -1,6 +1,7 @@
 // Holds back the samples of a backlog that no batch has changed, such as that of a paused queue, until someone needs
 // them. An idle cluster thus neither wakes the archive's thread nor writes. A crash leaves a gap in the charts.
 
+import { isDeepStrictEqual } from "node:util";
 import { activitySpans } from "../queue-activity.ts";
 import type { TaskFigures } from "./task-activity.ts";
 
@@ -18,8 +19,8 @@ export class IdleSamples {
   }
 
   add(index: number, sample: Sample): void {
-    const [wall] = sample;
-    if (index === this.#last?.index) {
+    const [wall, ...backlogs] = sample;
+    if (index === this.#last?.index && isDeepStrictEqual(backlogs, this.#last.sample.slice(1))) {
       this.#walls = thinned([...this.#walls, wall], wall);
       return;
     }
