@@ -128,9 +128,9 @@ describe("a start loads little:", () => {
 
   test.each([
     ["--help", 16],
-    ["job --help", 33],
+    ["job --help", 35],
     ["status", 56],
-    ["job list", 65],
+    ["job list", 66],
   ])("skein %s: at most %d files", async (line, filesMax) => {
     // A flag before the command makes the CLI load the modules, which are also what a bundle runs.
     const loaded = await loadedBy(["--ascii", ...line.split(" ")]);

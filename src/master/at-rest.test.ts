@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -15,12 +16,28 @@ async function idleMaster() {
   return master;
 }
 
-test("the timers of an idle leader wake it about once per second", async () => {
+/** Files share a process, and a timer that an earlier one keeps renewing must not count as the master's. */
+function fakeOwnTimers() {
+  const own = new AsyncLocalStorage<boolean>();
+  const real = setTimeout;
   vi.useFakeTimers({
     toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance", "Date"],
     shouldAdvanceTime: true,
+    shouldClearNativeTimers: true,
   });
-  onTestFinished(() => void vi.useRealTimers());
+  const fake = setTimeout;
+  const routed = (...args: Parameters<typeof real>) => (own.getStore() ? fake : real)(...args);
+  globalThis.setTimeout = Object.assign(routed, fake);
+  own.enterWith(true);
+  onTestFinished(() => {
+    own.disable();
+    globalThis.setTimeout = fake;
+    vi.useRealTimers();
+  });
+}
+
+test("the timers of an idle leader wake it about once per second", async () => {
+  fakeOwnTimers();
   await using _master = await idleMaster();
   await vi.advanceTimersByTimeAsync(10_000);
   const [end, times] = [performance.now() + 20_000, new Set<number>()];
@@ -28,6 +45,7 @@ test("the timers of an idle leader wake it about once per second", async () => {
     await vi.advanceTimersToNextTimerAsync();
     times.add(Math.round(performance.now() / 50));
   }
+  expect(times.size).toBeGreaterThanOrEqual(20);
   expect(times.size).toBeLessThanOrEqual(35);
 });
 

@@ -25,7 +25,8 @@ async function enqueuePage(page: number): Promise<void> {
     task: "order",
     id: `order_${page}_${i}`,
     input: i,
-    delay: "30d",
+    // `why` shows whole hours, so they must not change between two reads.
+    delay: "43230m",
     labels: { shop: i % 50 === 0 ? "zürich" : "rome" },
     ...(i % 7 === 0 && { tenant: `t${i % 2}` }),
   }));

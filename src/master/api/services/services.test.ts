@@ -195,7 +195,7 @@ describe("secrets", () => {
     const { job } = replicas(world)[0] ?? expect.unreachable();
     const params: Record<string, string> = { job: job.id, service: "web", worker: "w1", task: "0" };
     for (const route of world.api.routes.filter((one) => /^GET (?!\/v1\/peer)/.test(one))) {
-      if (/outcomes|results|logs/.test(route)) continue; // These streams end only with the job.
+      if (/outcomes|results|logs|\/tasks\/.*\/stream/.test(route)) continue; // These streams end only with the job.
       const path = route.slice(4).replace(/\/:(\w+)/g, (_, key: string) => `/${params[key]}`);
       texts.push((await world.get(path)).text);
     }
