@@ -26,7 +26,8 @@ function fakeOwnTimers() {
     shouldClearNativeTimers: true,
   });
   const fake = setTimeout;
-  const routed = (...args: Parameters<typeof real>) => (own.getStore() ? fake : real)(...args);
+  const routed = (fire: () => void, ...rest: [number]) =>
+    own.getStore() ? fake(AsyncLocalStorage.bind(fire), ...rest) : real(fire, ...rest);
   globalThis.setTimeout = Object.assign(routed, fake);
   own.enterWith(true);
   onTestFinished(() => {
