@@ -1,8 +1,8 @@
-// Builds the page into dist/dashboard, with a gzipped copy of each file. There is only one script, because a
+// Builds the page into dist/dashboard, which keeps its assets only gzipped. There is only one script, because a
 // page cannot load further chunks after its master has died.
 
 import react from "@vitejs/plugin-react";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
@@ -15,11 +15,11 @@ function packed(): Plugin {
   return {
     name: "packed",
     writeBundle() {
-      for (const folder of [outDir, join(outDir, "assets")]) {
-        for (const name of readdirSync(folder)) {
-          if (!/\.(js|css|html|svg)$/.test(name)) continue;
-          writeFileSync(join(folder, `${name}.gz`), gzipSync(readFileSync(join(folder, name))));
-        }
+      const folder = join(outDir, "assets");
+      for (const name of readdirSync(folder)) {
+        const file = join(folder, name);
+        writeFileSync(`${file}.gz`, gzipSync(readFileSync(file)));
+        rmSync(file);
       }
     },
   };

@@ -6,7 +6,6 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
 import { chromium, type Browser, type Page as Tab } from "playwright-core";
 import type { ProcessCluster } from "../../test/processes/process-cluster.ts";
 import { median } from "../statistics.ts";
@@ -192,6 +191,6 @@ const whole = (value: number): string => value.toLocaleString("en-US");
 
 function scriptBytes(folder: string): number {
   return readdirSync(folder, { recursive: true, encoding: "utf8" })
-    .filter((file) => file.endsWith(".js"))
-    .reduce((sum, file) => sum + gzipSync(readFileSync(join(folder, file))).length, 0);
+    .filter((file) => file.endsWith(".js.gz"))
+    .reduce((sum, file) => sum + readFileSync(join(folder, file)).length, 0);
 }

@@ -1,9 +1,8 @@
 // Tests the dashboard of a real cluster in a real browser.
 
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { gzipSync } from "node:zlib";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { encodeLogMissing, encodeLogRecord } from "../../src/protocol/log-record.ts";
@@ -19,10 +18,9 @@ import { variants } from "../tools/run-mode.ts";
 const assets = fileURLToPath(new URL("../../dist/dashboard/assets", import.meta.url));
 
 test("its scripts are at most 250 kB, packed", () => {
-  const scripts = readdirSync(assets).filter((name) => name.endsWith(".js"));
-  const sizes = scripts.map((name) => gzipSync(readFileSync(`${assets}/${name}`)).length);
+  const scripts = readdirSync(assets).filter((name) => name.endsWith(".js.gz"));
+  const sizes = scripts.map((name) => readFileSync(`${assets}/${name}`).length);
   expect(sizes.reduce((a, b) => a + b, 0)).toBeLessThan(250_000);
-  expect(scripts.every((name) => existsSync(`${assets}/${name}.gz`))).toBe(true);
   // A page could not load a second script after its master has died.
   expect(scripts).toHaveLength(1);
 });

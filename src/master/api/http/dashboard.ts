@@ -13,6 +13,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { gunzipSync } from "node:zlib";
 import { takesGzip } from "./compression.ts";
 
 const types: Readonly<Record<string, string>> = {
@@ -26,6 +27,8 @@ const screens = new Set([
   "",
   "login",
   "jobs",
+  "apps",
+  "schedules",
   "services",
   "workers",
   "queues",
@@ -157,14 +160,16 @@ function readBuild(dir: string): ReadonlyMap<string, File> {
   for (const folder of ["", "assets"]) {
     if (!existsSync(join(dir, folder))) continue;
     for (const entry of readdirSync(join(dir, folder), { withFileTypes: true })) {
-      const type = types[extname(entry.name)];
+      const name = entry.name.replace(/\.gz$/, "");
+      const type = types[extname(name)];
       if (!entry.isFile() || type === undefined) continue;
-      const place = join(dir, folder, entry.name);
-      const bytes = readFileSync(place);
-      files.set(`/${folder === "" ? "" : `${folder}/`}${entry.name}`, {
+      const stored = readFileSync(join(dir, folder, entry.name));
+      const packed = name === entry.name ? undefined : stored;
+      const bytes = packed ? gunzipSync(packed) : stored;
+      files.set(`/${folder === "" ? "" : `${folder}/`}${name}`, {
         type,
         bytes,
-        packed: existsSync(`${place}.gz`) ? readFileSync(`${place}.gz`) : undefined,
+        packed,
         etag: `"${createHash("sha256").update(bytes).digest("base64url").slice(0, 22)}"`,
         immutable: folder === "assets",
       });

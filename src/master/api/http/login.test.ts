@@ -20,8 +20,7 @@ beforeAll(async () => {
   dir = await mkdtemp(join(tmpdir(), "skein-dashboard-"));
   await mkdir(join(dir, "assets"));
   await writeFile(join(dir, "index.html"), "<!doctype html><title>Skein</title>");
-  await writeFile(join(dir, "assets", "main-abc.js"), "alert(1)");
-  await writeFile(join(dir, "assets", "main-abc.js.gz"), gzipSync("packed"));
+  await writeFile(join(dir, "assets", "main-abc.js.gz"), gzipSync("alert(1)"));
   await writeFile(join(dir, "assets", "notes.txt"), "not a file of the page");
   world = await ApiWorld.open({ dashboardDir: dir });
   world.master.loop.peek((state) => {
@@ -309,7 +308,7 @@ describe("files of the dashboard", () => {
       "alert(1)",
     ]);
     const packed = await load("/assets/main-abc.js", { "accept-encoding": "br, gzip" });
-    expect([packed.headers["content-encoding"], packed.text]).toEqual(["gzip", "packed"]);
+    expect([packed.headers["content-encoding"], packed.text]).toEqual(["gzip", "alert(1)"]);
     const { headers } = await load("/");
     expect((await load("/", { "if-none-match": headers["etag"] as string })).status).toBe(304);
     expect((await load("/", {}, "HEAD")).text).toBe("");
