@@ -22,7 +22,7 @@ const taskSchema = z.object({
       since: z.string(),
       /** The version whose deploy the failures began with, or null. */
       version: z.string().nullable(),
-      /** Of the last `jobs` jobs, `failed` have failed, and `retrying` are unfinished after a failed attempt. */
+      /** The number of recent jobs, and how many of them have failed or are awaiting a retry. */
       jobs: z.int(),
       failed: z.int(),
       retrying: z.int(),

@@ -64,7 +64,7 @@ test("jobs in a long backoff make their task a failing one, until they are cance
   expect(texts()).toEqual([]);
 });
 
-test("failures that a retry repairs, and one bad input, are no trouble", () => {
+test("neither transient failures nor a single bad input raise a trouble", () => {
   deploy("v1", { retry: { ...once, attempts: 50, backoffMs: 1_000, backoffMaxMs: 1_000 } });
   cluster.run(30);
   const [bad] = charge(30, "fails");

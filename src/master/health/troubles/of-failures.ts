@@ -1,6 +1,6 @@
-// Decides from the streaks of failures whether a task or a worker is to blame (X13). A task that has never worked,
-// one bad input, and a task that fails now and then everywhere are no trouble: their owner sees them. Named
-// tasks are judged by their recent jobs instead (of-apps.ts).
+// Decides from the streaks of failures whether a task or a worker is to blame (X13). No trouble is raised for a
+// task that has never worked, a single bad input, or intermittent failures on all workers, because the job's owner
+// sees those. Named tasks are judged by their recent jobs instead (of-apps.ts).
 
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";

@@ -70,7 +70,7 @@ test("a suspension is neither a failure nor a wait", () => {
   expect(cluster.take()).toEqual(["enqueued", "waited 0", "attemptSuspended", "waited 400"]);
 });
 
-test("a lost worker is no failure, and a job with its own code is not measured", () => {
+test("a lost worker does not count as a failure, and submitted code is not measured", () => {
   const { cluster, worker } = open();
   enqueue(cluster, "order");
   cluster.submit({ spec: { task: "order" } });
