@@ -130,7 +130,8 @@ test("a directory of 0.1.0 listens once no old master runs, and old programs go 
   using old = installRelease("0.1.0");
   const dir = newFolder();
   const oldMaster = started(["master", "--data", dir, "--port", "0"], old.cli);
-  await oldMaster.says(/leader elected/);
+  // These are the words of 0.1.0.
+  await oldMaster.says(/a leader is elected/);
   await started(["queue", "set", "night", "--data", dir, "--weight", "2"], old.cli).ended();
   await expect(listening(dir, { id: "m2" })).rejects.toMatchObject({
     code: "not_yet",
