@@ -87,8 +87,11 @@ describe.each([
   test("goes on after a cancel and a timeout that are obeyed", async () => {
     await using trial = await ready(await start({ job: { killGraceMs: 60_000 } }));
     trial.give("wait", "obeys");
-    trial.giveJobs(["obeys"], () => ({ timeouts: { queuedMs: 0, runMs: 20, silenceMs: 0 } }));
-    await trial.until(() => trial.ends.length === 1);
+    // A slot gives an attempt back if it times out before it starts, as it may on a busy machine.
+    for (let tries = 1; trial.ends.length === 0; tries++) {
+      trial.giveJobs(["obeys"], () => ({ timeouts: { queuedMs: 0, runMs: 20, silenceMs: 0 } }));
+      await trial.until(() => trial.ends.length + trial.dropped.length === tries);
+    }
     trial.cancel(1, endReasons.cancelled.code, 60_000);
     trial.give("go");
     await trial.until(() => trial.ends.length === 4);
