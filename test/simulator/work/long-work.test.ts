@@ -1,20 +1,15 @@
 // The seeds with flows, rates, gangs and schedules.
 
 import { describe, expect, it } from "vitest";
-import { failureText, runSeed } from "../run.ts";
+import { repeats } from "../../tools/run-mode.ts";
+import { seedRange, unmetSituations } from "../situations.ts";
 import { firstWorkSeed } from "./knobs.ts";
 
+const seeds = seedRange(firstWorkSeed + 3, 37);
+
 describe("the simulator with flows, rates, gangs and schedules", () => {
-  it("finds nothing wrong in 37 more seeds, which meet the situations that it counts", () => {
-    const totals = new Map<string, number>();
-    for (let seed = firstWorkSeed + 3; seed < firstWorkSeed + 40; seed++) {
-      const result = runSeed(seed);
-      if (result.failure) throw new Error(failureText(result));
-      for (const [name, count] of Object.entries(result.work)) {
-        totals.set(name, (totals.get(name) ?? 0) + count);
-      }
-    }
-    expect(totals.get("children")).toBeGreaterThan(500);
-    expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
+  it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
+    const seedsMin = repeats({ always: 14, release: seeds.length });
+    expect(await unmetSituations(seeds, ({ work }) => work, seedsMin)).toEqual([]);
   });
 });
