@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { version } from "../lib/version.ts";
 import { errorKinds, isErrorCode, type ErrorCode } from "../protocol/errors.ts";
+import type { PhaseCounts } from "../protocol/model.ts";
 import type { JobView, TaskView, WorkerView } from "../protocol/views.ts";
 import type { Io, Sink } from "./process/io.ts";
 import { runCli } from "./program.ts";
@@ -187,6 +188,13 @@ export function fakeJob(more: Partial<JobView> = {}): JobView {
 export function counts(more: Partial<JobView["counts"]>): JobView["counts"] {
   const none = { waiting: 0, ready: 0, backoff: 0, assigned: 0 };
   return { ...none, succeeded: 0, failed: 0, cancelled: 0, ...more };
+}
+
+/** The unfinished jobs and tasks by their phase. By default, each job has one task. */
+export function work(jobs: Partial<PhaseCounts>, tasks = jobs) {
+  // oxfmt-ignore
+  const none = { ready: 0, running: 0, delayed: 0, retrying: 0, suspended: 0, held: 0, blocked: 0, open: 0 };
+  return { jobs: { ...none, ...jobs }, tasks: { ...none, ...tasks } };
 }
 
 export function fakeTask(more: Partial<TaskView> = {}): TaskView {

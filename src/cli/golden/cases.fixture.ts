@@ -180,6 +180,7 @@ export const cases: Readonly<Record<string, readonly Case[]>> = {
     line("job get b01d"),
     line("job get a5c5"),
     line("job get de1a"),
+    line("job get 01d0"),
     line("job get 0de7"),
     line("job get beef"),
   ],

@@ -9,6 +9,7 @@ const running = { state: "running", queue: "ci", ended: null } as const;
 const build = fakeJob({
   ...running,
   id: "b01d000011112222",
+  phase: "running",
   task: "build",
   tasks: 1,
   attempts: 1,
@@ -22,6 +23,7 @@ const build = fakeJob({
 const upload = fakeJob({
   ...running,
   id: "a5c5000011112222",
+  phase: "held",
   task: "upload",
   labels: { flow: build.id },
   after: [{ job: "4f2a91c0d1e2f3a4", mode: "all", on: "ended" }],
@@ -34,7 +36,14 @@ const upload = fakeJob({
 
 const open = { reason: null, attempt: 1 } as const;
 const sleeping = fakeTask({ ...open, job: build.id, task: 0, state: "assigned", asleep: true });
-const asking = fakeTask({ ...open, job: upload.id, task: 1, state: "backoff", asks: true });
+const asking = fakeTask({
+  ...open,
+  job: upload.id,
+  task: 1,
+  state: "backoff",
+  phase: "held",
+  asks: true,
+});
 const askingTask: TaskDetailView = {
   ...asking,
   input: "b.tgz",
@@ -65,7 +74,7 @@ const lists: Readonly<Record<string, object>> = {
 export function withFlows(world: FakeRoutes): FakeRoutes {
   const ofJob = ({ id }: JobView, path: string, answer: object) =>
     [id, id.slice(0, 4)].map((name) => [`GET /v1/jobs/${name}${path}`, () => answer] as const);
-  const answered: JobView = { ...upload, asks: undefined };
+  const answered: JobView = { ...upload, phase: "ready", asks: undefined };
   return {
     ...world,
     ...Object.fromEntries([
@@ -82,7 +91,12 @@ export function withFlows(world: FakeRoutes): FakeRoutes {
       request.body.includes('"overlap":"skip"')
         ? { ...build, isNew: false, skipped: true }
         : (world["POST /v1/jobs"]?.(request) ?? {}),
-    "POST /v1/jobs/a5c5/tasks/1/retry": () => ({ ...asking, state: "ready", asks: undefined }),
+    "POST /v1/jobs/a5c5/tasks/1/retry": () => ({
+      ...asking,
+      state: "ready",
+      phase: undefined,
+      asks: undefined,
+    }),
     [`POST /v1/jobs/${upload.id}/retry`]: () => answered,
   };
 }

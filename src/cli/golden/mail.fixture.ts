@@ -1,7 +1,7 @@
 // The small jobs in the golden files. Only the queue "mail" and a search for a label's value have them.
 
 import type { JobErrorsView, JobView, QueueActivityView } from "../../client/index.ts";
-import { counts, fakeJob, noon, page, type FakeRoutes } from "../fakes.fixture.ts";
+import { counts, fakeJob, noon, page, work, type FakeRoutes } from "../fakes.fixture.ts";
 
 const full = {
   reason: "error",
@@ -34,6 +34,7 @@ const failed = email(1207, {
 });
 const retrying = email(1208, {
   state: "running",
+  phase: "retrying",
   ended: null,
   counts: counts({ backoff: 1 }),
   error: { task: 0, ...late },
@@ -71,6 +72,7 @@ const activity: QueueActivityView["items"][number] = {
   failed: lately(0, 0, 0, 21, 0, 0, 9, 0, 0, 0),
   cancelled: lately(),
   backlog: lately(1_500, 1_800, 1_400, 929, 449, 59, 1, 1, 1, 1),
+  ready: lately(1_500, 1_800, 1_400, 929, 449, 59, 0, 0, 0, 0),
 };
 
 const queue = {
@@ -83,6 +85,7 @@ const queue = {
   waiting: 1,
   assigned: 0,
   jobs: 1,
+  phases: work({ retrying: 1 }),
 };
 
 /** Adds the small jobs to the routes of world.fixture.ts. */

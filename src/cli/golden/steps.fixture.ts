@@ -13,6 +13,7 @@ const order = fakeJob({
   id,
   task: "order",
   state: "waiting",
+  phase: "suspended",
   ended: null,
   tasks: 1,
   attempts: 2,

@@ -21,9 +21,9 @@ import { taskSchema } from "../../protocol/views.ts";
 import { encodeOutcomes, type OutcomeItem } from "../../protocol/outcome-block.ts";
 import { pictureStates } from "../../protocol/picture-states.ts";
 import { encodeRecord } from "../../protocol/outcome-stream.ts";
-import { fakeMaster, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts";
+import { fakeMaster, fakeOverview, fakeStatus, wellRoutes } from "../doctor/cluster.fixture.ts";
 import { counts, fakeJob, fakeTask, fakeWorker, noon, page, problem } from "../fakes.fixture.ts";
-import type { FakeRoutes } from "../fakes.fixture.ts";
+import { work, type FakeRoutes } from "../fakes.fixture.ts";
 import type { MachineProbe } from "../doctor/machine.ts";
 import { streamOf } from "./stream.fixture.ts";
 import { smallFacts } from "../report/facts.fixture.ts";
@@ -35,6 +35,7 @@ const square = fakeJob({ labels: { team: "film" } });
 const render = fakeJob({
   id: "77aa00112233ffee",
   state: "running",
+  phase: "running",
   task: "render-the-long-shot-of-geese-over-the-lake",
   queue: "film",
   priority: 10,
@@ -60,6 +61,7 @@ const encode = fakeJob({
 const train = fakeJob({
   id: "c0de00aa55667788",
   state: "waiting",
+  phase: "ready",
   task: "train",
   tasks: 1,
   counts: counts({ ready: 1 }),
@@ -67,6 +69,15 @@ const train = fakeJob({
   runMs: 0,
   started: null,
   ended: null,
+});
+const delayMs = 7 * 86_400_000;
+const delayed = fakeJob({
+  ...train,
+  id: "de1a00aa55667788",
+  phase: "delayed",
+  counts: counts({ waiting: 1 }),
+  delayMs,
+  due: new Date(Date.parse(train.created) + delayMs).toISOString(),
 });
 const jobs = [train, render, encode, square];
 /** The job returned to `skein map` and `skein run -- true`. */
@@ -228,6 +239,7 @@ const queue: QueueView = {
   waiting: 1,
   assigned: 0,
   jobs: 1,
+  phases: work({ ready: 1 }),
 };
 const film = {
   ...queue,
@@ -237,8 +249,17 @@ const film = {
   rate: { count: 100, perMs: 60_000 },
   waiting: 30,
   assigned: 2,
+  phases: work({ running: 1 }, { ready: 30, running: 2 }),
 };
-const night = { ...queue, name: "night", paused: true, pausedReason: "the disk is full", jobs: 0 };
+const night = {
+  ...queue,
+  name: "night",
+  paused: true,
+  pausedReason: "the disk is full",
+  waiting: 0,
+  jobs: 0,
+  phases: work({}),
+};
 
 const survives = "Can lose 1 of 2 masters, and no machine: all masters share one disk.";
 const masters = (address: string): readonly MasterView[] => [
@@ -372,11 +393,9 @@ const jobsRoutes: FakeRoutes = {
     }
     return page(jobs, 2_000);
   },
-  "GET /v1/jobs/de1a": () => {
-    const delayMs = 7 * 86_400_000;
-    const due = new Date(Date.parse(train.created) + delayMs).toISOString();
-    return { ...train, id: "de1a00aa55667788", counts: counts({ waiting: 1 }), delayMs, due };
-  },
+  "GET /v1/jobs/de1a": () => delayed,
+  // The same job from a master of 0.7.0, which sends no phase.
+  "GET /v1/jobs/01d0": () => ({ ...delayed, id: "01d000aa55667788", phase: undefined }),
   "GET /v1/jobs/beef": () => problem("not_found", "There is no job beef."),
   ...Object.assign({}, ...[...jobs, mapped, ran].map(jobRoutes)),
   "POST /v1/jobs": ({ body }) => submitted(body),
@@ -404,9 +423,12 @@ export function worldRoutes(url: () => string): FakeRoutes {
         slots: { cpu: 40, used: 2 },
         jobs: { unfinished: 2, finished: 2 },
         tasks: counts({ ready: 31, assigned: 2, succeeded: 1_013, failed: 4 }),
+        phases: work({ ready: 1, running: 1 }, { ready: 31, running: 2 }),
         masters: { standingBy: ["m2"], away: [], unknown: [] },
         survives,
       }),
+    "GET /v1/overview": () =>
+      fakeOverview({ phases: work({ running: 1 }, { ready: 30, running: 3 }) }),
     ...jobsRoutes,
     "GET /v1/workers": () => page(workers(own())),
     "GET /v1/workers/gpu-1": () => ({
@@ -434,6 +456,7 @@ export function worldRoutes(url: () => string): FakeRoutes {
       succeeded: [0, 10, 40, 120],
       failed: [0, 0, 0, 3],
       waiting: [500, 400, 300, 31],
+      ready: [500, 400, 300, 31],
       assigned: [8, 8, 8, 2],
       used: [8, 8, 8, 2],
       total: [8, 8, 8, 8],
