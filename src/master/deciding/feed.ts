@@ -9,7 +9,7 @@ import type { State } from "../../core/state.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { Archive, ArchiveEvent } from "../storage/archive/archive.ts";
 import { factsOf } from "../storage/archive/job-json.ts";
-import { measuresOf } from "../storage/archive/named/measures.ts";
+import { measuresOf, type Measure } from "../storage/archive/named/measures.ts";
 import { noteWords } from "../storage/archive/timeline/timeline-words.ts";
 import type { OutcomeHub } from "./hub.ts";
 
@@ -22,8 +22,15 @@ export interface FedBatch {
 /** The feature level from which every master can open an archive that has only narrow rows. */
 const narrowArchiveLevel = 7;
 
-/** Archives a batch. The position of an effect is its batch's index and its own place in it. */
-export function feedArchive(state: State, batch: FedBatch, archive: Pick<Archive, "add">): void {
+/**
+ * Archives a batch. The position of an effect is its batch's index and its own place in it. Returns the batch's
+ * measures, which the leader's metrics also count.
+ */
+export function feedArchive(
+  state: State,
+  batch: FedBatch,
+  archive: Pick<Archive, "add">,
+): readonly Measure[] {
   const events: ArchiveEvent[] = [];
   for (const [n, effect] of batch.effects.entries()) {
     const event = toEvent(state, effect, n);
@@ -32,6 +39,7 @@ export function feedArchive(state: State, batch: FedBatch, archive: Pick<Archive
   const measures = measuresOf(state, batch.effects);
   if (measures.length > 0) events.push({ kind: "measures", measures });
   archive.add(batch.index, batch.wall, events);
+  return measures;
 }
 
 function toEvent(state: State, effect: Effect, n: number): ArchiveEvent | undefined {

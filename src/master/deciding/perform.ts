@@ -21,6 +21,7 @@ export type PerformingParts = Pick<
   readonly snapshots: Pick<Master["snapshots"], "appended">;
   readonly copies: Pick<Master["copies"], "elected" | "freed">;
   readonly store?: { elected(): void } | undefined;
+  readonly metrics?: Master["metrics"];
   readonly blobs?: Master["blobs"];
   readonly services?: Master["services"];
   readonly planner?: Master["planner"];
@@ -70,7 +71,8 @@ export function perform(
     if (rare.length > 0) services?.term?.performed(state, rare);
     if (durable.bytes.length === 0) return; // nothing was appended: recalls only
     if (loop.leads) peers.appended(durable.index);
-    feedArchive(state, durable, master.archive);
+    const measures = feedArchive(state, durable, master.archive);
+    if (loop.leads) for (const measure of measures) master.metrics?.named.count(measure);
     notifyHub(state, durable, master.hub);
     master.history.add(durable.index, durable.wall, durable.bytes);
     master.snapshots.appended(durable);

@@ -15,7 +15,6 @@ import { endReason } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import type { Durable, LoopPorts } from "../../deciding/loop/loop-ports.ts";
-import { measuresOf } from "../../storage/archive/named/measures.ts";
 import { NamedMetrics } from "./named-metrics.ts";
 import { BoundedNames, other } from "./bounded-names.ts";
 import { Registry } from "./registry.ts";
@@ -166,7 +165,6 @@ export class Metrics {
       this.snapshotSeenAt = performance.now();
     }
     if (!leads) return;
-    for (const measure of measuresOf(state, durable.effects)) this.named.count(measure);
     let assigned = 0;
     for (const effect of durable.effects) {
       if (effect.kind === "start") {
