@@ -20,6 +20,11 @@ export function runTime(ms: number): string {
   return ms < 999.5 ? `${Math.max(0, Math.round(ms))} ms` : duration(ms);
 }
 
+/** Like `runTime`, for calls and the ticks of an axis, which are often below a millisecond: "0.8 ms", "42 ms". */
+export function latency(ms: number): string {
+  return ms < 9.95 ? `${ms.toFixed(1)} ms` : runTime(ms);
+}
+
 function both(large: number, unit: string, small: number, smaller: string): string {
   return small === 0 ? `${large}${unit}` : `${large}${unit} ${small}${smaller}`;
 }

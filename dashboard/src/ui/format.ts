@@ -2,7 +2,7 @@
 // Components put the exact value in a tooltip.
 
 import { withLocalTimes } from "../../../src/protocol/past/local-times.ts";
-import { count, duration } from "../../../src/protocol/text.ts";
+import { count } from "../../../src/protocol/text.ts";
 
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
 
@@ -12,10 +12,6 @@ export function rate(perSecond: number): string {
   if (perSecond === 0) return "0/s";
   return `${perSecond < 10 ? perSecond.toFixed(1) : compact(Math.round(perSecond))}/s`;
 }
-
-/** Calls and the ticks of an axis need more digits than `duration` gives. */
-export const latency = (ms: number): string =>
-  ms < 999.5 ? `${ms.toFixed(ms < 9.95 ? 1 : 0)} ms` : duration(ms);
 
 export const percent = (share: number): string =>
   `${share > 0 && share < 0.01 ? "<1" : Math.round(share * 100)} %`;

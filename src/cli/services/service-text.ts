@@ -5,7 +5,7 @@ import type { ServiceVersionView } from "../../protocol/services/service-views.t
 import { newestVersion, replicaLabel } from "../../protocol/services/service-words.ts";
 import { exposureText, replicasText } from "../../protocol/services/service-words.ts";
 import type { Cli } from "../invocation/cli.ts";
-import { ago, amount, between, count, duration, labelText } from "../../protocol/text.ts";
+import { ago, amount, between, count, duration, labelText, latency } from "../../protocol/text.ts";
 import { fieldList, state, table } from "../text/render.ts";
 import type { Style } from "../text/style.ts";
 import { linesOf } from "../text/wrap.ts";
@@ -22,8 +22,8 @@ export function serviceTable(services: readonly ServiceItem[], style: Style): st
       { title: "VERSION", cell: (one) => versionText(one, style) },
       { title: "REPLICAS", cell: replicasText },
       { title: "CALLS/S", cell: ({ calls }) => rate(calls?.perSecond), align: "right" },
-      { title: "P50", cell: ({ calls }) => latency(calls?.p50Ms), ...right },
-      { title: "P99", cell: ({ calls }) => latency(calls?.p99Ms), ...right },
+      { title: "P50", cell: ({ calls }) => latencyText(calls?.p50Ms), ...right },
+      { title: "P99", cell: ({ calls }) => latencyText(calls?.p99Ms), ...right },
       { title: "FAILED/S", cell: ({ calls }) => rate(calls?.failedPerSecond), ...right },
     ],
     services,
@@ -36,7 +36,9 @@ export function servicePage(service: AnyView<"service">, cli: Cli): string {
   const shown = newestVersion(service);
   const load = calls && [
     `${rate(calls.perSecond)} per second, ${rate(calls.failedPerSecond)} of them failed`,
-    ...(calls.p50Ms === null ? [] : [`p50 ${latency(calls.p50Ms)}, p99 ${latency(calls.p99Ms)}`]),
+    ...(calls.p50Ms === null
+      ? []
+      : [`p50 ${latencyText(calls.p50Ms)}, p99 ${latencyText(calls.p99Ms)}`]),
     `${count(calls.running)} running, ${count(calls.waiting)} waiting`,
     ...(calls.sockets === 0 ? [] : [`WebSockets: ${count(calls.sockets)}`]),
   ];
@@ -142,8 +144,6 @@ function rate(perSecond: number | undefined): string {
   return perSecond > 0 && perSecond < 9.95 ? perSecond.toFixed(1) : count(Math.round(perSecond));
 }
 
-/** Calls are often faster than the millisecond to which `duration` rounds. */
-function latency(ms: number | null | undefined): string {
-  if (ms === null || ms === undefined) return "-";
-  return ms < 9.95 ? `${ms.toFixed(1)} ms` : ms < 999.5 ? `${Math.round(ms)} ms` : duration(ms);
+function latencyText(ms: number | null | undefined): string {
+  return ms === null || ms === undefined ? "-" : latency(ms);
 }

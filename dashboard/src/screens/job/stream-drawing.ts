@@ -2,8 +2,8 @@
 
 import type { StreamView } from "../../../../src/client/index.ts";
 import { pictureStates } from "../../../../src/protocol/picture-states.ts";
+import { latency } from "../../../../src/protocol/text.ts";
 import { themeColour, type Canvas } from "../../ui/canvas.ts";
-import { latency } from "../../ui/format.ts";
 import { lookOf } from "../../ui/states.tsx";
 
 export const namesPx = 120;

@@ -1,8 +1,8 @@
 // A service's calls, failures, latency and replicas over time.
 
 import type { AnyView } from "../../../../src/client/index.ts";
-import { age, count, plural } from "../../../../src/protocol/text.ts";
-import { latency, percent, rate } from "../../ui/format.ts";
+import { age, count, latency, plural } from "../../../../src/protocol/text.ts";
+import { percent, rate } from "../../ui/format.ts";
 import { Spark } from "../../ui/spark.tsx";
 
 type Point = NonNullable<AnyView<"service">["series"]>[number];

@@ -3,10 +3,10 @@
 import { useNavigate } from "@tanstack/react-router";
 import type { AnyItem } from "../../../../src/client/index.ts";
 import { replicasText } from "../../../../src/protocol/services/service-words.ts";
-import { count, plural } from "../../../../src/protocol/text.ts";
+import { count, latency, plural } from "../../../../src/protocol/text.ts";
 import { useServices } from "../../api/services.ts";
 import { useCli } from "../../ui/cli.tsx";
-import { latency, rate } from "../../ui/format.ts";
+import { rate } from "../../ui/format.ts";
 import { Command, Empty, Loading, Trouble } from "../../ui/parts.tsx";
 import { ServiceLink } from "../../ui/service-link.tsx";
 import { ServiceState } from "../../ui/states.tsx";
