@@ -94,7 +94,7 @@ export const pastLimits = {
   troubleUndecidedMs: 1_800_000,
   /**
    * Maximum number of troubles with the same name that are tracked concurrently, to leave space for others.
-   * @reached Further troubles are tracked when there is space.
+   * @reached Further troubles are tracked when there is space. `ManyTasksFailing` reports further failing tasks.
    */
   troublesEachMax: 8,
   /**

@@ -8,6 +8,7 @@ export const troubleSubjects = {
   WorkerAiling: "worker",
   WorkerFailing: "worker",
   TaskFailing: "task",
+  ManyTasksFailing: "cluster",
   QueuePaused: "queue",
   NothingFits: "task",
   ArchiveTrouble: "master",

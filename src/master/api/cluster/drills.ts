@@ -37,7 +37,7 @@ export async function handleBeginDrill(
 
 /** A failing task of an app can stay reported for a day, and makes no hand-over risky. */
 function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
-  return name === "TaskFailing" && facts?.["isNamed"] === true;
+  return name === "ManyTasksFailing" || (name === "TaskFailing" && facts?.["isNamed"] === true);
 }
 
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */

@@ -197,6 +197,10 @@ const table: Readonly<Record<KindName, Kind>> = {
     unexplained: (who) => `task ${who} failed`,
     advice: aboutTask,
   },
+  ManyTasksFailing: {
+    sentence: (_, was) => `The cluster ${was} running many failing tasks`,
+    advice: () => [say("Look for a cause that the tasks share.", "skein job errors")],
+  },
   QueuePaused: {
     blocksTasks: true,
     remedy: ({ about }, { pausedQueues }) => {

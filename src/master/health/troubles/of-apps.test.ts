@@ -118,3 +118,21 @@ test("a task is not blamed for the worker that fails most of its jobs", () => {
   cluster.run(40, () => Array.from({ length: 6 }, () => enqueue(cluster, "charge")));
   expect(cluster.story).toEqual([expect.stringMatching(/^WorkerFailing w2/)]);
 });
+
+test("one more trouble names the failing tasks that get none of their own", () => {
+  const names = Array.from({ length: pastLimits.troublesEachMax + 1 }, (_, i) => `task${i}`);
+  const run = (tasks: readonly string[], jobs: number, end: "succeeds" | "fails") => {
+    cluster.behaviour = () => end;
+    for (const task of tasks) for (let i = 0; i < jobs; i++) enqueue(cluster, task);
+    cluster.run(70);
+  };
+  const summary = () => [...cluster.state.troubles.values()].filter(({ about }) => about === "");
+  deploy("v1", { names });
+  run(names.slice(0, -1), 3, "fails");
+  expect(summary()).toEqual([]);
+  run(["task8"], 3, "fails");
+  const text = "9 tasks are failing: task8, task0, task1, task2, task3 and 4 more.";
+  expect(summary()).toMatchObject([{ name: "ManyTasksFailing", text }]);
+  run(["task0"], 5, "succeeds");
+  expect(summary()).toEqual([]);
+});

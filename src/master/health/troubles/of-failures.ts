@@ -4,6 +4,7 @@
 
 import { couldEverRun } from "../../../core/placement/filters.ts";
 import type { Job, State, Worker } from "../../../core/state.ts";
+import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { count, listed, shortId } from "../../../protocol/text.ts";
 import {
@@ -45,12 +46,14 @@ export function ofFailures(
   named: readonly FailingTask[],
 ): Problem[] {
   const problems: Problem[] = [];
+  const tasks = new Set<string>();
   const charges = new Map<Worker, Charge[]>();
   for (const [task, record] of failing) {
     const workers = failingEverywhere(state, record, now);
     if (workers && record.streak) {
       if (isTaskTrouble(state, record, record.streak)) {
         problems.push(taskProblem(state, task, record.streak, workers, now));
+        tasks.add(task);
       }
       if (workers.failing.length > 1 || record.streak.newCode) continue;
     }
@@ -60,12 +63,11 @@ export function ofFailures(
   }
   // If a worker is to blame, the task is not. But the first worker of a bad deploy is only its messenger.
   const charged = new Set([...charges.values()].flat().map(({ task }) => task));
-  const ofApps = named
-    .filter(({ task, deploy }) => deploy !== null || !charged.has(task))
-    .slice(0, namedTasksMax)
-    .map((one) => namedTaskProblem(state, one));
+  const blamed = named.filter(({ task, deploy }) => deploy !== null || !charged.has(task));
+  const ofApps = blamed.slice(0, namedTasksMax).map((one) => namedTaskProblem(state, one));
+  for (const { task } of blamed) tasks.add(task);
   const ofWorkers = [...charges].map(([worker, own]) => workerProblem(worker, own, now));
-  return [...ofWorkers, ...problems, ...ofApps];
+  return [...ofWorkers, ...ofManyTasks(state, tasks), ...problems, ...ofApps];
 }
 
 // ── tasks ────────────────────────────────────────────────────────────────────────────────
@@ -136,6 +138,18 @@ function taskProblem(
   );
   const ages = agesOf([streak], now);
   return asTrouble(problem, { name: "TaskFailing", about: task, facts, ages });
+}
+
+/** Only a few tasks get a trouble of their own, so without this one no hook would hear of the others. */
+function ofManyTasks({ troubles }: State, tasks: ReadonlySet<string>): Problem[] {
+  if (tasks.size <= pastLimits.troublesEachMax) return [];
+  const isOpen = (about: string) => troubles.has(troubleKey({ name: "TaskFailing", about }));
+  const names = [...tasks].toSorted((a, b) => Number(isOpen(a)) - Number(isOpen(b)));
+  const text = `${count(names.length)} tasks are failing: ${listed(names)}.`;
+  const problem = warn(text, "skein job errors", "/jobs");
+  // It begins after the troubles of single tasks, so that its text starts with the tasks that they leave out.
+  const patienceMs = pastLimits.troubleReturnMs + pastLimits.troubleAfterMs;
+  return [asTrouble(problem, { name: "ManyTasksFailing", about: "", patienceMs })];
 }
 
 // ── workers ──────────────────────────────────────────────────────────────────────────────
