@@ -279,6 +279,29 @@ test("a take-back keeps an earlier verdict on a task, and the replay counts noth
   expect(store.tasks.failing).toMatchObject([{ task: "charge" }]);
 });
 
+test("a queue's chart counts each job once after a take-back within a bucket", () => {
+  const [before, after] = [{ created: noon }, { created: noon + 1 }];
+  const first = [jobEvent(1, before), jobEvent(2, before), endEvent(1, "succeeded", before)];
+  const later = {
+    index: 2,
+    wall: noon + 1,
+    events: [endEvent(2, "failed", before), jobEvent(3, after)],
+  };
+  store.add({ index: 1, wall: noon, events: first });
+  store.add(later);
+  store.commit();
+  const jobs = [{ number: 2, tasks: 1, hasEnded: false }];
+  takeBack(connection, { index: 1, wall: noon, nextJob: 3, jobs });
+  restart();
+  store.add(later);
+  store.commit();
+  for (const span of ["15m", "24h"] as const) {
+    const [film] = store.activity.activity({ queues: ["film"], span, now: noon }, new Map());
+    const series = [film?.submitted, film?.succeeded, film?.failed, film?.cancelled];
+    expect(series.map((points) => points?.at(-1))).toEqual([3, 1, 1, 0]);
+  }
+});
+
 test("the verdicts on tasks are dropped once an old version has added batches", () => {
   add(threeFailures);
   store.commit();

@@ -55,10 +55,18 @@ export class QueueActivityTable {
     this.#counts.clear();
   }
 
-  /** Deletes the steps that began after a time. */
+  /**
+   * Forgets what was counted after a time. The step that contains it is counted again from the rows of jobs, which must
+   * have been taken back. That misses the jobs that have been pruned or deleted.
+   */
   takeBack(wall: number): void {
-    this.#statements.removeAfter.run(wall);
-    this.#statements.removePeaksAfter.run(wall);
+    const { removeAfter, removePeaksAfter, recount } = this.#statements;
+    removeAfter.run(wall);
+    removePeaksAfter.run(wall);
+    for (const { stepMs } of Object.values(activitySpans)) {
+      const step = Math.floor(wall / stepMs);
+      recount.run({ $ms: stepMs, $step: step, $from: step * stepMs, $to: wall });
+    }
   }
 
   activity(query: ActivityQuery, totals: ReadonlyMap<string, JobCounts>): QueueActivity[] {
@@ -71,12 +79,20 @@ export class QueueActivityTable {
 
 function prepareAll({ db }: ArchiveConnection) {
   const more = [0, 1, 2, 3].map((state) => `n${state} = n${state} + excluded.n${state}`);
+  const inStep = (column: string) => `${column} BETWEEN $from AND $to`;
+  const ends = [1, 2, 3].map((state) => `sum(state = ${state} AND ${inStep("ended")})`);
   return {
     add: db.prepare(
       `INSERT INTO queue_steps VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO UPDATE SET ${more.join()}`,
     ),
     removeBefore: db.prepare("DELETE FROM queue_steps WHERE ms = ? AND step < ?"),
-    removeAfter: db.prepare("DELETE FROM queue_steps WHERE ms * step > ?"),
+    removeAfter: db.prepare("DELETE FROM queue_steps WHERE ms * (step + 1) > ?"),
+    // The first item of a group's text is its queue.
+    recount: db.prepare(
+      `INSERT INTO queue_steps SELECT $ms, text ->> 0 AS queue, $step, sum(${inStep("created")}), ${ends.join()} ` +
+        "FROM job_rows JOIN job_groups ON job_groups.id = job_group " +
+        `WHERE ${inStep("created")} OR ${inStep("ended")} GROUP BY queue`,
+    ),
     steps: db.prepare(
       "SELECT queue, step, n0 AS submitted, n1 AS succeeded, n2 AS failed, n3 AS cancelled " +
         "FROM queue_steps WHERE ms = ? AND queue IN (SELECT value FROM json_each(?))",

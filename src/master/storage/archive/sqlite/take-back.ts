@@ -23,7 +23,6 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
   run("DELETE FROM attempts WHERE ended > ?", to.wall);
   run("DELETE FROM lacks WHERE first > ?", to.index);
   run("UPDATE lacks SET last = ? WHERE last > ?", to.index, to.index);
-  store.activity.takeBack(to.wall);
   store.tasks.takeBack(to.wall);
   const undoTakeovers = (field: string) => {
     const sql =
@@ -47,6 +46,7 @@ export function takeBack(connection: ArchiveConnection, to: Agreed): void {
     run("DELETE FROM inputs WHERE at >= ? AND at < ?", from, end);
   }
   store.jobs.commit();
+  store.activity.takeBack(to.wall);
   const meta = "UPDATE meta SET value = ? WHERE key = ";
   run(setWatermark, to.index);
   run(`${meta}'timeline_memory'`, "[]");
