@@ -185,8 +185,8 @@ test("values that a worker could not write are a gap, even if the log is long en
 });
 
 test("streams cannot fill the port, and one over the limit is accepted when another has closed", async () => {
-  const { taskStreamsMax } = limits;
-  expect(taskStreamsMax).toBeLessThan(world.api.server.maxConnections - 1_000);
+  const { taskStreamsMax, viewersMax } = limits;
+  expect(taskStreamsMax + viewersMax).toBeLessThan(world.api.server.maxConnections - 1_000);
   Object.assign(limits, { taskStreamsMax: 1 });
   onTestFinished(() => void Object.assign(limits, { taskStreamsMax }));
   const headers = { authorization: `Bearer ${token}` };

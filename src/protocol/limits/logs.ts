@@ -97,7 +97,7 @@ export const logLimits = {
   emitBytesMax: 64 * kib,
   /**
    * Maximum number of open streams of emitted values. The leader serves them all, and its port must keep
-   * some of its 4,096 connections for other requests.
+   * some of its connections for other requests.
    * @reached `overloaded`; retry in 5 s.
    * @user
    */

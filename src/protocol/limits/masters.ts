@@ -87,6 +87,12 @@ export const masterLimits = {
    */
   silentConnectionMs: 10_000,
   /**
+   * Maximum number of connections to a master's port. It exceeds the sum of `viewersMax` and `taskStreamsMax`, so
+   * that readers of streams leave connections for workers and other clients.
+   * @reached With `--listen`, a silent connection is closed. If there is none, the new connection is closed.
+   */
+  masterConnectionsMax: 10_000,
+  /**
    * Maximum staleness of a master's state before it reports that it is not ready.
    * @reached `/readyz` returns 503 with the reason.
    */

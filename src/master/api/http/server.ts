@@ -3,6 +3,7 @@
 import { createServer } from "node:http";
 import type { IncomingMessage, RequestListener, Server, ServerOptions } from "node:http";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { problemType } from "./problems.ts";
 import { continueUnlessUpload, isUploading } from "./upload-body.ts";
 
@@ -14,7 +15,6 @@ const checkMs = 5_000;
 const requestMs = 20 * 60_000;
 /** Longer than any client's idle timeout, so the server never closes a connection as a request starts. */
 export const keepAliveMs = 65_000;
-const connectionsMax = 4_096;
 /** The grace period for responses in progress when the master stops. */
 export const closeMs = 2_000;
 
@@ -31,7 +31,7 @@ export function createHttpServer(listener: RequestListener, options?: ServerOpti
     },
     listener,
   );
-  server.maxConnections = connectionsMax;
+  server.maxConnections = limits.masterConnectionsMax;
   server.on("checkContinue", (request, response) => {
     continueUnlessUpload(request, response);
     server.emit("request", request, response);
