@@ -149,6 +149,35 @@ test("a step is reset even if the values that its reader has seen died with thei
   expect((await read(`${path}?after=${items[1]?.cursor}`)).brief).toEqual(["a=2"]);
 });
 
+/** The cursor of a reader that has got these values, which later readers cannot get. */
+async function cursorOfLost(texts: string[]): Promise<string | undefined> {
+  const once = { offset: 0, bytes: recordsOf(...texts), end: null };
+  vi.spyOn(world.master.keptLogs, "next").mockResolvedValueOnce(once);
+  await loseWorker();
+  worker = await world.register("w2", undefined, manifest);
+  await settled();
+  await push(recordsOf("z\n1"), { attempt: 2 });
+  await run(["z\n1"], { attempt: 2 });
+  const { items } = await read();
+  return items[texts.length - 1]?.cursor;
+}
+
+test("parallel steps are all reset if the values that their reader has seen are lost", async () => {
+  const after = await cursorOfLost(["\n0", "a\n1", "b\n1", "a\n2"]);
+  const { items, brief } = await read(`${path}?after=${after}`);
+  expect(brief).toEqual(["gap", "reset null", "reset a", "reset b", "z=1"]);
+  expect((await read(`${path}?after=${items[0]?.cursor}`)).brief).toEqual(brief.slice(1));
+});
+
+test.each([
+  [8, Array.from({ length: 9 }, (_, i) => `s${i}`)],
+  [1, ["a", "€".repeat(255)]],
+])("a cursor stays short by naming only the last %i of its steps", async (kept, names) => {
+  const after = await cursorOfLost(names.map((name) => `${name}\n1`));
+  const resets = names.slice(-kept).map((name) => `reset ${name}`);
+  expect((await read(`${path}?after=${after}`)).brief).toEqual(["gap", ...resets, "z=1"]);
+});
+
 test("a cursor stays with its job when a retry takes over the id, and not after a deletion", async () => {
   await push(recordsOf("a\n1", "a\n2"));
   await run(["a\n1", "a\n2"], { code: endReasons.finalError.code });

@@ -11,7 +11,7 @@ import { limits } from "../../../protocol/limits.ts";
 import type { BodyStream } from "../http/body-stream.ts";
 import type { ApiContext } from "../http/handler.ts";
 import { AttemptValues, type Found } from "./attempt-values.ts";
-import { cursorText, type StreamCursor } from "./stream-cursor.ts";
+import { cursorText, withStep, type StreamCursor } from "./stream-cursor.ts";
 import { attemptsOfTask, AttemptWatch } from "./streamed-attempts.ts";
 import type { StreamedAttempt, TaskAttempts } from "./streamed-attempts.ts";
 
@@ -84,12 +84,12 @@ export class StreamSender implements Disposable {
   }
 
   #startOf(attempt: number): StreamCursor {
-    return { job: this.#at.job, task: this.#at.task, attempt, offset: 0 };
+    return { job: this.#at.job, task: this.#at.task, attempt, offset: 0, steps: [] };
   }
 
   /** Returns the steps that have emitted. */
   async #sendValues(first: StreamedAttempt): Promise<ReadonlySet<string>> {
-    const steps = new Set(this.#at.step === undefined ? [] : [this.#at.step]);
+    const steps = new Set(this.#at.steps);
     const values = new AttemptValues(this.#context, {
       ...this.#at,
       signal: this.#body.signal,
@@ -109,7 +109,8 @@ export class StreamSender implements Disposable {
   #textOf(found: Found): string {
     const { offset } = found;
     if (offset <= this.#at.offset) return "";
-    this.#at = { ...this.#at, offset, ...(found.kind === "value" && { step: found.step }) };
+    const steps = found.kind === "value" ? withStep(this.#at.steps, found.step) : this.#at.steps;
+    this.#at = { ...this.#at, offset, steps };
     const cursor = cursorText(this.#at);
     if (found.kind === "gap") return this.#item({ kind: "gap", cursor, message: found.message });
     return this.#item({ kind: "value", cursor, step: found.step || null, value: found.value });

@@ -99,7 +99,7 @@ async function serve(
 /** @throws SkeinError `bad_request`, `not_found` */
 async function startOf(context: ApiContext, { job, task, after }: Wanted): Promise<StreamCursor> {
   const { job: id, attempts } = await attemptsOfTask(context, job, task);
-  if (!after) return { job: id, task, attempt: 1, offset: 0 };
+  if (!after) return { job: id, task, attempt: 1, offset: 0, steps: [] };
   if (after.job !== id || after.task !== task) {
     throw badCursor(
       `The cursor is from the stream of ${after.job}/${after.task}, not of ${id}/${task}.`,
