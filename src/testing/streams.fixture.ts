@@ -3,7 +3,9 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { setImmediate, setTimeout } from "node:timers/promises";
-import { defineTask, type SkeinError } from "../sdk/index.ts";
+import type { SkeinError } from "../protocol/errors.ts";
+// Every slot loads this file from source, and the whole SDK would dominate its start.
+import { defineTask } from "../sdk/define-task.ts";
 
 /** It continues only when the file exists, so that a reader must have got the first value while it runs. */
 export const chat = defineTask({

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { createProducer } from "../producer/index.ts";
+import { limits } from "../protocol/limits.ts";
 import type { Skein, StreamItem, Task, TaskStream } from "../sdk/index.ts";
 import { createWorker, defineTask, type HostedWorker } from "../worker/hosted/index.ts";
 import { startTestCluster, type TestCluster } from "./cluster.ts";
@@ -15,7 +16,11 @@ let skein: Skein;
 let hosted: HostedWorker;
 let dir: string;
 
+const { logBytesMax } = limits;
+
 beforeAll(async () => {
+  // A flood is cheaper with this limit, and still exceeds the buffers of a socket. Slots keep the real one.
+  Object.assign(limits, { logBytesMax: 12 * 2 ** 20 });
   dir = await mkdtemp(join(tmpdir(), "skein-streams-"));
   const app = fileURLToPath(new URL("streams.fixture.ts", import.meta.url));
   cluster = await startTestCluster({ cpus: 4, app });
@@ -27,6 +32,7 @@ beforeAll(async () => {
   await hosted.start();
 });
 afterAll(async () => {
+  Object.assign(limits, { logBytesMax });
   await hosted.close();
   await cluster[Symbol.asyncDispose]();
   await rm(dir, { recursive: true });
@@ -128,7 +134,7 @@ test("a task that reads its child's stream lends the child its CPU", async () =>
 });
 
 test("a stalled reader does not hold up a flood, which ends in a gap at the limit", async () => {
-  const { id } = await skein.enqueue("flood", { count: 1_200, size: 60_000 });
+  const { id } = await skein.enqueue("flood", { count: 220, size: 60_000 });
   const job = skein.job("flood", id);
   const stream: TaskStream<[number, string]> = job.stream();
   await stream.next();
@@ -136,9 +142,9 @@ test("a stalled reader does not hold up a flood, which ends in a gap at the limi
   const rest: unknown[] = [];
   for await (const item of stream) rest.push(item.kind === "value" ? item.value[0] : briefOf(item));
   expect(rest.pop()).toBe(
-    "Values of attempt 1 may be missing: its log has reached the limit of 64 MiB.",
+    "Values of attempt 1 may be missing: its log has reached the limit of 12 MiB.",
   );
-  expect(rest).toEqual(Array.from({ length: 1_117 }, (_, i) => i + 1));
+  expect(rest).toEqual(Array.from({ length: 208 }, (_, i) => i + 1));
 });
 
 test("open streams leave connections for other calls, and end with their signal or a cancel", async () => {
