@@ -29,6 +29,7 @@ class Side implements Disposable {
     journalId: string | null = null,
     clock: Clock = systemClock,
     token = "secret",
+    hasApp = false,
   ) {
     const seen = () => ({ position: null, term: 0 });
     this.identity = { id: "w", incarnation: "00000000000000aa", version: "0.0.0", journalId, seen };
@@ -37,6 +38,7 @@ class Side implements Disposable {
       masters,
       token,
       identity: this.identity,
+      hasApp,
       clock,
       log: {
         ...silentLog,
@@ -245,6 +247,16 @@ test("a worker that was welcomed is not ended by a refusal of its only master", 
   master.greet = () => [master.welcome()];
   clock.pass(30_000);
   await master.until(isOpen);
+});
+
+test("a worker ends if the leader forbids the task names of its app", async () => {
+  await using master = await FakeMaster.start();
+  const refusal = { code: "forbidden", message: 'Task "greet" belongs to app shop.' };
+  using side = new Side([master.url], null, systemClock, "secret", true);
+  await master.until(() => side.sessions.openUrls(undefined).length > 0);
+  for (const socket of master.sockets) master.send(socket, { kind: "refuse", ...refusal });
+  await master.until(() => side.closed.length > 0);
+  expect(side.refusals).toMatchObject([refusal]);
 });
 
 test("a list of masters that is full makes room for new ones", async () => {

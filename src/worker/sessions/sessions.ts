@@ -336,7 +336,7 @@ export class MasterConnections {
       master.tries = 0;
       this.#dialWaiting();
     }
-    if (outcome.kind === "refused") this.#refused(master, outcome);
+    if (outcome.kind === "refused") this.#refused(master, outcome, wasOpen);
     else master.refused = undefined;
     if (outcome.kind === "lost" && !this.#isExiting)
       this.#tellLost(master, outcome.reason, wasOpen);
@@ -394,7 +394,7 @@ export class MasterConnections {
     }
   }
 
-  #refused(master: Master, refusal: SessionRefusal): void {
+  #refused(master: Master, refusal: SessionRefusal, wasOpen: boolean): void {
     const { code, message, hint, ended } = refusal;
     const { log, onRefused, onOlderCopy } = this.#o;
     if (code === "older_copy" && onOlderCopy(message)) return;
@@ -410,8 +410,10 @@ export class MasterConnections {
     const tell = isNews || shouldLogAgain(master.tries);
     log[tell ? "error" : "debug"]("a master rejected this worker", fields);
     if (ended) return onRefused({ code, message, hint: endedHint, ended });
-    const isAboutApp = this.#o.hasApp && (code === "conflict" || code === "bad_request");
-    if (isAboutApp) return onRefused({ code, message, hint: appHint });
+    // Before the welcome, `forbidden` is about the worker's id. After it, it is about the registration.
+    const isAboutApp =
+      code === "conflict" || code === "bad_request" || (code === "forbidden" && wasOpen);
+    if (this.#o.hasApp && isAboutApp) return onRefused({ code, message, hint: appHint });
     // Every master would report the same id conflict.
     const isFinal = code === "worker_id_in_use";
     const isAlone = !this.#wasWelcomed && isUnanimous;
