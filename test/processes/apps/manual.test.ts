@@ -16,8 +16,8 @@ test("the first job of the manual runs in its own process, from the command line
   const [start = "", enqueue = ""] = commandsIn(apps, "Run jobs in separate processes");
   const [token = "", web = ""] = commandsIn(apps, "Enqueue from your server");
   await using terminal = await Terminal.open();
-  // As after `npm init`, the project does not say "type": "module".
-  await terminal.write("package.json", '{"name": "shop"}');
+  // As after `npm init`, the project does not say "type": "module", and is not named after the app.
+  await terminal.write("package.json", '{"name": "site"}');
   await mkdir(join(terminal.project, "node_modules"));
   await symlink(root, join(terminal.project, "node_modules/skein"));
   await symlink(join(root, "node_modules/tsx"), join(terminal.project, "node_modules/tsx"));
