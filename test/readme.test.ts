@@ -35,12 +35,14 @@ test("the README's app, producer and service run", async () => {
   await terminal.write("examples/web.ts", await read("examples/web.ts"));
   for (const [name, text] of programs) await terminal.write(name, text);
 
-  const [up = "", enqueue = ""] = commandsOf("Run jobs in separate processes");
+  const [up = "", enqueue = "", , token = "", web = ""] = commandsOf(
+    "Run jobs in separate processes",
+  );
   await terminal.up(`${up.replace("skein up ", "")} --gateway-port 0`);
   expect((await terminal.ok(enqueue)).stdout).toBe('"Ada is on board"\n');
 
-  await terminal.ok("skein token create web --role producer > skein.env");
-  await terminal.ok(`${join(root, "node_modules/.bin/tsx")} --env-file skein.env web.ts`);
+  await terminal.ok(token);
+  await terminal.ok(join(root, "node_modules/.bin/") + web);
   const duplicate = await terminal.ok("skein enqueue welcome Other --id user-7 --wait");
   expect(duplicate.stdout).toBe('"Grace is on board"\n');
 
