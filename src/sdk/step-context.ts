@@ -34,7 +34,7 @@ export interface StepContext {
    * retry of the job, and differs between tasks. It changes only in a retry from the start, and when a retry
    * discards the step's success. Providers expire keys, often after 24 hours, so a later retry is not protected.
    *
-   * @throws SkeinError `not_yet` until all masters and the worker run 0.8.0
+   * @throws SkeinError `not_yet` until all masters run 0.8.0
    */
   readonly stepKey: (name: string) => string;
   /**
