@@ -1,9 +1,10 @@
 /**
- * `npm run screens [-- NAME …]` writes screenshots of the sample cluster (studio.ts) to docs/screens: light,
- * dark and 390 pixels wide. After changing a screen, take them again and review them. Git keeps only those
- * that the manual shows.
+ * `npm run screens [-- NAME …]` writes screenshots of the sample cluster (studio.ts) to out/screens: light,
+ * dark and 390 pixels wide. After changing a screen, take them again and review them. The manual's pictures in
+ * docs/screens are replaced too. Nothing is added there, because the package includes that folder.
  */
-import { mkdir, rm } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { copyFile, mkdir, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "playwright-core";
@@ -14,7 +15,8 @@ import { passNight, type Night } from "./past.fixture.ts";
 import { openServices } from "./studio-services.ts";
 import { openStudio, type Studio } from "./studio.ts";
 
-const folder = fileURLToPath(new URL("../../docs/screens/", import.meta.url));
+const folder = fileURLToPath(new URL("../../out/screens/", import.meta.url));
+const manual = fileURLToPath(new URL("../../docs/screens/", import.meta.url));
 
 const looks = {
   light: {},
@@ -151,8 +153,10 @@ async function take(dashboard: Dashboard, screens: readonly Screen[], wanted: re
 async function picture(page: Page, name: string): Promise<void> {
   // Canvases and numbers appear later than the text.
   await sleep(700);
-  await page.screenshot({ path: `${folder}${name}.png` });
-  console.log(`docs/screens/${name}.png`);
+  const file = `${name}.png`;
+  await page.screenshot({ path: folder + file });
+  console.log(`out/screens/${file}`);
+  if (existsSync(manual + file)) await copyFile(folder + file, manual + file);
 }
 
 await main(process.argv.slice(2));
