@@ -1,11 +1,16 @@
 import { expect, test } from "vitest";
-import { wholePercents } from "./format.ts";
+import { clockTime, wholePercents } from "./format.ts";
 
 test("shares of one whole add up to 100 when they are rounded", () => {
   expect(wholePercents([1, 1, 1])).toEqual([34, 33, 33]);
   expect(wholePercents([5, 5, 90])).toEqual([5, 5, 90]);
   expect(wholePercents([3, 3, 2]).reduce((a, b) => a + b)).toBe(100);
   expect(wholePercents([0, 7])).toEqual([0, 100]);
+});
+
+test("a time of day has 24 hours and two digits in each part", () => {
+  expect(clockTime(new Date(2026, 0, 2, 0, 4, 5).getTime())).toBe("00:04:05");
+  expect(clockTime(new Date(2026, 0, 2, 23, 59, 0).toISOString())).toBe("23:59:00");
 });
 
 test("nothing has no shares", () => {

@@ -4,9 +4,14 @@
 import { withLocalTimes } from "../../../src/protocol/past/local-times.ts";
 import { count, duration } from "../../../src/protocol/text.ts";
 
-const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
+/** It is made on first use, because loading the locale's data would delay the page's start. */
+let short: Intl.NumberFormat | undefined;
 
-const compact = (n: number): string => (n < 10_000 ? count(n) : short.format(n));
+function compact(n: number): string {
+  if (n < 10_000) return count(n);
+  short ??= new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
+  return short.format(n);
+}
 
 export function rate(perSecond: number): string {
   if (perSecond === 0) return "0/s";
@@ -37,8 +42,12 @@ export function wholePercents(parts: readonly number[]): number[] {
   return whole;
 }
 
-export const clockTime = (iso: string | number): string =>
-  new Date(iso).toLocaleTimeString("en-GB", { hour12: false });
+/** Avoids `toLocaleTimeString`, which is too slow for a page of charts. */
+export function clockTime(iso: string | number): string {
+  const time = new Date(iso);
+  const parts = [time.getHours(), time.getMinutes(), time.getSeconds()];
+  return parts.map((part) => String(part).padStart(2, "0")).join(":");
+}
 
 /** Formats a time in the browser's zone, such as "17 Nov, 14:03:00". Only another year is named. */
 export function dayAndTime(iso: string | number, { zone = false } = {}): string {
