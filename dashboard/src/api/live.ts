@@ -42,6 +42,8 @@ const refetchMsByQuery: Readonly<Record<string, number>> = {
   incidents: 5_000,
 };
 const refetchMs = 400;
+/** A stream begins by marking everything as stale. Those refetches must not compete with the screen's first render. */
+const firstRefetchMs = 1_000;
 /** The interval for a list of jobs whose rows are all replaced each time. */
 const refetchMsInRush = 3_000;
 const flushMs = 200;
@@ -152,6 +154,7 @@ function mayBeAsked({ queryKey, state }: Query): boolean {
   if (state.fetchStatus !== "idle") return false;
   const rest = Math.max(
     refetchMsByQuery[String(queryKey[0])] ?? refetchMs,
+    state.dataUpdateCount === 1 ? firstRefetchMs : 0,
     refetchMsOfPages(state.data),
     queryKey[0] === "jobs" && isHighChurn(firstJobs(state.data)) ? refetchMsInRush : 0,
   );

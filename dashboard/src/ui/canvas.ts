@@ -1,6 +1,6 @@
 // Canvas helpers: sharp on any display, in the theme's colors, and drawn at most once per frame.
 
-import { useEffect, useRef, useState } from "react";
+import { useEffect, useLayoutEffect, useRef, useState } from "react";
 
 /** Resolves a CSS custom property to a color, which a canvas cannot do itself. */
 export function themeColour(name: string): string {
@@ -16,9 +16,11 @@ export function themeColour(name: string): string {
 export function useWidth() {
   const ref = useRef<HTMLDivElement>(null);
   const [width, setWidth] = useState(0);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const element = ref.current;
     if (!element) return undefined;
+    // The observer reports too late for the first paint, which would be laid out for a width of 0.
+    setWidth(element.clientWidth);
     const observer = new ResizeObserver(([entry]) =>
       setWidth(Math.floor(entry?.contentRect.width ?? 0)),
     );

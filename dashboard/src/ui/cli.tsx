@@ -11,19 +11,21 @@ export interface CliLine {
   readonly command: string;
 }
 
-interface CliStore {
-  readonly lines: readonly CliLine[];
-  readonly set: (lines: readonly CliLine[]) => void;
-}
-const CliContext = createContext<CliStore>({ lines: [], set: () => {} });
+const LinesContext = createContext<readonly CliLine[]>([]);
+/** This is a context of its own, so that a screen is not rendered again when it registers its lines. */
+const RegisterContext = createContext<(lines: readonly CliLine[]) => void>(() => {});
 
 export function CliProvider({ children }: { readonly children: ReactNode }) {
   const [lines, set] = useState<readonly CliLine[]>([]);
-  return <CliContext.Provider value={{ lines, set }}>{children}</CliContext.Provider>;
+  return (
+    <RegisterContext.Provider value={set}>
+      <LinesContext.Provider value={lines}>{children}</LinesContext.Provider>
+    </RegisterContext.Provider>
+  );
 }
 
 export function useCli(lines: readonly CliLine[]): void {
-  const { set } = useContext(CliContext);
+  const set = useContext(RegisterContext);
   const at = useMoment()?.at;
   const text = JSON.stringify(at === undefined ? lines : linesAt(lines, at));
   useEffect(() => {
@@ -42,7 +44,7 @@ function linesAt(lines: readonly CliLine[], at: string): CliLine[] {
 }
 
 export function CliDialog(props: { readonly open: boolean; readonly onClose: () => void }) {
-  const { lines } = useContext(CliContext);
+  const lines = useContext(LinesContext);
   return (
     <Dialog title="This screen as commands" {...props}>
       {lines.length === 0 ? <p className="dim">This screen has no equivalent command.</p> : null}

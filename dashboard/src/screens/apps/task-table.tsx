@@ -1,6 +1,6 @@
 // The table of named tasks with their figures, for the Overview and the page of an app.
 
-import { useEffect, useRef, type ReactNode } from "react";
+import { useDeferredValue, useEffect, useRef, type ReactNode } from "react";
 import type { AppActivityView } from "../../../../src/client/index.ts";
 import type { TaskActivity } from "../../../../src/protocol/apps/task-activity.ts";
 import { Ago, Name } from "../../ui/parts.tsx";
@@ -14,6 +14,8 @@ export interface Order {
 
 const nameHead = "Task";
 const deploysShown = 4;
+/** These fill a window. The others are rendered after the first paint. */
+const firstRows = 10;
 
 export function TaskTable(props: {
   readonly view: AppActivityView;
@@ -28,6 +30,7 @@ export function TaskTable(props: {
   const { view, details, actions } = props;
   const body = useRef<HTMLTableSectionElement>(null);
   const rows = useSteadyRows(props.rows, body);
+  const isPainted = useDeferredValue(true, rows.length <= firstRows);
   return (
     <>
       <table className="task-table">
@@ -45,7 +48,7 @@ export function TaskTable(props: {
           </tr>
         </thead>
         <tbody ref={body}>
-          {rows.map((task) => (
+          {(isPainted ? rows : rows.slice(0, firstRows)).map((task) => (
             <tr key={task.task} className={task.failing ? "is-failing" : undefined}>
               <th scope="row">
                 <TaskName task={task} />
