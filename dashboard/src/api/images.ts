@@ -34,14 +34,14 @@ export const imageQuery = (job: string, task: number) =>
   });
 
 /** The height of the job's first image divided by its width, or undefined while it has no image. */
-export function useImageShape({ id, counts }: JobView): number | undefined {
+export function useImageShape({ id, tasks, counts }: JobView): number | undefined {
   const queries = useQueryClient();
   return useQuery({
     queryKey: ["image shape", id],
     enabled: counts.succeeded > 0,
     queryFn: async ({ signal }): Promise<{ seen: number; shape?: number }> => {
       const query = { filter: "state:succeeded", limit: sampleTasks };
-      const { items } = await client.tasks(id, query, { signal });
+      const items = tasks === 1 ? [{ task: 0 }] : (await client.tasks(id, query, { signal })).items;
       let failure: unknown;
       for (const { task } of items) {
         signal.throwIfAborted();

@@ -1,9 +1,10 @@
 // A hook for each query of the screens. Data stays visible during a refetch. Events trigger refetches
 // (live.ts), with slow polling as a fallback. Only the hooks that are built on reads.ts may be used in the past.
 
-import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import { keepPreviousData, queryOptions, useInfiniteQuery, useQuery } from "@tanstack/react-query";
 import { orFromLeader, hasUse, wholeSteps, wholeWhy } from "../../../src/client/from-leader.ts";
 import type {
+  AnyView,
   EventView,
   GridView,
   JobView,
@@ -17,7 +18,7 @@ import { parseWhen } from "../../../src/protocol/past/as-of.ts";
 import { pictureStates } from "../../../src/protocol/picture-states.ts";
 import { client } from "./client.ts";
 import { allPages, isRefused, listQuery, refetchMsOfPages } from "./lists.ts";
-import { pastKey, usePagedRead, useRead } from "./reads.ts";
+import { pastKey, usePagedRead, usePrefetchRead, useRead, type ViewRead } from "./reads.ts";
 import { roundsOf, type Member } from "./rounds.ts";
 import { isEndState } from "../../../src/protocol/model.ts";
 
@@ -48,13 +49,15 @@ export const useOverview = () =>
     refetchInterval: fallbackMs,
   });
 
-export const useSeries = (span: "15m" | "24h") =>
-  useQuery({
+export const seriesQuery = (span: "15m" | "24h") =>
+  queryOptions({
     queryKey: ["series", span],
     queryFn: ({ signal }) => client.series({ span }, { signal }),
     refetchInterval: pollMs,
     placeholderData: keepPreviousData,
   });
+
+export const useSeries = (span: "15m" | "24h") => useQuery(seriesQuery(span));
 
 const pageSize = 200;
 
@@ -91,14 +94,17 @@ export const useTasks = (job: string, filter: string, enabled = true) =>
     pollMs: unlessRefused,
   });
 
-export const useTask = (job: string, task: number) =>
-  useRead({
-    key: ["task", job, task],
-    ask: (options) => client.task(job, task, options),
-    // Progress produces no events.
-    pollMs: ({ data }) =>
-      data?.state === "assigned" || data?.state === "running" ? 2_000 : fallbackMs,
-  });
+const taskRead = (job: string, task: number): ViewRead<AnyView<"task">> => ({
+  key: ["task", job, task],
+  ask: (options) => client.task(job, task, options),
+  // Progress produces no events.
+  pollMs: ({ data }) =>
+    data?.state === "assigned" || data?.state === "running" ? 2_000 : fallbackMs,
+});
+
+export const useTask = (job: string, task: number) => useRead(taskRead(job, task));
+
+export const usePrefetchTask = (job: string, task: number) => usePrefetchRead(taskRead(job, task));
 
 export const useWhy = (job: string, task: number) =>
   useRead({

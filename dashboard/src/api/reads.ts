@@ -2,7 +2,12 @@
 // because the answer cannot change. Their keys then begin with the moment, so no cached answer about another
 // time is shown, and no event makes them stale.
 
-import { keepPreviousData, useInfiniteQuery, useQuery } from "@tanstack/react-query";
+import {
+  keepPreviousData,
+  useInfiniteQuery,
+  usePrefetchQuery,
+  useQuery,
+} from "@tanstack/react-query";
 import type { CallOptions } from "../../../src/client/index.ts";
 import { useMoment } from "./moment.ts";
 
@@ -27,12 +32,23 @@ interface Read<Data> {
     | ((state: { data: Data | undefined; error: Error | null }) => number | false);
 }
 
-export function useRead<View>(read: Read<View> & { ask(options: ReadOptions): Promise<View> }) {
+export type ViewRead<View> = Read<View> & { ask(options: ReadOptions): Promise<View> };
+
+export function useRead<View>(read: ViewRead<View>) {
+  return useQuery(useViewOptions(read));
+}
+
+/** Sends the request of a component that is mounted only when another response has arrived. */
+export function usePrefetchRead<View>(read: ViewRead<View>): void {
+  usePrefetchQuery(useViewOptions(read));
+}
+
+function useViewOptions<View>(read: ViewRead<View>) {
   const at = useMoment()?.at;
-  return useQuery({
+  return {
     ...optionsOf(read, at),
-    queryFn: ({ signal }) => read.ask({ signal, at }),
-  });
+    queryFn: ({ signal }: { readonly signal: AbortSignal }) => read.ask({ signal, at }),
+  };
 }
 
 /** The rows stay visible while those of another filter are loaded. */

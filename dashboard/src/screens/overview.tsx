@@ -1,10 +1,12 @@
 // The Overview screen: the health verdict, rates, running jobs, problems, services and workers.
 
+import { usePrefetchQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
 import { count, duration, shortId } from "../../../src/protocol/text.ts";
 import { useAccess } from "../api/access.ts";
-import { useOverview, useSeries, useStatus } from "../api/queries.ts";
+import { worstTasksQuery } from "../api/app-activity.ts";
+import { seriesQuery, useOverview, useSeries, useStatus } from "../api/queries.ts";
 import type { Span } from "../api/summaries.ts";
 import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { JobView, OverviewView, SeriesView } from "../../../src/client/index.ts";
@@ -27,6 +29,8 @@ export function Overview() {
   const overview = useOverview();
   const status = useStatus();
   const [span, setSpan] = useState<Span>("15m");
+  usePrefetchQuery(seriesQuery(span));
+  usePrefetchQuery(worstTasksQuery(span));
   useCli([
     { does: "Cluster summary", command: "skein status" },
     { does: "Live view", command: "skein watch" },

@@ -5,6 +5,7 @@ import { useState } from "react";
 import type { AppView } from "../../../../src/client/index.ts";
 import { adviceText, slotText } from "../../../../src/protocol/compute/use-text.ts";
 import { listed, plural } from "../../../../src/protocol/text.ts";
+import { usePrefetchAppActivity } from "../../api/app-activity.ts";
 import { useApps } from "../../api/queries.ts";
 import type { Span } from "../../api/summaries.ts";
 import { useCli } from "../../ui/cli.tsx";
@@ -29,6 +30,7 @@ export function Apps() {
   const { data, error } = useApps();
   const [text, setText] = useState("");
   const [span, setSpan] = useState<Span>("15m");
+  usePrefetchAppActivity(span, name);
   const apps = data?.items ?? [];
   const app = name === undefined ? apps[0] : apps.find((one) => one.name === name);
   return (

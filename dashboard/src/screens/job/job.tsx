@@ -11,7 +11,7 @@ import { cacheText, count, duration, plural, shortId } from "../../../../src/pro
 import { etaOf, tookMs } from "../../api/eta.ts";
 import { useLiveJob } from "../../api/live.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
-import { useJob } from "../../api/queries.ts";
+import { useJob, usePrefetchTask } from "../../api/queries.ts";
 import { versionOfJob } from "../../api/services.ts";
 import { Allowed } from "../../ui/allowed.tsx";
 import { useCli } from "../../ui/cli.tsx";
@@ -62,6 +62,8 @@ export function Job() {
   const { job: asked } = useParams({ from: "/jobs/$job" });
   const { tab: wanted = "summary" } = useSearch({ from: "/jobs/$job" });
   const job = useJob(asked);
+  // Most jobs have one task, and their summary shows it.
+  usePrefetchTask(asked, 0);
   // The URL may hold only a prefix of the id.
   const id = job.data?.id ?? asked;
   useLiveJob(job.data?.id);

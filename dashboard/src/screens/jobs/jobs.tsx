@@ -6,7 +6,7 @@ import type { JobView } from "../../../../src/client/index.ts";
 import { jobTitle } from "../../../../src/protocol/command-line.ts";
 import { plural, shortId } from "../../../../src/protocol/text.ts";
 import { useAccess } from "../../api/access.ts";
-import { filterOption, valuesOf } from "../../api/filter.ts";
+import { filterOption, valuesOf, withoutState } from "../../api/filter.ts";
 import { useFolding } from "../../api/folding.ts";
 import { isRefused, isHighChurn } from "../../api/lists.ts";
 import { useIsPast } from "../../api/moment.ts";
@@ -31,12 +31,15 @@ export function Jobs() {
     void navigate({ to: "/jobs", search: next === "" ? {} : { filter: next }, replace: true });
   const { shown, folded, scope } = useFolding(filter);
   const jobs = useJobs(shown);
+  // Usually no child matches, so the list is requested before that is known.
+  useJobs(shown === undefined ? filter : undefined);
   const pages = usePages(jobs, idOf);
   const { rows, total } = pages;
   const isPast = useIsPast();
   const leftOut = isPast ? jobs.data?.pages[0]?.partial : undefined;
-  // The list finds out first whether the filter is valid.
-  const counted = useJobCounts(scope, jobs.isSuccess && !jobs.isPlaceholderData);
+  // The counts ignore the filter's state. The list finds out first whether its other terms are valid.
+  const isCountable = withoutState(filter) === "" || (jobs.isSuccess && !jobs.isPlaceholderData);
+  const counted = useJobCounts(scope, isCountable);
   const counts = isPast || isRefused(jobs.error) ? undefined : counted.data;
   const states = [...valuesOf(filter, "state"), ...valuesOf(filter, "phase")];
   const listsFailed = states.length === 0 || states.includes("failed");
