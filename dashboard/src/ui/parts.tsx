@@ -91,10 +91,15 @@ export function Id({ id, what }: { readonly id: string; readonly what: string })
   );
 }
 
+/** A browser would break a line after the hyphens of a flag, which then looks like another command. */
+const flag = /((?<!\S)--[a-z-]{1,24})/;
+
 export function Command({ text }: { readonly text: string }) {
+  // The flags are at the odd places.
+  const parts = text.split(flag).map((part, at) => (at % 2 ? <span key={at}>{part}</span> : part));
   return (
     <span className="command">
-      <code>{text}</code>
+      <code>{parts}</code>
       <Copy text={text} label={`Copy: ${text}`} />
     </span>
   );

@@ -175,7 +175,7 @@ function Picture(props: PictureProps) {
     <figure className="stream">
       <figcaption>
         <span>
-          {summary(stream)}: {stream.verdict} {unstarted(props)}
+          {summary(stream)}. {stream.verdict} {unstarted(props)}
         </span>
         <span className="grow" />
         {zoom ? (
