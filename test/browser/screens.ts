@@ -2,6 +2,7 @@
  * `npm run screens [-- NAME …]` writes screenshots of the sample cluster (studio.ts) to out/screens: light,
  * dark and 390 pixels wide. After changing a screen, take them again and review them. The manual's pictures in
  * docs/screens are replaced too. Nothing is added there, because the package includes that folder.
+ * Shrink them with `optipng` before you commit them.
  */
 import { existsSync } from "node:fs";
 import { copyFile, mkdir, rm } from "node:fs/promises";
