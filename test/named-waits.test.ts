@@ -101,6 +101,8 @@ test("each caller gets its own result or error, also after the connection breaks
 test("the batch that ends a job confirms the leader, and only a later wait queries the journal", async () => {
   const jobs = createProducer(place);
   const { jobId } = await jobs.enqueue("echo", 7, { id: "7" });
+  // The periodic poll of the journal would be counted too.
+  world.master.tail.stop();
   const queries = vi.spyOn(world.journal, "head");
   const result = jobs.job("echo", "7").result();
   await expect.poll(waitedFor).toBe(1);

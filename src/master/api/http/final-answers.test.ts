@@ -70,6 +70,8 @@ test("a standby does not call a job missing, since it may lag", async () => {
 
 test("a request whose own batch proves the lead does not ask the journal again", async () => {
   const job = await world.submit([1]);
+  // The periodic poll of the journal would be counted too.
+  world.master.tail.stop();
   const head = vi.spyOn(world.journal, "head");
   expect((await world.post(`/v1/jobs/${job}/cancel`, {})).status).toBe(200);
   expect((await world.post("/v1/jobs", { spec: commandSpec, inputs: [1] })).status).toBe(201);
