@@ -116,6 +116,7 @@ const rows: readonly Row[] = [
     "none yet: the first master creates it",
   ],
   ["many files", local.checkOpenFiles(65_536), "ok", "at most 65536"],
+  ["fewer files than connections", local.checkOpenFiles(8_192), "warn", "at most 8192"],
   ["few files", local.checkOpenFiles(1_024), "warn", "at most 1024"],
   ["very few files", local.checkOpenFiles(128), "bad", "at most 128"],
   ["memory without a limit", local.checkMemory(wide), "ok", "16 GiB, a worker offers 13 GiB"],

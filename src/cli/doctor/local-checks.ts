@@ -2,6 +2,7 @@
 
 import { type Capacity, usable } from "../../lib/capacity.ts";
 import type { FileSystem } from "../../lib/files/file-systems.ts";
+import { limits } from "../../protocol/limits.ts";
 import { duration, plural, sizeText } from "../../protocol/text.ts";
 import { bad, ok, unknown, warn, type Finding } from "./finding.ts";
 
@@ -126,12 +127,11 @@ export function checkSecrets(
 }
 
 const filesBad = 256;
-const filesWarn = 4_096;
 
 export function checkOpenFiles(limit: number | undefined): Finding {
   if (limit === undefined) return unknown("open files", "this system does not report its limit");
   const what = limit === Infinity ? "no limit" : `at most ${limit}`;
-  if (limit >= filesWarn) return ok("open files", what);
+  if (limit > limits.masterConnectionsMax) return ok("open files", what);
   const why =
     "A master holds a connection for each worker and client, and a worker holds pipes for each task.";
   const todo = "ulimit -n 65536, or LimitNOFILE=65536 in the unit.";
