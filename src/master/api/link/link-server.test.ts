@@ -253,7 +253,10 @@ test("a master that stops responds to the requests that it has begun, and begins
   const append = stall(world, "append");
   const begun = send(order("a"));
   await read();
+  // The grace period gets a timer that never fires, so only the last response can close the link.
+  vi.useFakeTimers({ toFake: ["setTimeout"] });
   const closing = world.api.links.close();
+  vi.useRealTimers();
   expect((await send(order("b"))).json).toMatchObject({ code: "unreachable" });
   append.release();
   await closing;
