@@ -1,7 +1,7 @@
 import { createReadStream } from "node:fs";
-import type { ServerResponse } from "node:http";
+import { ClientRequest, type ServerResponse } from "node:http";
 import { PassThrough, Readable } from "node:stream";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { delay } from "../../lib/abort.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { HttpPool, type PoolRequest } from "./http-pool.ts";
@@ -36,6 +36,17 @@ async function poolTo(http: FakeMaster["http"], silenceMs = 600_000) {
   const send = (more: Partial<PoolRequest> = {}) =>
     pool.request({ origin: master.url, path: "/", method: "PUT", ...more });
   return { pool, send };
+}
+
+/** The short timeout begins with the response. Before that, a pause of this process would make the master silent. */
+function impatientPoolTo(respond: (response: ServerResponse) => void) {
+  const timeouts = vi.spyOn(ClientRequest.prototype, "setTimeout");
+  onTestFinished(() => timeouts.mockRestore());
+  return poolTo((_, response) => {
+    const sent = timeouts.mock.contexts.at(-1) as ClientRequest;
+    sent.setTimeout(250);
+    respond(response);
+  });
 }
 
 const megabyte = Buffer.alloc(1_048_576);
@@ -75,23 +86,23 @@ test("a master that is silent fails the request, before and during its response"
 });
 
 test.each([1, megabyte.length])("a slow reader gets all of %d bytes", async (size) => {
-  const { send } = await poolTo((_, response) => void response.end(Buffer.alloc(size)), 250);
+  const { send } = await impatientPoolTo((response) => response.end(Buffer.alloc(size)));
   const { body } = await send();
   await delay(400);
   expect(await body.bytes()).toHaveLength(size);
 });
 
 test("a response that nobody reads does not keep its connection", async () => {
-  const { send } = await poolTo((_, response) => void response.end("a"), 250);
+  const { send } = await impatientPoolTo((response) => response.end("a"));
   await send();
   expect((await send()).statusCode).toBe(200);
 });
 
 test("a response that arrives while the event loop is blocked is not a timeout", async () => {
-  const { send } = await poolTo((_, response) => {
+  const { send } = await impatientPoolTo((response) => {
     response.end("a");
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
-  }, 250);
+  });
   expect(await (await send()).body.text()).toBe("a");
 });
 
