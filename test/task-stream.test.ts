@@ -13,7 +13,7 @@ import { endReasons } from "../src/protocol/model.ts";
 import { propose } from "../src/master/deciding/loop/propose.ts";
 import { ApiWorld, settled, token, type Asked } from "../src/master/api/api-world.fixture.ts";
 import { enqueue } from "../src/master/api/tokens/app-role.fixture.ts";
-import { holder, skipAhead } from "../src/master/api/tokens/holders.fixture.ts";
+import { holder, skipAhead, waiting } from "../src/master/api/tokens/holders.fixture.ts";
 import { AttemptLog } from "../src/worker/logs/attempt-log.ts";
 
 let world: ApiWorld;
@@ -236,9 +236,11 @@ test("a reader of a waiting job gets ticks, and causes no reads", async () => {
   let text = "";
   const onPiece = (piece: Buffer) => (text += piece.toString());
   const reading = read("/v1/tasks/chat/jobs/later/stream", { onPiece });
-  await vi.waitUntil(() => reads.mock.calls.length === 2 && text !== "", { interval: 1 });
+  // Each check advances the fake timers by its interval, which must not add up to a tick.
+  const often = { ...waiting, interval: 1 };
+  await vi.waitUntil(() => reads.mock.calls.length === 2 && text !== "", often);
   vi.advanceTimersByTime(limits.streamTickMs);
-  await vi.waitUntil(() => text.split("event: tick").length === 3, { interval: 1 });
+  await vi.waitUntil(() => text.split("event: tick").length === 3, often);
   expect(reads).toHaveBeenCalledTimes(2);
   await world.post("/v1/tasks/chat/jobs/later/cancel", {});
   expect((await reading).events.at(-1)?.data).toEqual({ state: "cancelled" });
