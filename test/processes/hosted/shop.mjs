@@ -47,7 +47,7 @@ function ownState() {
 const before = ownState();
 const { createWorker, defineTask } = await import("skein/worker");
 if (isInspecting) fakeTimers();
-const worker = createWorker({ app: "shop", data, callTimeout: isInspecting ? "1s" : "60s" });
+const worker = createWorker({ app: "shop", data, callTimeout: "60s" });
 
 async function gate(name) {
   note(`${name} begins`);
@@ -88,7 +88,7 @@ const tasks = {
   hangs: (_, ctx) => ctx.step("forever", () => new Promise(() => {})),
   fails: () => Promise.reject(new Error("only for the listeners")),
   blocks: async (_, ctx) => {
-    const enqueued = worker.jobs.enqueue("child");
+    const enqueued = worker.jobs.enqueue("child", null, { callTimeout: "1s" });
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
     return [(await enqueued).created, ctx.attempt];
   },
