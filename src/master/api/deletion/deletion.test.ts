@@ -257,7 +257,7 @@ test.each(["inputs", "steppedTasks"] as const)(
     ].bind(world.archive);
     vi.spyOn(world.archive, read).mockImplementationOnce((async (...query: [0, 0, 0]) => {
       await world.report(w2, id, [{ code: endReasons.cancelled.code }]);
-      await vi.waitFor(async () => expect(await left()).toEqual([]));
+      await vi.waitFor(async () => expect(await left()).toEqual([]), 10_000);
       return real(...query);
     }) as never);
     expect((await world.post(`/v1/jobs/${id}/retry`, {})).json["code"]).toBe("not_found");

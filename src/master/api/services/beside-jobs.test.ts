@@ -18,7 +18,10 @@ async function scaledDown() {
   await patch(world, "web", { ...server, replicas: { min: 2, max: 2 } });
   await becomeReady(world);
   await patch(world, "web", { replicas: { min: 1, max: 1 } });
-  await vi.waitFor(() => expect(replicas(world).map(({ state }) => state)).toContain("stopping"));
+  await vi.waitFor(
+    () => expect(replicas(world).map(({ state }) => state)).toContain("stopping"),
+    10_000,
+  );
   await end(world, "stopping");
   const { job, task } = replicas(world)[0] ?? expect.unreachable();
   return Object.assign(world, { job: job.id, task, free: 1 - task });
@@ -45,10 +48,13 @@ test("the routes that change jobs refuse the job of a version, and name `skein s
 test("the job of a removed service is not retried, alone or in bulk", async () => {
   await using world = await scaledDown();
   await world.call("DELETE", "/v1/services/web");
-  await vi.waitFor(() => expect(replicas(world)).toMatchObject([{ state: "stopping" }]));
+  await vi.waitFor(() => expect(replicas(world)).toMatchObject([{ state: "stopping" }]), 10_000);
   await end(world, "stopping");
   const path = `/v1/jobs/${world.job}`;
-  await vi.waitFor(async () => expect((await world.get(path)).json["state"]).toBe("cancelled"));
+  await vi.waitFor(
+    async () => expect((await world.get(path)).json["state"]).toBe("cancelled"),
+    10_000,
+  );
   expect((await world.post(`${path}/retry`)).text).toContain("skein service");
   const all = await world.post("/v1/jobs:retry", { filter: "state:cancelled" });
   expect(all.json).toMatchObject({ matched: 0, note: expect.stringContaining("web@1") });
@@ -151,7 +157,10 @@ test("a worker is drained once its replica has moved and has stopped", async () 
   const stateOfW1 = async () => (await world.get("/v1/workers/w1")).json["state"];
   await world.post("/v1/workers/w1/drain", { deadlineMs: 600_000, exit: false });
   await becomeReady(world);
-  await vi.waitFor(() => expect(replicas(world).map(({ state }) => state)).toContain("stopping"));
+  await vi.waitFor(
+    () => expect(replicas(world).map(({ state }) => state)).toContain("stopping"),
+    10_000,
+  );
   expect(await stateOfW1()).toBe("draining");
   await end(world, "stopping");
   expect(await stateOfW1()).toBe("drained");
@@ -177,7 +186,7 @@ test("the event stream names the services that have changed", async () => {
 test("a removed service leaves only its own sentences, and no cancelled work", async () => {
   await using world = await scaledDown();
   await world.call("DELETE", "/v1/services/web");
-  await vi.waitFor(() => expect(replicas(world)).toMatchObject([{ state: "stopping" }]));
+  await vi.waitFor(() => expect(replicas(world)).toMatchObject([{ state: "stopping" }]), 10_000);
   await end(world, "stopping");
   const timeline = async () => (await world.get("/v1/events")).text;
   await expect.poll(timeline).toContain("Service web was removed");

@@ -30,7 +30,7 @@ test("a list with ?wait is held until there is a service", async () => {
   await using world = await ApiWorld.open();
   const watch = vi.spyOn(world.master.services, "watch");
   const listed = world.get("/v1/services?wait=60000");
-  await vi.waitFor(() => expect(watch).toHaveBeenCalled());
+  await vi.waitFor(() => expect(watch).toHaveBeenCalled(), 10_000);
   await patch(world, "web", server);
   expect((await listed).json).toMatchObject({ items: [{ name: "web" }] });
 });

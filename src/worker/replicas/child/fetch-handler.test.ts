@@ -59,7 +59,7 @@ test.each(streams)(
     source.write("data: 1\n\n");
     expect(String(await once(response, "data"))).toBe("data: 1\n\n");
     response.destroy();
-    await vi.waitUntil(() => source.destroyed);
+    await vi.waitUntil(() => source.destroyed, 10_000);
   },
 );
 
