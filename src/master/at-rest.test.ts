@@ -37,7 +37,15 @@ function fakeOwnTimers() {
   });
 }
 
+/** The lag sampler would compare real busy time with the fake clock, and take each pause of the process for work. */
+function fakeIdleLoop() {
+  const idle = { idle: 0, active: 0, utilization: 0 };
+  const spy = vi.spyOn(performance, "eventLoopUtilization").mockReturnValue(idle);
+  onTestFinished(() => spy.mockRestore());
+}
+
 test("the timers of an idle leader wake it about once per second", async () => {
+  fakeIdleLoop();
   fakeOwnTimers();
   await using _master = await idleMaster();
   await vi.advanceTimersByTimeAsync(10_000);
