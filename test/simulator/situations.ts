@@ -6,20 +6,27 @@ export function seedRange(first: number, count: number): number[] {
   return Array.from({ length: count }, (_, i) => first + i);
 }
 
-/** Returns the situations that none of the seeds met, and throws if one fails. It runs at least `seedsMin` of them. */
-export async function unmetSituations(
+/**
+ * Runs at least `seedsMin` seeds, and then stops as soon as every situation has occurred. Returns how often each did.
+ * Throws if a seed fails.
+ */
+export async function countSituations(
   seeds: readonly number[],
   countsOf: (result: RunResult) => Readonly<Record<string, number>>,
   seedsMin = 1,
-): Promise<string[]> {
-  let unmet: string[] | undefined;
+): Promise<Map<string, number>> {
+  const totals = new Map<string, number>();
   for (const [index, seed] of seeds.entries()) {
-    if (index >= seedsMin && unmet?.length === 0) break;
+    if (index >= seedsMin && unmet(totals).length === 0) break;
     const result = await runAnySeed(seed);
     if (result.failure) throw new Error(failureText(result));
-    const counts = countsOf(result);
-    unmet = (unmet ?? Object.keys(counts)).filter((name) => !counts[name]);
+    const counts = Object.entries(countsOf(result));
+    if (counts.length === 0) throw new Error(`Seed ${seed} does not run this workload.`);
+    for (const [name, count] of counts) totals.set(name, (totals.get(name) ?? 0) + count);
   }
-  if (!unmet) throw new Error("No seed was given.");
-  return unmet;
+  return totals;
+}
+
+export function unmet(totals: ReadonlyMap<string, number>): string[] {
+  return [...totals.keys()].filter((name) => totals.get(name) === 0);
 }
