@@ -64,7 +64,8 @@ async function skein(...args: readonly string[]): Promise<string> {
 /** A command that records each start in `<name>.runs` and exits once `<name>.go` exists. */
 function gated(name: string, says: string): readonly string[] {
   const [runs, go] = [join(dir, `${name}.runs`), join(dir, `${name}.go`)];
-  const script = `echo x >> ${runs}; until [ -e ${go} ]; do sleep 0.02; done; echo ${says}`;
+  const wait = `until [ -e ${go} ]; do sleep 0.02; done`;
+  const script = `echo x >> ${runs}; echo STARTED >&2; ${wait}; echo ${says}`;
   return ["sh", "-c", script];
 }
 
@@ -87,6 +88,8 @@ test("after an older copy is put back, a new job gets no other job's outcome, an
   master = await startMaster(port);
   const waits = new Said(["run", "--", ...gated("old", "OLD")], { SKEIN_DATA: data });
   started.push(waits);
+  // A client that never got the response to its submit would rightly submit again.
+  await waits.says(/STARTED/);
   await endsWithoutMaster("old", master, "w1");
   worker.child.kill("SIGSTOP");
   rmSync(data, { recursive: true });
