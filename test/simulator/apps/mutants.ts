@@ -23,21 +23,21 @@ export const appMutants: readonly Mutant[] = [
     "src/core/jobs/create.ts",
     "if (!input.steps) return;",
     "if (true) return;",
-    6_000_005,
+    6_000_002,
   ),
   one(
     "retry: the new job has other keys than the old one",
     "src/core/steps/origin.ts",
     "seed: job.spec.origin?.seed ?? job.id,",
     "seed: `${job.id}+`,",
-    6_000_003,
+    6_000_002,
   ),
   one(
     "event: one that comes after its timeout is accepted",
     "src/core/steps/events.ts",
     "steps.missed.includes(name) || ",
     "",
-    6_000_005,
+    6_000_002,
   ),
   one(
     "step: a request that comes twice is recorded twice",
@@ -86,7 +86,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/api/named/find.ts",
     " || deleting.has(row.number)",
     "",
-    6_000_005,
+    6_000_002,
   ),
   one(
     "delete: a deleted job that retires frees the id of a newer job",
@@ -143,7 +143,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/status.ts",
     'return undosIn(job, "due") + undosIn(job, "running") > 0;',
     "return false;",
-    6_500_005,
+    6_500_001,
   ),
   one(
     "undo: a task that never started gets one",
@@ -165,6 +165,6 @@ export const appMutants: readonly Mutant[] = [
     "src/core/undos/retries.ts",
     "if (!undo) continue;",
     "continue;",
-    6_500_002,
+    6_500_001,
   ),
 ];

@@ -25,7 +25,7 @@ export const objectMutants: readonly Mutant[] = [
     upkeep,
     "loop.read(this.#due, done)",
     "done(loop.peek((state) => this.#due(state, loop.time())))",
-    7_000_016,
+    7_000_009,
   ),
   one(
     "the store takes its own upload for a leftover",
@@ -39,7 +39,7 @@ export const objectMutants: readonly Mutant[] = [
     upkeep,
     "due.filter((key) => !named.has(key))",
     "due",
-    7_000_018,
+    7_000_017,
   ),
   one(
     "the store keeps its leftovers",

@@ -29,7 +29,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/core/services/numbers.ts",
     "const most = wanted + Math.max(1, Math.floor(wanted / 4));",
     "const most = 2 * wanted + 1;",
-    2_000_002,
+    2_000_003,
   ),
   one(
     "a version becomes current without 30 s of proof",
@@ -50,7 +50,7 @@ export const serviceMutants: readonly Mutant[] = [
     "src/core/services/change.ts",
     `checkLevel(state, levelOf("serviceSet"), "services") ?? repeated(state, key);`,
     `checkLevel(state, levelOf("serviceSet"), "services");`,
-    2_000_003,
+    2_000_006,
   ),
   one(
     "the replicas of a lost worker leave the table at once",

@@ -22,21 +22,21 @@ export const workMutants: readonly Mutant[] = [
     "src/core/flows/orphans.ts",
     "family.task) !== taskState.succeeded) {",
     "family.task) >= taskState.succeeded) {",
-    3_000_004,
+    3_000_007,
   ),
   one(
     "a worker ignores which attempts sleep when it registers again",
     "src/worker/agent/agent.ts",
     "this.#attempts.lending.lendOnly(lent);",
     "",
-    3_000_018,
+    3_000_009,
   ),
   one(
     "a unique job does not wait for the one that it follows",
     "src/core/jobs/submit.ts",
     "createJob(turn, request, follows)",
     "createJob(turn, request)",
-    3_000_001,
+    3_000_008,
   ),
   one(
     "a key forgets its rate with its last job",
@@ -50,7 +50,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/gangs/verdict.ts",
     "failures.some(isBlameless)",
     "failures.every(isBlameless)",
-    3_000_032,
+    3_000_022,
   ),
   one(
     "the other members of a broken round are not told to stop",
