@@ -6,8 +6,12 @@ import { isRelease } from "../../tools/run-mode.ts";
 import { weed } from "../../tools/seaweed.ts";
 import { soakFlows } from "./flow-rounds.ts";
 
+/** The rounds of a release can take longer than the default five minutes. */
+const timeout = 900_000;
+
 test.skipIf(!hasPostgres() || !weed.path)(
   `no effect is missing or doubled after deploys, leader kills, retries and outages (needs PostgreSQL)${weed.whySkipped}`,
+  { timeout },
   async () => {
     const faults = isRelease ? { faults: 8 } : { faults: 1, kinds: ["all at once"] };
     const options = { ...faults, outageMs: 4_000, crashes: false, rate: 5, seed: "1" };
@@ -20,6 +24,7 @@ test.for([
   ["etcd", true],
 ] as const)(
   "no effect is missing or doubled after rolling reboots past a trim on %s (release only)",
+  { timeout },
   async ([, etcd], { skip }) => {
     skip(etcd && !findEtcd(), "needs etcd");
     const options = { faults: 1, kinds: ["rolling reboot"], outageMs: 0, crashes: false, etcd };
