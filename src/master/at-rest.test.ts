@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { performance as nodePerformance } from "node:perf_hooks";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { silentLog } from "../lib/log.ts";
 import { startMaster } from "./master.ts";
@@ -40,7 +41,7 @@ function fakeOwnTimers() {
 /** The lag sampler would compare real busy time with the fake clock, and take each pause of the process for work. */
 function fakeIdleLoop() {
   const idle = { idle: 0, active: 0, utilization: 0 };
-  const spy = vi.spyOn(performance, "eventLoopUtilization").mockReturnValue(idle);
+  const spy = vi.spyOn(nodePerformance, "eventLoopUtilization").mockReturnValue(idle);
   onTestFinished(() => spy.mockRestore());
 }
 

@@ -63,7 +63,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/deciding/loop/appender.ts",
     'result.kind !== "refused" || flight.unsure',
     'result.kind !== "refused"',
-    155,
+    130,
   ),
   one(
     "after a lost answer another batch is made in the place of the first",
@@ -104,7 +104,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/deciding/loop/read-gate.ts",
     'if (!this.#ports.loop.leads) return done({ kind: "not leading" });',
     "if (!this.#ports.loop.leads) return done();",
-    182,
+    144,
   ),
   one(
     "a strong read rests on leading alone",
