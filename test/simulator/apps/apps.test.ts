@@ -2,6 +2,7 @@
 
 import { describe, expect, it } from "vitest";
 import { failureText, runAnySeed } from "../run.ts";
+import { countSituations, seedRange, unmet } from "../situations.ts";
 import { firstAppSeed, firstReuseSeed, firstUndoSeed } from "./knobs.ts";
 
 /** This seed alone meets them all. */
@@ -10,16 +11,13 @@ const ofReuse = ["takenIds", "endedResends"];
 
 describe("the simulator with an app", () => {
   it("finds nothing wrong in as many seeds as it takes to meet the situations that it counts", async () => {
-    let unmet: string[] | undefined;
     let packed = 0;
-    for (let seed = first; seed < first + 40 && unmet?.length !== 0; seed++) {
-      const result = await runAnySeed(seed);
-      if (result.failure) throw new Error(failureText(result));
+    const totals = await countSituations(seedRange(first, 40), (result) => {
       packed += result.packed;
-      unmet ??= Object.keys(result.apps).filter((name) => !ofReuse.includes(name));
-      unmet = unmet.filter((name) => !result.apps[name]);
-    }
-    expect(unmet).toEqual([]);
+      const counts = Object.entries(result.apps).filter(([name]) => !ofReuse.includes(name));
+      return Object.fromEntries(counts);
+    });
+    expect(unmet(totals)).toEqual([]);
     expect(packed).toBeGreaterThan(0);
   });
 
@@ -29,13 +27,10 @@ describe("the simulator with an app", () => {
   ])(
     "finds nothing wrong in as many seeds with %s as it takes to meet their situations",
     async (_, from, situations) => {
-      let unmet = situations;
-      for (let seed = from; seed < from + 40 && unmet.length > 0; seed++) {
-        const result = await runAnySeed(seed);
-        if (result.failure) throw new Error(failureText(result));
-        unmet = unmet.filter((name) => !result.apps[name]);
-      }
-      expect(unmet).toEqual([]);
+      const totals = await countSituations(seedRange(from, 40), ({ apps }) =>
+        Object.fromEntries(situations.map((name) => [name, apps[name] ?? 0])),
+      );
+      expect(unmet(totals)).toEqual([]);
     },
   );
 
