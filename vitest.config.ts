@@ -55,7 +55,7 @@ const files = {
     "src/cli/{compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
     "src/journal/sqlite/files.test.ts",
-    "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,proc,tar/tar}.test.ts",
+    "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,port/accept-bursts,proc,tar/tar}.test.ts",
     "src/master/api/{http/package-download,incidents/incidents,past/moments,services/services}.test.ts",
     "src/master/api/tokens/{passes,roles}.test.ts",
     "src/master/past/past-client.test.ts",

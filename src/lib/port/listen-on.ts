@@ -1,17 +1,29 @@
 // Makes a server listen, and explains why it cannot.
 
 import type { AddressInfo, Server } from "node:net";
+import { acceptInBursts } from "./accept-bursts.ts";
 import { PortRefused } from "./port-refused.ts";
+
+interface ListenOptions {
+  readonly backlog?: number;
+  /** The flag that chooses another port. */
+  readonly option?: string;
+}
+
+const nodeBacklog = 511;
 
 /** Without a host, the server listens on all addresses of IPv4 and IPv6. */
 export function listenOn(
   server: Server,
   host: string | undefined,
   port: number,
-  { backlog, option = "--port (0 picks a free port)" }: { backlog?: number; option?: string } = {},
+  { backlog = nodeBacklog, option = "--port (0 picks a free port)" }: ListenOptions = {},
 ): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
-    const listens = () => resolve(server.address() as AddressInfo); // Only a pipe has a string here.
+    const listens = () => {
+      acceptInBursts(server, backlog);
+      resolve(server.address() as AddressInfo); // Only a pipe has a string here.
+    };
     server.once("error", (error) => {
       server.off("listening", listens);
       reject(cannotListen(error, host, port, option));
