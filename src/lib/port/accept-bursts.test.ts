@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { connect, createServer, type Socket } from "node:net";
+import { connect, createServer, Server, type Socket } from "node:net";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { expect, onTestFinished, test } from "vitest";
 import { listenOn } from "./listen-on.ts";
@@ -20,7 +20,7 @@ async function saturated() {
     server.close();
   });
   let most = 0;
-  // Without bursts, this ends after at most a minute.
+  // Without bursts, this gives up after about a minute.
   while (most < burst && accepted.length < 3_000) {
     while (clients.length < accepted.length + 2 * burst) dial();
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
@@ -36,6 +36,11 @@ test("a saturated server accepts many connections in one iteration of the event 
   expect((await saturated()).most).toBeGreaterThanOrEqual(burst);
 });
 
+test("the process that duplicates the descriptor exits", async () => {
+  await saturated();
+  await expect.poll(() => process.getActiveResourcesInfo()).not.toContain("ProcessWrap");
+});
+
 test("a server that accepts in bursts keeps its connection limit", async () => {
   const { server, accepted, dial } = await saturated();
   server.maxConnections = accepted.length;
@@ -47,7 +52,8 @@ test("a server that accepts in bursts keeps its connection limit", async () => {
 
 test("a server that accepts in bursts frees its port before its connections end", async () => {
   const { server, port, disconnect } = await saturated();
-  const closed = once(server.close(), "close");
+  // A gateway stops accepting in this way.
+  const closed = once(Server.prototype.close.call(server), "close");
   const next = createServer();
   onTestFinished(() => void next.close());
   await expect.poll(() => listenOn(next, host, port)).toMatchObject({ port });

@@ -2,22 +2,26 @@
 //
 // Since libuv 1.45, Node accepts one connection per listening descriptor in each iteration of its event loop.
 // A saturated leader whose iterations take 250 ms therefore accepts four connections per second, while it
-// serves hundreds of requests on the open ones. Clients time out in the backlog and reconnect, which makes it
-// longer. So a server whose backlog does not drain listens on duplicates of its descriptor too.
+// serves hundreds of requests on the open ones. Clients time out in the backlog and reconnect, which makes the
+// backlog longer. So a server whose backlog does not drain listens on duplicates of its descriptor too.
 //
 // Node has no dup(2), but a descriptor that is sent to another process arrives as a duplicate.
 
 import { spawn } from "node:child_process";
+import { once } from "node:events";
 import type { Server } from "node:net";
-import { setImmediate as nextIteration } from "node:timers/promises";
+import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/promises";
 
 const duplicateCount = 31;
-/** The backlog must stay non-empty for both this time and this many iterations, which one pause does not cause. */
+/** The backlog must stay non-empty for this long and for this many iterations, so that a single pause does not count. */
 const backloggedMs = 500;
 const backloggedIterations = 8;
+/** A process may fail to start because of the overload itself. */
+const retryMs = 10_000;
 
 const duplicator = `process.on("message", (count, handle) => {
   for (let sent = 0; sent < count; sent++) process.send("duplicate", handle);
+  process.send("done");
 })`;
 
 /** The part of Node's native handle that its cluster module also relies on. */
@@ -36,19 +40,22 @@ export function acceptInBursts(server: Server, backlog: number): void {
   let isWatching = false;
   const watch = async () => {
     isWatching = true;
-    if (await staysBacklogged(() => accepted)) listenOnDuplicates(server, backlog);
-    else isWatching = false;
+    if (await staysBacklogged(() => accepted)) {
+      if (await listenOnDuplicates(server, backlog).catch(() => false)) return;
+      await sleep(retryMs, undefined, { ref: false });
+    }
+    isWatching = false;
   };
   server.on("connection", () => {
     accepted++;
-    if (!isWatching) watch().catch(() => {});
+    if (!isWatching) void watch();
   });
 }
 
 /** An iteration without a new connection shows that the backlog is empty. */
 async function staysBacklogged(accepted: () => number): Promise<boolean> {
   const began = performance.now();
-  // This only ends the iteration that accepted the first connection.
+  // Let the iteration that accepted the first connection finish.
   await nextIteration();
   for (let iterations = 1; ; iterations++) {
     const before = accepted();
@@ -58,32 +65,40 @@ async function staysBacklogged(accepted: () => number): Promise<boolean> {
   }
 }
 
-function listenOnDuplicates(server: Server, backlog: number): void {
-  // A child that received the server itself would accept its connections.
-  const { _handle: original } = server as { _handle?: ListeningHandle | null };
-  if (!original) return;
+/** Resolves once the child has exited, to whether it sent any duplicate. */
+async function listenOnDuplicates(server: Server, backlog: number): Promise<boolean> {
+  const original = handleOf(server);
+  if (!original) return false;
   const child = spawn(process.execPath, ["--eval", duplicator], {
     stdio: ["ignore", "ignore", "ignore", "ipc"],
-    env: {},
+    env: { ...process.env, NODE_OPTIONS: "" },
   });
+  const exited = once(child, "exit");
   const duplicates: ListeningHandle[] = [];
   child.on("error", () => {});
   child.on("message", (_, handle) => {
     const duplicate = handle as ListeningHandle | undefined;
-    if (!duplicate) return void child.kill(); // This process is out of descriptors.
-    if (!server.listening) return duplicate.close();
-    // So the server's own options, connection limit and events apply.
+    if (!duplicate) return void child.kill();
+    if (handleOf(server) !== original) return duplicate.close();
+    // Delegate, so that the server's options, connection limit and events apply.
     duplicate.onconnection = (status, client) => original.onconnection(status, client);
     duplicate.listen(backlog);
     duplicate.unref();
-    if (duplicates.push(duplicate) === duplicateCount) child.kill();
+    duplicates.push(duplicate);
   });
-  // The port must be free at once, and the event "close" comes only after the last connection.
-  const close = server.close.bind(server);
-  server.close = (callback) => {
+  // The server's `close` event waits for the last connection, which is too late to free the port.
+  const close = original.close.bind(original);
+  original.close = () => {
     child.kill();
-    for (const duplicate of duplicates.splice(0)) duplicate.close();
-    return close(callback);
+    for (const duplicate of duplicates) duplicate.close();
+    close();
   };
-  child.send(duplicateCount, original as unknown as Server);
+  // Send the raw handle: a child that received the server would start accepting its connections.
+  if (child.connected) child.send(duplicateCount, original as unknown as Server);
+  await exited;
+  return duplicates.length > 0;
+}
+
+function handleOf(server: Server): ListeningHandle | undefined {
+  return (server as { _handle?: ListeningHandle | null })._handle ?? undefined;
 }
