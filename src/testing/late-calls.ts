@@ -15,6 +15,8 @@ const pollMs = 5;
 
 /** An open socket may be idle or in the middle of a query. */
 const sockets: ReadonlySet<string> = new Set(["TCPSocketWrap", "TCPWrap", "TLSWrap", "UDPWrap"]);
+/** Node lists only the types of resources, so a new timer or request looks like an earlier one that has ended. */
+const transient = /Timeout|Req/;
 
 /** What keeps the event loop alive now. Take it before the function starts. */
 export function activeResources(): readonly string[] {
@@ -68,6 +70,7 @@ function mayBeReading(before: readonly string[]): boolean {
     const at = known.indexOf(resource);
     if (at >= 0) known.splice(at, 1);
     // This function runs inside an immediate.
-    return resource !== "Immediate" && (at < 0 || sockets.has(resource));
+    if (resource === "Immediate") return false;
+    return at < 0 || sockets.has(resource) || transient.test(resource);
   });
 }

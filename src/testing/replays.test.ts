@@ -53,6 +53,16 @@ describe("a read beside an open wait", () => {
     },
   );
 
+  test("is noticed when an unrelated timer has just ended", async () => {
+    const unrelated = setTimeout(() => {}, 60_000);
+    const { result } = await ran((ctx) => {
+      clearTimeout(unrelated);
+      const written = pause(200).then(() => ctx.step("write", () => "written"));
+      return Promise.race([ctx.waitFor("stop", { timeout: "3d" }), written]);
+    });
+    expect(result).toBe("written");
+  });
+
   test("that the signal ends in a side branch is no unhandled rejection", async () => {
     const { result } = await ran(async (ctx) => {
       const read = pause(20, null, { signal: ctx.signal });
