@@ -156,9 +156,14 @@ test("a replica that prints without end leaves the disks small, and its log can 
   };
   await Promise.all([follow(), call("/flood")]);
   expect(await follow()).toContain("earlier output was dropped");
-  await until(
-    async () => (await skein.client.jobLogs(job, { grep: "the last line" })).items.length > 0,
-  );
+  // One request searches for a limited time, so on a busy machine the line is on a later page.
+  let cursor: string | undefined;
+  await until(async () => {
+    const query = { grep: "the last line", ...(cursor && { cursor }) };
+    const page = await skein.client.jobLogs(job, query);
+    cursor = page.cursor;
+    return page.items.length > 0;
+  });
   const mibOf = (path: string) =>
     Number.parseInt(execFileSync("du", ["-sm", path], { encoding: "utf8" }));
   expect(mibOf(join(cluster.workerDir("w1"), "logs"))).toBeLessThan(100);
