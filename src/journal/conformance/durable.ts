@@ -31,13 +31,17 @@ export const durableCases: readonly JournalCase[] = [
 async function killed(bench: JournalBench): Promise<string> {
   const durable = demandDurable(bench);
   let acknowledged = 0;
-  let kills = 0;
-  // On a busy machine, the first children may all die before their first append.
-  for (; kills < (acknowledged > 0 ? (durable.kills ?? defaultKills) : defaultKills); kills++) {
+  const { kills = defaultKills } = durable;
+  for (let round = 0; round < kills; round++) {
     const child = startChild(durable, { appends: 1_000_000 });
     const lines: string[] = [];
+    // On a busy machine, the first append can outlast the delay, so every other child is allowed to finish it.
+    const appendsAwaited = round % 2 === 0 ? 1 : 0;
     const ready = new Promise<void>((resolve) => {
-      child.lines.on("line", (line) => (line === "ready" ? resolve() : lines.push(line)));
+      child.lines.on("line", (line) => {
+        if (line !== "ready") lines.push(line);
+        if (lines.length >= appendsAwaited) resolve();
+      });
     });
     await Promise.race([ready, child.ended]);
     await sleep(Math.random() * 60);
