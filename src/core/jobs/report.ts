@@ -35,7 +35,7 @@ import { mustStartOver } from "../flows/families.ts";
 import { isSuccess } from "../gangs/ends.ts";
 import { memberEnded } from "../gangs/reports.ts";
 import { refuse, type Answer } from "../refusal.ts";
-import type { Job, State, Worker } from "../state.ts";
+import type { Job, State, Stopped, Worker } from "../state.ts";
 import {
   chargeFailure,
   endTask,
@@ -68,6 +68,7 @@ import { earnsRaise, outgrow } from "../memory/raise.ts";
 import { applyEndFacts, applyFacts, endFacts, factsGiver, factsIn, withFacts } from "./facts.ts";
 import { giveBack, releaseTasks, type Returned } from "./give-back.ts";
 import { isUnstartedEnd, noteUnstarted } from "../undos/due.ts";
+import { hasUndo } from "../undos/status.ts";
 import { mayReportOn } from "../apps/scope.ts";
 
 export interface ReportedBlock {
@@ -132,6 +133,7 @@ function reportBlock(
   if (!job) return; // The job is either retired, with all outcomes recorded, or unknown to this journal.
   const columns = decodeOutcomes(bytes);
   if (columns.count === 0) return;
+  if (job.stopping && hasUndo(turn.state, job)) sweepReported(turn, job, columns, job.stopping);
   if (gone.size === 0 && !job.spec.serves && !job.gang && isFreshAndFinal(job, worker, columns)) {
     recordOutcomes(turn, worker, job, { bytes, columns, payloads, blobs, facts });
     return;
@@ -147,6 +149,13 @@ function reportBlock(
   });
   const stored = payloads.filter((hash) => !gone.has(hash));
   judgeItems(turn, worker, job, { items, payloads: stored, blobs, building });
+}
+
+/** A success that overtook the sweep would leave the job cancelled, and its effects without an undo (Q16). */
+function sweepReported(turn: Turn, job: Job, columns: OutcomeColumns, { reason }: Stopped): void {
+  for (const task of columns.tasks.subarray(0, columns.count)) {
+    if (task < job.tasks.count && !isEnded(job.tasks, task)) sweep(turn, job, task, 1, reason);
+  }
 }
 
 /** Whether the block can be journaled verbatim: its tasks are ascending, current, and successful. */

@@ -9,6 +9,7 @@ import { digestOf } from "../digest.ts";
 import { undoWaitText } from "../explain/undos.ts";
 import { attempts } from "../flows/flows.fixture.ts";
 import { labelsOf } from "../jobs/kinds.ts";
+import { decide, openTurn } from "../machine.ts";
 import { inputsOf } from "../parts.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
@@ -89,6 +90,12 @@ describe("which tasks get an undo", () => {
     },
     "succeeds too late for its cancel"(cluster, job) {
       cluster.cancel(job);
+      cluster.end(job, 0);
+    },
+    "succeeds after its cancel, which a busy turn has not swept yet,"(cluster, job) {
+      const turn = openTurn(cluster.state, 1, cluster.time, cluster.time);
+      turn.swept = limits.sliceTasksMax;
+      decide(turn, { kind: "cancelJob", job: job.number, reason: "cancelled" });
       cluster.end(job, 0);
     },
     "has run before its latest attempt is given back"(cluster, job, worker) {
