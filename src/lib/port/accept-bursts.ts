@@ -32,6 +32,13 @@ interface ListeningHandle {
   close(): void;
 }
 
+let released: Promise<unknown> = Promise.resolve();
+
+/** Resolves once no child process holds the descriptor of a closed server, which would keep its port in use. */
+export async function closedPortsReleased(): Promise<void> {
+  await released;
+}
+
 /** Call this once the server listens. If no process can be started, the server works as before. */
 export function acceptInBursts(server: Server, backlog: number): void {
   // Windows already accepts several connections at once.
@@ -73,7 +80,8 @@ async function listenOnDuplicates(server: Server, backlog: number): Promise<bool
     stdio: ["ignore", "ignore", "ignore", "ipc"],
     env: { ...process.env, NODE_OPTIONS: "" },
   });
-  const exited = once(child, "exit");
+  // Unlike `exit`, `close` also waits for the duplicates that are still in the channel.
+  const exited = once(child, "close").catch(() => {});
   const duplicates: ListeningHandle[] = [];
   child.on("error", () => {});
   child.on("message", (_, handle) => {
@@ -89,7 +97,8 @@ async function listenOnDuplicates(server: Server, backlog: number): Promise<bool
   // The server's `close` event waits for the last connection, which is too late to free the port.
   const close = original.close.bind(original);
   original.close = () => {
-    child.kill();
+    child.kill("SIGKILL");
+    released = released.then(() => exited);
     for (const duplicate of duplicates) duplicate.close();
     close();
   };

@@ -1,7 +1,7 @@
 // Makes a server listen, and explains why it cannot.
 
 import type { AddressInfo, Server } from "node:net";
-import { acceptInBursts } from "./accept-bursts.ts";
+import { acceptInBursts, closedPortsReleased } from "./accept-bursts.ts";
 import { PortRefused } from "./port-refused.ts";
 
 interface ListenOptions {
@@ -13,12 +13,13 @@ interface ListenOptions {
 const nodeBacklog = 511;
 
 /** Without a host, the server listens on all addresses of IPv4 and IPv6. */
-export function listenOn(
+export async function listenOn(
   server: Server,
   host: string | undefined,
   port: number,
   { backlog = nodeBacklog, option = "--port (0 picks a free port)" }: ListenOptions = {},
 ): Promise<AddressInfo> {
+  await closedPortsReleased();
   return new Promise((resolve, reject) => {
     const listens = () => {
       acceptInBursts(server, backlog);
