@@ -1,15 +1,15 @@
+import type { ChildProcess } from "node:child_process";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { once } from "node:events";
 import { connect, createServer, Server, type Socket } from "node:net";
 import { setImmediate as nextIteration } from "node:timers/promises";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { listenOn } from "./listen-on.ts";
 
 const host = "127.0.0.1";
 const burst = 32;
 
-/** Keeps the event loop busy and the backlog full, by default until one iteration has accepted a whole burst. */
-async function saturated(isEnough = (most: number) => most >= burst) {
+async function listening() {
   const accepted: Socket[] = [];
   const server = createServer((socket) => accepted.push(socket.on("error", () => {})));
   const { port } = await listenOn(server, host, 0);
@@ -20,17 +20,28 @@ async function saturated(isEnough = (most: number) => most >= burst) {
     disconnect();
     server.close();
   });
-  let most = 0;
-  // Without bursts, this gives up after about a minute.
-  while (!isEnough(most) && accepted.length < 3_000) {
-    while (clients.length < accepted.length + 2 * burst) dial();
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
-    const before = accepted.length;
-    await nextIteration();
-    most = Math.max(most, accepted.length - before);
-  }
-  const drained = () => expect.poll(() => accepted.length).toBe(clients.length);
-  return { server, port, accepted, most, dial, drained, disconnect };
+  /** Keeps the event loop busy and the backlog full. Returns the most connections that one iteration accepted. */
+  const saturate = async (isEnough: (most: number) => boolean) => {
+    let most = 0;
+    // Without bursts, this gives up after about a minute.
+    while (!isEnough(most) && accepted.length < 3_000) {
+      while (clients.length < accepted.length + 2 * burst) dial();
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+      const before = accepted.length;
+      await nextIteration();
+      most = Math.max(most, accepted.length - before);
+    }
+    return most;
+  };
+  return { server, port, accepted, clients, dial, saturate, disconnect };
+}
+
+/** A server that has accepted a whole burst in one iteration, and then the rest of its backlog. */
+async function saturated() {
+  const { saturate, clients, ...rest } = await listening();
+  const most = await saturate((seen) => seen >= burst);
+  await expect.poll(() => rest.accepted.length).toBe(clients.length);
+  return { ...rest, most };
 }
 
 test("a saturated server accepts many connections in one iteration of the event loop", async () => {
@@ -43,8 +54,7 @@ test("the process that duplicates the descriptor exits", async () => {
 });
 
 test("a server that accepts in bursts keeps its connection limit", async () => {
-  const { server, accepted, dial, drained } = await saturated();
-  await drained();
+  const { server, accepted, dial } = await saturated();
   server.maxConnections = accepted.length;
   let dropped = 0;
   server.on("drop", () => dropped++);
@@ -61,20 +71,33 @@ test("a server that accepts in bursts frees its port before its connections end"
   await closed;
 });
 
-// A master closes the listener that answers probes during its start, and immediately listens on the same port.
-test("a port is free if its server closes while the process that duplicates the descriptor starts", async () => {
-  let hasSpawned = false;
-  const onSpawn = () => (hasSpawned = true);
+// Otherwise, the port of a killed server would stay open until that process had started.
+test("the process that duplicates the descriptor does not hold the port while it starts", async () => {
+  const { server, port, saturate } = await listening();
+  const next = createServer();
+  const rebound = once(next, "listening");
+  const rebind = (child: ChildProcess) => {
+    // A killed server cannot end its child.
+    const kill = vi.spyOn(child, "kill").mockReturnValueOnce(true);
+    onTestFinished(() => void kill.call(child));
+    server.close();
+    next.listen(port, host);
+  };
+  const onSpawn = (event: unknown) =>
+    process.nextTick(rebind, (event as { process: ChildProcess }).process);
   subscribe("child_process", onSpawn);
-  onTestFinished(() => void unsubscribe("child_process", onSpawn));
-  const { server, port } = await saturated(() => hasSpawned);
-  expect(hasSpawned).toBe(true);
-  server.close();
-  await expectFree(port);
+  onTestFinished(() => {
+    unsubscribe("child_process", onSpawn);
+    next.close();
+  });
+  await Promise.all([saturate(() => !server.listening), rebound]);
+  expect(next.address()).toMatchObject({ port });
 });
 
+// A master closes the listener that answers probes during its start, and immediately listens on the same port.
 test("a port is free if its server closes while duplicates are arriving", async () => {
-  const { server, port } = await saturated((most) => most > burst / 4);
+  const { server, port, saturate } = await listening();
+  await saturate((most) => most > burst / 4);
   server.close();
   await expectFree(port);
 });

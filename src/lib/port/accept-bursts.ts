@@ -22,7 +22,8 @@ const retryMs = 10_000;
 const duplicator = `process.on("message", (count, handle) => {
   for (let sent = 0; sent < count; sent++) process.send("duplicate", handle);
   process.send("done");
-})`;
+});
+process.send("ready");`;
 
 /** The part of Node's native handle that its cluster module also relies on. */
 interface ListeningHandle {
@@ -83,8 +84,14 @@ async function listenOnDuplicates(server: Server, backlog: number): Promise<bool
   // Unlike `exit`, `close` also waits for the duplicates that are still in the channel.
   const exited = once(child, "close").catch(() => {});
   const duplicates: ListeningHandle[] = [];
+  // A child that got the descriptor before it was ready would keep the port open after this process was killed.
+  const sendOriginal = () => {
+    // Send the raw handle: a child that received the server would start accepting its connections.
+    if (handleOf(server) === original) child.send(duplicateCount, original as unknown as Server);
+  };
   child.on("error", () => {});
-  child.on("message", (_, handle) => {
+  child.on("message", (message, handle) => {
+    if (message === "ready") return sendOriginal();
     const duplicate = handle as ListeningHandle | undefined;
     if (!duplicate) return void child.kill();
     if (handleOf(server) !== original) return duplicate.close();
@@ -102,8 +109,6 @@ async function listenOnDuplicates(server: Server, backlog: number): Promise<bool
     for (const duplicate of duplicates) duplicate.close();
     close();
   };
-  // Send the raw handle: a child that received the server would start accepting its connections.
-  if (child.connected) child.send(duplicateCount, original as unknown as Server);
   await exited;
   return duplicates.length > 0;
 }
