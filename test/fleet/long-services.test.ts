@@ -85,6 +85,11 @@ async function callsGoOn(): Promise<string[]> {
   return [...new Set(answers().map(([, , host = ""]) => host))].sort();
 }
 
+/** One round of calls can miss a healthy replica, because the gateway avoids one that was slow to connect. */
+async function callsReach(...hosts: string[]): Promise<void> {
+  await expect.poll(callsGoOn).toEqual(hosts);
+}
+
 describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespaces)", () => {
   beforeAll(startCluster);
   afterAll(() => network[Symbol.asyncDispose]());
@@ -94,7 +99,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
     const server = [process.execPath, "--import", tsx, file("services/inside.ts"), cli];
     const inside = ["--name", "inside", "--route", "/inside", "--require", "zone=b"];
     await asAna("serve", ...inside, "--", ...server);
-    expect(await readyZones()).toBe("abc");
+    await expect.poll(readyZones).toBe("abc");
     callers = desk.startProgram(
       file("services/callers.ts"),
       [`${edge.address}:7480`, `${callerCount}`],
@@ -102,7 +107,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
     );
     socket = desk.startProgram(file("services/socket.ts"), [`${edge.address}:7480`]);
     await Promise.all([callers.says(/^call /m), socket.says(/open/)]);
-    expect(await callsGoOn()).toEqual(["atlas", "borealis", "cirrus"]);
+    await callsReach("atlas", "borealis", "cirrus");
   });
 
   test("the key for calls is good by TLS and from loopback, and not by plain HTTP from elsewhere", async () => {
@@ -156,8 +161,7 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
   test("when a zone is cut off no call fails, and its replica comes back elsewhere", async () => {
     network.cut(cirrus);
     await eventually(async () => /^(aab|abb)$/.test(await readyZones()));
-    await callsGoOn();
-    expect(await callsGoOn()).toEqual(["atlas", "borealis"]);
+    await callsReach("atlas", "borealis");
     network.heal();
     await eventually(async () => (await workerStates()).join() === "active,active,active");
   });
@@ -174,10 +178,10 @@ describe.skipIf(!mayNetwork)("services on several hosts (needs root and namespac
       network.drop(`ip saddr ${atlas.address} ip daddr ${address}`);
     }
     await eventually(async () => (await workerStates()).join().includes("lost,lost"));
-    expect(await callsGoOn()).toEqual(["borealis", "cirrus"]);
+    await callsReach("borealis", "cirrus");
     for (const master of masters) master.signal("SIGKILL");
     await Promise.all(masters.map((master) => master.ended()));
-    expect(await callsGoOn()).toEqual(["borealis", "cirrus"]);
+    await callsReach("borealis", "cirrus");
     // This WebSocket has been idle since the first test. A new one needs a new connection through the port.
     const later = desk.startProgram(file("services/socket.ts"), [`${edge.address}:7480`]);
     for (const one of [socket, later]) {
