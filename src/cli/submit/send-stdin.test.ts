@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { Client } from "../../client/index.ts";
+import { delay } from "../../lib/abort.ts";
 import { limits } from "../../protocol/limits.ts";
 import { Cli } from "../invocation/cli.ts";
 import { fakeIo, type FakeOptions } from "../fakes.fixture.ts";
@@ -13,7 +14,7 @@ const never = new AbortController().signal;
 async function sent(
   chunks: AsyncIterable<Uint8Array> | string,
   source: StdinSource,
-  more: { readonly stdin?: boolean; readonly columns?: number } = {},
+  more: { readonly stdin?: boolean; readonly columns?: number; readonly uploadMs?: number } = {},
 ) {
   const options: FakeOptions = more.columns === undefined ? {} : { columns: more.columns };
   const fake = fakeIo(typeof chunks === "string" ? { ...options, stdin: chunks } : options);
@@ -24,7 +25,10 @@ async function sent(
       (typeof chunks === "string" ? fake.stdin : chunks)[Symbol.asyncIterator](),
   };
   const stored = new Map<string, Uint8Array>();
-  const putPayload = async (hash: string, bytes: Uint8Array) => void stored.set(hash, bytes);
+  const putPayload = async (hash: string, bytes: Uint8Array) => {
+    await delay(more.uploadMs ?? 0);
+    stored.set(hash, bytes);
+  };
   const cli = new Cli({ ...fake, stdin }, { noColor: true, ascii: false, debug: false });
   const client = { putPayload } as unknown as Client;
   const pieces = await sendStdin(cli, client, { stdin: more.stdin, signal: never });
@@ -63,6 +67,21 @@ test("a terminal, an empty pipe, and what is not meant give nothing", async () =
 test("a pipe into which nobody seems to write is left alone", async () => {
   const { pieces, said } = await sent(silence(), { ...pipe, idle: true });
   expect([pieces, said]).toEqual([undefined, ""]);
+});
+
+test.for([
+  ["is told to close stdin while it stays open", 60_000, expect.stringContaining("is closed")],
+  ["is not told to close stdin while only the upload is slow", 0, ""],
+] as const)("a user %s", async ([, openMs, said]) => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  async function* chunks() {
+    yield Buffer.from("a");
+    await delay(openMs);
+  }
+  const sending = sent(chunks(), pipe, { uploadMs: 60_000 });
+  await vi.runAllTimersAsync();
+  expect(await sending).toMatchObject({ text: "a", said });
 });
 
 test("stdin that somebody has begun to read stays theirs, unless it is asked for", async () => {

@@ -56,7 +56,9 @@ export async function sendStdin(
     return undefined;
   }
   if (source.shared && !source.borrow) sayIfData(cli, first, takenText);
-  const pieces = await told(cli, signal, store(client, again(first, chunks), signal));
+  const closed = new AbortController();
+  const all = again(first, chunks, () => closed.abort());
+  const pieces = await told(cli, signal, store(client, all, signal), closed);
   return pieces.length > 0 ? pieces : undefined;
 }
 
@@ -83,9 +85,13 @@ async function isSilent(
   }
 }
 
-/** Awaits `storing`, and explains the wait if it is long. */
-async function told<T>(cli: Cli, signal: AbortSignal, storing: Promise<T>): Promise<T> {
-  const stop = new AbortController();
+/** Awaits `storing`, and explains a long wait, unless `stop` is aborted first. */
+async function told<T>(
+  cli: Cli,
+  signal: AbortSignal,
+  storing: Promise<T>,
+  stop = new AbortController(),
+): Promise<T> {
   delay(tellMs, AbortSignal.any([signal, stop.signal])).then(
     () => cli.say("The command starts when stdin is closed. Use -n to start without stdin."),
     () => {},
@@ -107,10 +113,12 @@ async function told<T>(cli: Cli, signal: AbortSignal, storing: Promise<T>): Prom
 async function* again(
   first: Promise<IteratorResult<Uint8Array | string>>,
   rest: AsyncIterator<Uint8Array | string>,
+  onEnd: () => void,
 ): AsyncGenerator<Uint8Array> {
   for (let next = await first; !next.done; next = await rest.next()) {
     yield typeof next.value === "string" ? Buffer.from(next.value) : next.value;
   }
+  onEnd();
 }
 
 async function store(
