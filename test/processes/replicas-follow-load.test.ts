@@ -34,8 +34,9 @@ test("replicas follow the load up, down, to zero and back, and no call fails", a
     file,
     "--replicas",
     "0..3",
+    // One caller must need under two thirds of a replica, or a service that shrinks to two stays there.
     "--concurrency",
-    "2",
+    "3",
     "--drain",
     "2s",
   );
