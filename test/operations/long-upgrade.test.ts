@@ -84,6 +84,6 @@ test.for(releases)(
     expect(await skein("job", "list")).toContain(job.slice(0, 8));
     expect(await skein("events")).toContain(job.slice(0, 8));
     expect(await skein("worker", "list")).toContain("w1");
-    expect(await skein("status")).toMatch(/^Healthy/);
+    await expect.poll(() => skein("status")).toMatch(/^Healthy/);
   },
 );

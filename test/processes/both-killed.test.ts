@@ -1,8 +1,9 @@
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { repeats } from "../tools/run-mode.ts";
-import { work } from "./ledger-tasks.ts";
+import { gated, work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { lossCauses, wrongInAny, wrongOutcomes } from "./outcomes.ts";
@@ -60,17 +61,20 @@ test("a worker that died while there was no master is lost soon after there is o
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   await using skein = await cluster.connect();
   const ledger = join(cluster.dir, "ledger");
-  const inputs = Array.from({ length: 4 }, (_, n) => ({ n, ms: 2_000, ledger }));
-  const job = await skein.map(work, inputs);
+  const gate = join(cluster.dir, "gate");
+  const inputs = Array.from({ length: 4 }, () => ({ gate, ledger }));
+  const job = await skein.map(gated, inputs);
   await until(() => readLedger(ledger).length === 4);
   await cluster.killMaster();
   await cluster.killWorker("w1");
+  for (const attempt of [1, 2]) writeFileSync(`${gate}.${attempt}`, "");
   await cluster.startMaster();
   const began = Date.now();
-  await job.results();
-  expect(await wrongOutcomes(skein, job.id, inputs)).toEqual([]);
+  const results = await job.results();
   const again = readLedger(ledger).filter(({ attempt }) => attempt > 1);
   expect(again.map(({ worker }) => worker)).toEqual(["w2", "w2"]);
+  const ranAgain = (n: number) => again.some(({ task }) => task === `${job.id}/${n}`);
+  expect(results).toEqual(inputs.map((_, n) => `attempt ${ranAgain(n) ? 2 : 1}`));
   const ms = Math.max(...again.map(({ startedAt }) => startedAt - began));
   // The silence timeout alone would take 15 s.
   await expect.poll(() => lossCauses(skein)).toEqual(["absence"]);

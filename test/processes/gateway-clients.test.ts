@@ -9,13 +9,13 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { chromium } from "playwright-core";
 import { Client, request } from "undici";
-import { afterAll, expect, test } from "vitest";
+import { afterAll, expect, onTestFinished, test } from "vitest";
 import { findLightChromium } from "../tools/find-chromium.ts";
 import { startGatewayProcess } from "./gateway-process.ts";
 import { ProcessCluster } from "./process-cluster.ts";
 import { skipBecause } from "../tools/run-mode.ts";
 
-const run = async (program: string, ...args: string[]) =>
+const run = (program: string, ...args: string[]) =>
   promisify(execFile)(program, args, { env: { ...process.env, no_proxy: "*" } });
 const withTool = (check: string) =>
   test.skipIf(!(spawnSync("sh", ["-c", check]).status === 0 || skipBecause(`${check} fails`)));
@@ -90,9 +90,15 @@ asyncio.run(chat())`;
 
 withTool("command -v wrk")("wrk loses no GET while a replica is killed (needs wrk)", async () => {
   const ask = async (path: string) => Number(await (await request(url + path)).body.text());
-  const load = run("wrk", "-t1", "-c64", "-d5s", "--timeout", "30s", `${url}/path`);
+  const load = run("wrk", "-t1", "-c64", "-d5m", "--timeout", "30s", `${url}/path`);
+  // On this signal, wrk prints its summary and exits.
+  const stop = () => void load.child.kill("SIGINT");
+  onTestFinished(stop);
   await expect.poll(() => ask("/count")).toBeGreaterThan(1_000);
   process.kill(await ask("/pid"), "SIGKILL");
+  const served = await ask("/count");
+  await expect.poll(() => ask("/count")).toBeGreaterThan(served + 1_000);
+  stop();
   const { stdout } = await load;
   expect(stdout).toMatch(/\d+ requests in/);
   expect(stdout).not.toMatch(/Non-2xx|Socket errors/);

@@ -38,8 +38,8 @@ test("masters that are killed go on from snapshots, and no result is lost with t
   await until(async () => (await skein.client.job(first)).retired);
   await readAll(skein, jobs);
   expect(cluster.errors).toEqual([]);
-  const files = await readdir(join(cluster.dir, "masters", "m1", "snapshots"));
-  expect(files.length).toBe(2);
+  // A snapshot that is being written is a third file.
+  await expect.poll(() => readdir(join(cluster.dir, "masters", "m1", "snapshots"))).toHaveLength(2);
   console.log(
     `${jobs.size} jobs in ${journal.index} batches, trimmed up to ${journal.trimmed}; ` +
       `restarts from ${restarts.join(", from ")}`,

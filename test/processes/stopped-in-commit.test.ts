@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, onTestFailed, test } from "vitest";
+import { expect, onTestFailed, test, vi } from "vitest";
 import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
@@ -36,13 +36,12 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
 
   await load.passed();
   const brief = await settled(cluster);
-  const { term } = (await brief.status())?.master ?? {};
+  const { term } = await vi.waitUntil(async () => (await brief.status())?.master, 60_000);
   await stopInCommit(brief, probe.db);
   await sleep(briefMs);
   brief.resume();
   await load.passed();
-  const { master } = (await brief.status()) ?? {};
-  expect([master?.leads, master?.term]).toEqual([true, term]);
+  await expect.poll(() => brief.status()).toMatchObject({ master: { leads: true, term } });
 
   const took: number[] = [];
   const stops = repeats({ always: 2, release: 4 });

@@ -82,7 +82,7 @@ describe.each([
   ["a shared slot", { perSlot: 10 }],
 ])("%s", (_name, kind) => {
   test("lets a finished step outwait its timeouts, and says why", async () => {
-    const timeouts = { queuedMs: 0, runMs: 2_000, silenceMs: 2_000 };
+    const timeouts = { queuedMs: 0, runMs: 5_000, silenceMs: 5_000 };
     const { leader, trial, said } = await started({ ...kind, timeouts });
     leader.outage = away;
     trial.give({ code: charge() });

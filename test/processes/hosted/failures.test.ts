@@ -57,8 +57,10 @@ test("close lets jobs finish, hands flows over between steps, and restarts the r
   const ids = ["finishes", "obeys", "ignores", "flow"];
   await old.jobs.enqueueMany(ids.map((id) => ({ task: "work", id, input: id })));
   await expect.poll(() => [old.seen.started.length, steps.length]).toEqual([4, 1]);
-  const closed = old.worker.close({ grace: "200ms" });
   await next.worker.start();
+  const closed = old.worker.close({ grace: "200ms" });
+  const states = async () => (await stage.admin.workers()).items.map(({ state }) => state);
+  await expect.poll(states, { interval: 5 }).toContain("draining");
   gate.resolve();
   await closed;
   expect(await Promise.all(ids.map((id) => old.jobs.job("work", id).result()))).toEqual([

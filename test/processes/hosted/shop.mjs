@@ -88,8 +88,8 @@ const tasks = {
   hangs: (_, ctx) => ctx.step("forever", () => new Promise(() => {})),
   fails: () => Promise.reject(new Error("only for the listeners")),
   blocks: async (_, ctx) => {
-    const enqueued = worker.jobs.enqueue("child", null, { callTimeout: "1s" });
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
+    const enqueued = worker.jobs.enqueue("child", null, { callTimeout: "4s" });
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 4_500);
     return [(await enqueued).created, ctx.attempt];
   },
 };

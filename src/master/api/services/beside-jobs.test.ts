@@ -27,6 +27,11 @@ async function scaledDown() {
   return Object.assign(world, { job: job.id, task, free: 1 - task });
 }
 
+/** The workers have no sessions, so they would become suspect after a few seconds. */
+function keepWorkersActive(world: ApiWorld): void {
+  world.master.sessions.stop();
+}
+
 test("the routes that change jobs refuse the job of a version, and name `skein service`", async () => {
   await using world = await scaledDown();
   const path = `/v1/jobs/${world.job}`;
@@ -83,6 +88,7 @@ test("nobody waits for the client of a version's job", async () => {
 
 test("replicas and free tasks do not count as jobs, tasks or queues in status, overview and metrics", async () => {
   await using world = await scaledDown();
+  keepWorkersActive(world);
   await new FakeGateway(world).catchUp();
   expect((await world.get("/v1/status")).json).toMatchObject({
     verdict: "Healthy: 1 worker, 0 tasks running, 1 service.",
@@ -107,6 +113,7 @@ test("replicas and free tasks do not count as jobs, tasks or queues in status, o
 
 test("a replica without room is the problem of its service, and not a stuck task", async () => {
   await using world = await scaledDown();
+  keepWorkersActive(world);
   await new FakeGateway(world).catchUp();
   await patch(world, "web", { replicas: { min: 40, max: 40 } });
   await becomeReady(world);
