@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { packPages } from "../../../core/packing/pack.ts";
 import { trimmedAway } from "../../../journal/chain.ts";
+import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import { createLog } from "../../../lib/log.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
 import { propose } from "../../deciding/loop/propose.ts";
@@ -199,6 +200,29 @@ test("the keeper starts a snapshot over if the journal is trimmed meanwhile", as
   keeper.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
   await expect.poll(() => keeper.newest).toBeGreaterThanOrEqual(index);
   expect(logged).not.toContain("failed to create a snapshot");
+});
+
+test("a snapshot that an outage of the journal interrupts is postponed, and retried before the next is due", async () => {
+  const { journal, archive, master } = world;
+  const levels: string[] = [];
+  const log = createLog({
+    level: "warn",
+    write: (line) => void levels.push((JSON.parse(line) as { level: string }).level),
+  });
+  await using own = new SnapshotKeeper({ dir, journal, archive, history, log });
+  own.serve(master.loop);
+  await world.submit([1]);
+  const trimmed = journal.trimmed.bind(journal);
+  journal.trimmed = () => Promise.reject(new EngineUnavailable("connection refused"));
+  await expect(own.take()).rejects.toThrow("connection refused");
+  expect(new Set(levels)).toEqual(new Set(["warn"]));
+
+  journal.trimmed = trimmed;
+  for (let batch = 0; batch < 64; batch++) await world.submit([batch]);
+  const { index } = await journal.head();
+  const bytes = new Uint8Array(1);
+  own.appended({ index, bytes, wall: 0, effects: [], recalls: [], elected: false });
+  await expect.poll(() => own.newest).toBe(index);
 });
 
 test("a master without memory for a second state postpones its snapshots, and says so once", async () => {

@@ -22,6 +22,7 @@ import { packedJobs } from "../../../core/footprint.ts";
 import type { State } from "../../../core/state.ts";
 import { despiteTrims } from "../../../journal/halt.ts";
 import type { Journal, StoredBatch } from "../../../journal/journal.ts";
+import { EngineUnavailable } from "../../../journal/unavailable.ts";
 import type { Log } from "../../../lib/log.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -190,7 +191,10 @@ export class SnapshotKeeper implements AsyncDisposable {
     this.#making = despiteTrims(this.#options, () => this.#make(index))
       .catch((error: unknown) => {
         this.#failure = error;
-        this.#options.log.error("failed to create a snapshot", { error });
+        const { log } = this.#options;
+        if (error instanceof EngineUnavailable) {
+          log.warn("snapshots are postponed", { why: error.message });
+        } else log.error("failed to create a snapshot", { error });
       })
       .finally(() => {
         this.#making = undefined;
@@ -216,9 +220,13 @@ export class SnapshotKeeper implements AsyncDisposable {
       });
   }
 
-  /** Whether a restart or the history needs a snapshot. Rate-limited, because a try can be slow and fail. */
+  /**
+   * Whether a restart or the history needs a snapshot, or an outage of the journal interrupted the last one.
+   * Rate-limited, because a try can be slow and fail.
+   */
   #lacksAny(index: number): boolean {
     if (index - this.#triedAt < reviewBatches) return false;
+    if (this.#failure instanceof EngineUnavailable) return true;
     const trimmed = this.#loop?.peek(({ trimIndex }) => trimIndex) ?? 0;
     return trimmed > this.newest || this.#options.history.wantsSnapshot;
   }
