@@ -245,10 +245,9 @@ async function createMaster(
 }
 
 function loadedParts({ database, loop, snapshots, log }: Master): LoadedParts {
-  const ports = { leads: () => loop.leads, snapshot: () => snapshots.take() };
   return {
     database: database?.room,
-    earlyTrims: new EarlyTrims({ ...ports, clock: systemClock, log }),
+    earlyTrims: new EarlyTrims({ snapshots, leads: () => loop.leads, clock: systemClock, log }),
     stateBytes: () => loop.peek(({ bytes }) => bytes),
   };
 }

@@ -14,14 +14,15 @@ const sqlite = (used: number) => ({
 function setUp(leads = true) {
   const seen = { snapshots: 0, isFull: false };
   const clock = new HandClock();
-  async function snapshot() {
+  async function take() {
     if (seen.isFull) throw new Error("no space");
     seen.snapshots++;
   }
+  const snapshots = { take, deferTrims: () => ({ [Symbol.dispose]() {} }) };
   return {
     seen,
     clock,
-    trims: new EarlyTrims({ clock, log: silentLog, leads: () => leads, snapshot }),
+    trims: new EarlyTrims({ clock, log: silentLog, leads: () => leads, snapshots }),
   };
 }
 

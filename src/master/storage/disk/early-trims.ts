@@ -9,7 +9,7 @@ export interface EarlyTrimPorts {
   readonly clock: Pick<Clock, "now">;
   readonly log: Log;
   readonly leads: () => boolean;
-  readonly snapshot: () => Promise<void>;
+  readonly snapshots: { take(): Promise<void>; deferTrims(): Disposable };
 }
 
 /** Snapshots are due when the journal has grown by this share of its capacity, and by at least `bytesMin`. */
@@ -28,16 +28,17 @@ export class EarlyTrims {
 
   /** Call this with each measurement. It never rejects. */
   async measured({ bytes, bytesMax, diskFree }: JournalUsage): Promise<void> {
-    const { clock, log, leads, snapshot } = this.#ports;
+    const { clock, log, leads, snapshots } = this.#ports;
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
     const capacity = Math.min(bytesMax, bytes + diskFree);
     const hasGrown = bytes - this.#leastBytes >= Math.max(capacity * growth.share, growth.bytesMin);
     if (!hasGrown || clock.now() < this.#dueAt) return;
     this.#dueAt = Infinity;
     try {
-      await snapshot();
+      using _deferred = snapshots.deferTrims();
+      await snapshots.take();
       // A trim stops at the leader's older snapshot (A5).
-      if (leads()) await snapshot();
+      if (leads()) await snapshots.take();
       this.#leastBytes = bytes;
       this.#dueAt = clock.now();
     } catch (error) {

@@ -1,14 +1,16 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { packPages } from "../../../core/packing/pack.ts";
 import { trimmedAway } from "../../../journal/chain.ts";
 import { EngineUnavailable } from "../../../journal/unavailable.ts";
-import { createLog } from "../../../lib/log.ts";
+import { systemClock as clock } from "../../../lib/clock.ts";
+import { createLog, silentLog } from "../../../lib/log.ts";
 import { ApiWorld } from "../../api/api-world.fixture.ts";
 import { propose } from "../../deciding/loop/propose.ts";
+import { EarlyTrims } from "../disk/early-trims.ts";
 import { loadState } from "../../deciding/recovery/load-state.ts";
 import type { Loop } from "../../deciding/loop/loop.ts";
 import { SnapshotKeeper } from "./snapshot-keeper.ts";
@@ -77,6 +79,20 @@ test("the journal is trimmed to the older of two snapshots that the history has"
   await snapshot();
   await expect.poll(() => world.journal.trimmed()).toBeGreaterThan(0);
   expect(await world.journal.trimmed()).toBeLessThanOrEqual(index);
+});
+
+test("on etcd, the two snapshots for an early trim cause only one compaction", async () => {
+  const journal = Object.assign(world.journal, { engine: "etcd" });
+  const trim = vi.spyOn(journal, "trim");
+  history.durable = Infinity;
+  await keeper.take();
+  await world.submit([1]);
+  const { index } = await journal.head();
+
+  const trims = new EarlyTrims({ clock, log: silentLog, leads: () => true, snapshots: keeper });
+  await trims.measured({ bytes: 30_000_000, bytesMax: 100_000_000, diskFree: Infinity });
+  await expect.poll(() => journal.trimmed()).toBeGreaterThanOrEqual(index);
+  expect(trim).toHaveBeenCalledTimes(1);
 });
 
 test("a snapshot follows a large growth of the packed jobs, but not their mere presence", async () => {

@@ -92,6 +92,7 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** The trim point that local snapshots allow, though standbys may not yet. 0 if no trim is pending. */
   #trimUpTo = 0;
   #trimming = false;
+  #defersTrims = false;
   /** The index of the newest verified snapshot, or 0. Standbys report it to the leader. */
   newest = 0;
   /** The last durable batch, as it was encoded. Its hash vouches for all that this master's files hold. */
@@ -171,6 +172,20 @@ export class SnapshotKeeper implements AsyncDisposable {
     if (this.newest < index) throw this.#failure ?? this.#ending.signal.reason;
   }
 
+  /**
+   * On etcd, defers trims until the result is disposed. A compaction copies the pages of the batches that remain, so
+   * a trim that frees little can double the usage and exhaust a small quota.
+   */
+  deferTrims(): Disposable {
+    this.#defersTrims = this.#options.journal.engine === "etcd";
+    return {
+      [Symbol.dispose]: () => {
+        this.#defersTrims = false;
+        this.standbysMoved();
+      },
+    };
+  }
+
   /** Takes a new snapshot after the files were deleted. A trimmed journal cannot be replayed without one. */
   async lost(): Promise<void> {
     await this.#making; // It may have written into the deleted folder.
@@ -212,6 +227,7 @@ export class SnapshotKeeper implements AsyncDisposable {
   /** Retries a pending trim, which a standby's progress may now allow. */
   standbysMoved(): void {
     if (this.#trimUpTo === 0 || this.#trimming || this.#closed || !this.#loop?.leads) return;
+    if (this.#defersTrims) return;
     this.#trimming = true;
     this.#trim()
       .catch((error: unknown) => this.#options.log.warn("failed to trim the journal", { error }))
