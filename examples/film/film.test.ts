@@ -72,7 +72,7 @@ describe("the reference", () => {
     expect(Math.min(...margins)).toBeGreaterThan(1.5);
   });
 
-  test("tells frames apart at a size it does not divide, up to its limit of frames (release only)", () => {
+  test("tells frames apart at a size it does not divide, up to its limit of frames", () => {
     const frames = REFERENCE_FRAMES_MAX;
     const reference = createReference(scene, frames);
     for (let frame = 0; frame < frames; frame += 10) {

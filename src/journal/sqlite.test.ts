@@ -12,7 +12,6 @@ import type { JournalBench } from "./conformance/bench.ts";
 import { openSqliteJournal, type SqliteJournalOptions } from "./sqlite.ts";
 import { syncCounter } from "./conformance/sync-count.ts";
 import { EngineUnavailable } from "./unavailable.ts";
-import { repeats } from "../../test/tools/run-mode.ts";
 
 const root = mkdtempSync(join(tmpdir(), "skein-sqlite-"));
 /** Mounts to clean up, in case only some of the tests run. */
@@ -56,7 +55,7 @@ function sqliteBench(testing: Testing = {}): JournalBench {
       behindItsBack(path, (db) => db.prepare("DELETE FROM batch WHERE idx = ?").run(index));
     },
     durable: {
-      kills: repeats({ always: 5, release: 20 }),
+      kills: 20,
       url: `sqlite:${path}`,
       options,
       scratch,

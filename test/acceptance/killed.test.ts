@@ -57,7 +57,7 @@ describe.skipIf(chromiumFound === undefined)("without Chromium this is skipped",
     await cluster.workersActive(2);
   });
 
-  test("leaders die and step down under all who watch: no event and no line is lost, doubled or out of order (release only)", async () => {
+  test("leaders die and step down under all who watch: no event and no line is lost, doubled or out of order", async () => {
     onTestFailed(() => console.log(cluster.stderr));
     const gate = join(cluster.dir, "gate");
     const count = `i=0; while [ ! -e ${gate} ]; do echo line $i; i=$((i+1)); sleep 0.05; done`;

@@ -13,7 +13,6 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { skein } from "../faults/tools.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let jobs: Awaited<ReturnType<typeof openShop>>;
@@ -69,7 +68,7 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
+  test.each<Look>([{ dark: true, width: 390 }, {}])(
     "the screens show versions, steps, waits and an error's fields, and axe finds no fault: %o",
     async (look) => {
       const page = await dashboard.page(look);

@@ -13,7 +13,6 @@ import {
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 const assets = fileURLToPath(new URL("../../dist/dashboard/assets", import.meta.url));
 
@@ -113,7 +112,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     ["events", "/events", "Events"],
   ];
 
-  test.each(variants<Look>({ always: [{ width: 390 }], release: [{ dark: true }, {}] }))(
+  test.each<Look>([{ width: 390 }, { dark: true }, {}])(
     "has no screen that axe finds fault with, or that scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);
@@ -368,7 +367,7 @@ describe.skipIf(chromiumFound === undefined)("the dashboard (skipped without Chr
     await page.waitForFunction(() => document.querySelector("[role=table]")?.scrollTop === 0);
   });
 
-  test("keeps what is read and chosen while hundreds of jobs come, and reaches every event of them (release only)", async () => {
+  test("keeps what is read and chosen while hundreds of jobs come, and reaches every event of them", async () => {
     const submit = (crowd: string, count: number) =>
       Promise.all(
         Array.from({ length: count }, () =>

@@ -10,7 +10,6 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { openStuckFlow, type StuckFlow } from "./flows.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let flow: StuckFlow;
@@ -31,7 +30,7 @@ describe.skipIf(chromiumFound === undefined)("flows (skipped without Chromium)",
     expect(await dashboard.complained()).toEqual([]);
   });
 
-  const looks = variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] });
+  const looks: Look[] = [{ width: 390 }, {}, { dark: true }];
   test.each(looks)("their screens pass axe: %o", async (look) => {
     const page = await dashboard.page(look);
     for (const [path, shown] of [

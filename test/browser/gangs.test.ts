@@ -9,7 +9,6 @@ import {
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let job: string;
@@ -55,7 +54,7 @@ describe.skipIf(chromiumFound === undefined)("a gang (skipped without Chromium)"
     await expect(failed.resultsInOrder().next()).rejects.toThrow(ofRankOne);
   });
 
-  test.each(variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] }))(
+  test.each<Look>([{ width: 390 }, {}, { dark: true }])(
     "shows its rounds by worker, in %j",
     async (look) => {
       const page = await dashboard.page(look);

@@ -17,7 +17,6 @@ import {
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let folder: string;
@@ -76,7 +75,7 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await expect.poll(cells).toEqual(["no image", "failed", 200, "damaged", 200]);
   });
 
-  const looks = variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] });
+  const looks: Look[] = [{ width: 390 }, {}, { dark: true }];
   test.each(looks)("the sheet and the files pass axe: %o", async ({ dark, width = 1440 }) => {
     await page.emulateMedia({ colorScheme: dark ? "dark" : "light" });
     await page.setViewportSize({ width, height: 900 });
@@ -149,7 +148,7 @@ describe.skipIf(chromiumFound === undefined)("images and files (skipped without 
     await page.waitForURL(`**/jobs/${first.id}/0`);
   });
 
-  test("the demo's tiles and its film show (release only)", async () => {
+  test("the demo's tiles and its film show", async () => {
     await using skein = await dashboard.cluster.connect();
     const map = await skein.map(
       renderTileTask,

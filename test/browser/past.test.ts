@@ -13,7 +13,6 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { passNight, type Night } from "./past.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let night: Night;
@@ -125,7 +124,7 @@ describe.skipIf(chromiumFound === undefined)("the past (skipped without Chromium
     expect([...buttons]).toEqual(["What did it wait for?", "dailies", ""]);
   });
 
-  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
+  test.each<Look>([{ dark: true, width: 390 }, {}])(
     "axe finds no fault with the new screens, and none scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);

@@ -8,7 +8,6 @@ import {
   violations,
   type Look,
 } from "./dashboard.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 const markup = `<img src=x onerror="document.title='owned'">`;
@@ -29,7 +28,7 @@ describe.skipIf(chromiumFound === undefined)("schedules (skipped without Chromiu
   });
   afterAll(() => dashboard[Symbol.asyncDispose]());
 
-  test.each(variants<Look>({ always: [{ dark: true, width: 390 }], release: [{}] }))(
+  test.each<Look>([{ dark: true, width: 390 }, {}])(
     "axe finds no fault with the list and the details, and neither scrolls sideways: %o",
     async (look) => {
       const page = await dashboard.page(look);

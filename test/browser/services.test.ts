@@ -12,7 +12,6 @@ import {
   type Look,
 } from "./dashboard.fixture.ts";
 import { serveSite, startGateway, type Gateway } from "./services.fixture.ts";
-import { variants } from "../tools/run-mode.ts";
 
 let dashboard: Dashboard;
 let skein: Skein;
@@ -65,7 +64,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     await dashboard[Symbol.asyncDispose]();
   });
 
-  test.each(variants<Look>({ always: [{ width: 390 }], release: [{}, { dark: true }] }))(
+  test.each<Look>([{ width: 390 }, {}, { dark: true }])(
     "axe finds no fault with their screens, and none scrolls sideways: %o",
     async (look) => {
       const [version] = (await dashboard.client.service("web")).versions;
@@ -193,7 +192,7 @@ describe.skipIf(chromiumFound === undefined)("services (skipped without Chromium
     expect(await main.innerText()).not.toContain(":services");
   });
 
-  test("only the owner of a service and operators are offered its actions (release only)", async () => {
+  test("only the owner of a service and operators are offered its actions", async () => {
     const ana = await dashboard.token("ana", "submitter");
     await createClient({ masters: dashboard.cluster.urls, token: ana }).setService("hers", nowhere);
     const tokens = {

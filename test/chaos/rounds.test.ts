@@ -8,23 +8,22 @@ import type { NemesisName } from "./nemeses.ts";
 import { postgresNemeses } from "./postgres-nemeses.ts";
 import { runRound, type RoundOptions } from "./round.ts";
 import { whimsLibrary } from "./whims.ts";
-import { isRelease, variants } from "../tools/run-mode.ts";
 
 const names = <Name extends NemesisName>(of: Readonly<Record<Name, unknown>>) =>
   Object.keys(of) as Name[];
 
 test("masters killed, stopped, told to end and to step down: nothing is lost, doubled or restarted (P1, P2, P3, P5)", async () => {
-  const nemeses = variants<NemesisName>({
-    always: [
-      "kill-leader",
-      "kill-standby",
-      "pause-leader",
-      "kill-masters",
-      "end-leader",
-      "step-down",
-    ],
-    release: ["pause-standby", "end-standby", "step-down-to"],
-  });
+  const nemeses: NemesisName[] = [
+    "kill-leader",
+    "kill-standby",
+    "pause-leader",
+    "kill-masters",
+    "end-leader",
+    "step-down",
+    "pause-standby",
+    "end-standby",
+    "step-down-to",
+  ];
   await keeps({ seed: 1, nemeses });
 });
 
@@ -46,7 +45,7 @@ test.skipIf(whimsLibrary() === undefined)(
 );
 
 test.skipIf(findEtcd() === undefined)(
-  "etcd members and leaders killed, stopped, moved and cut off: every promise holds (P1 to P5; skipped without etcd) (release only)",
+  "etcd members and leaders killed, stopped, moved and cut off: every promise holds (P1 to P5; skipped without etcd)",
   async () => {
     await keeps({ seed: 5, engine: "etcd", nemeses: names(engineNemeses) });
   },
@@ -64,7 +63,7 @@ async function keeps(options: Omit<RoundOptions, "seconds">): Promise<void> {
   const round = await runRound({
     ...options,
     seconds: 1,
-    producer: isRelease ? "relay" : undefined,
+    producer: "relay",
   });
   const { violations, history, strikes, tasks, terms, kept } = round;
   expect(violations, `history and data are kept in ${kept}`).toEqual([]);

@@ -10,7 +10,6 @@ import { limits } from "../../src/protocol/limits.ts";
 import { ProcessCluster } from "../processes/process-cluster.ts";
 import { cyclic, echo, endless, long, square } from "./fault-tasks.ts";
 import { skein as run } from "./tools.ts";
-import { repeats } from "../tools/run-mode.ts";
 
 let cluster: ProcessCluster;
 let skein: Skein;
@@ -156,7 +155,7 @@ test("a job of no tasks has ended well", async () => {
 });
 
 test("a job of very many tasks: every result in its place, and lists say that they show a part", async () => {
-  const count = repeats({ always: 200_000, release: 1_000_000 });
+  const count = 1_000_000;
   const job = await skein.map(square, range(count));
   const results = await job.results();
   expect(results).toHaveLength(count);

@@ -97,7 +97,7 @@ describe.skipIf(!mayRun)(
       expect([...asked]).toEqual([proxy]);
     });
 
-    test("goes on through `skein ui` and by --cert when a leader is killed and the next falls silent, until its token ends (release only)", async () => {
+    test("goes on through `skein ui` and by --cert when a leader is killed and the next falls silent, until its token ends", async () => {
       await laptop.skein(await invite(atlas, ["ana", "--role", "operator"]));
       const ui = laptop.start(["ui"]);
       await ui.says(/keep it running/);

@@ -125,7 +125,7 @@ describe.skipIf(!mayNetwork)("joining from another host (needs root and namespac
     expect(stdout).not.toContain("SKEIN_JOIN");
   });
 
-  test("a worker keeps its options across restarts, until it starts with others (release only)", async () => {
+  test("a worker keeps its options across restarts, until it starts with others", async () => {
     const labels = async () => (await atlas.client().worker("borealis")).labels;
     await restartWorker(["join", "--label", "zone=b"]);
     expect((await on(borealis, "join --label zone=second")).code).not.toBe(0);

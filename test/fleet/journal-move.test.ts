@@ -25,7 +25,6 @@ import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd } from "../tools/find-etcd.ts";
 import { tsx } from "../tools/machine.ts";
 import { eventually } from "./fleet.ts";
-import { repeats, variants } from "../tools/run-mode.ts";
 
 const { answers, lastBatch } = recordedFor("0.1.0");
 const killedMove = ["--import", tsx, join(import.meta.dirname, "move-killed.ts")];
@@ -74,7 +73,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
   beforeAll(async () => {
     scratch = mkdtempSync(join(tmpdir(), "skein-move-"));
     etcd = await EtcdCluster.start({
-      members: repeats({ always: 1, release: 3 }),
+      members: 3,
       electionMs: 1_000,
     });
   });
@@ -83,17 +82,13 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     rmSync(scratch, { recursive: true });
   });
 
-  test.each(
-    variants({
-      always: [{ step: "begun", isClosed: true, hasBegun: true }],
-      release: [
-        { step: "checked", isClosed: false, hasBegun: false },
-        { step: "prepared", isClosed: false, hasBegun: false },
-        { step: "closed", isClosed: true, hasBegun: false },
-        { step: "noted", isClosed: true, hasBegun: true },
-      ],
-    }),
-  )("a move killed after $step leaves one journal, and ends well when run again", async (row) => {
+  test.each([
+    { step: "begun", isClosed: true, hasBegun: true },
+    { step: "checked", isClosed: false, hasBegun: false },
+    { step: "prepared", isClosed: false, hasBegun: false },
+    { step: "closed", isClosed: true, hasBegun: false },
+    { step: "noted", isClosed: true, hasBegun: true },
+  ])("a move killed after $step leaves one journal, and ends well when run again", async (row) => {
     const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     expect(await run([dataDir, url, row.step], {}, killedMove)).toMatchObject({
       signal: "SIGKILL",
@@ -201,7 +196,7 @@ describe.skipIf(findEtcd() === undefined)("moving a journal (skipped without an 
     await expect(move(`${url}-other`)).rejects.toThrow("already in etcd");
   });
 
-  test("version 0.1.0 runs until SQLite is closed, and then starts on neither side (release only)", async () => {
+  test("version 0.1.0 runs until SQLite is closed, and then starts on neither side", async () => {
     using old = installRelease("0.1.0");
     const { dataDir, url, sqlite, move, start, stored } = oldCluster();
     const master = ["master", "--data", dataDir, "--port", "0", "--id", "m1"];

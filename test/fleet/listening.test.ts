@@ -44,7 +44,7 @@ describe.skipIf(!mayNetwork)("a master that listens (needs root and namespaces)"
     await crowd.says(/all were closed/);
   });
 
-  test("leads after a reboot and a move, and a copy or old backup beside it refuses to start (release only)", async () => {
+  test("leads after a reboot and a move, and a copy or old backup beside it refuses to start", async () => {
     await using network = await Network.make();
     const [a, b] = [await network.add("atlas"), await network.add("borealis")];
     await masterOn(a, "--listen");

@@ -27,7 +27,7 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     expect(await task.finish()).toEqual(["borealis"]);
   });
 
-  test.concurrent("go on when the worker's address changes, and then the master's (release only)", async () => {
+  test.concurrent("go on when the worker's address changes, and then the master's", async () => {
     await using network = await Network.make();
     const [a, b] = [await network.add("atlas"), await network.add("borealis")];
     await listenPatiently(a);
@@ -46,7 +46,7 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     await expectTransfer(a);
   });
 
-  test.concurrent("work through a forwarded port, and --advertise mends the printed address (release only)", async () => {
+  test.concurrent("work through a forwarded port, and --advertise mends the printed address", async () => {
     await using network = await Network.make();
     const [a, b] = [await network.add("atlas"), await network.add("borealis")];
     const nat = await behindNat(network, a);
@@ -96,17 +96,15 @@ describe.skipIf(!mayNetwork)("two hosts (needs root and namespaces)", () => {
     ]);
   });
 
-  test
-    .skipIf(!mayDelay())
-    .concurrent("work with a round trip of 400 ms (needs VDE) (release only)", async () => {
-      await using network = await Network.make();
-      const [a, b] = [await network.add("atlas"), await network.add("borealis")];
-      delayWire(network, b, 200);
-      await listenPatiently(a);
-      await joinAsWorker(b, await invite(a));
-      await expectTransfer(a);
-      expect((await doctor(b))["large packets"]).toMatch(/^ok/);
-    });
+  test.skipIf(!mayDelay()).concurrent("work with a round trip of 400 ms (needs VDE)", async () => {
+    await using network = await Network.make();
+    const [a, b] = [await network.add("atlas"), await network.add("borealis")];
+    delayWire(network, b, 200);
+    await listenPatiently(a);
+    await joinAsWorker(b, await invite(a));
+    await expectTransfer(a);
+    expect((await doctor(b))["large packets"]).toMatch(/^ok/);
+  });
 
   test
     .skipIf(!mayFakeTime)

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { registryEnv } from "../tools/frameworks.ts";
 import { Desk, listeningCluster } from "./desk.ts";
-import { isRelease, skipBecause } from "../tools/run-mode.ts";
+import { skipBecause } from "../tools/run-mode.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 
@@ -68,22 +68,19 @@ test("the download works with --cert, and fails at a master that has another key
   expect((await sh("tar tzf skein.tgz")).stdout).toContain("package/dist/cli/main.js");
 });
 
-test.runIf(isRelease)(
-  "the image's installer takes the locked versions, and the package for credentials=aws (release only)",
-  async () => {
-    const { home, sh } = newMachine();
-    await sh(`npm pack --ignore-scripts --silent ${root} && tar -xzf skein*.tgz`);
-    await sh("sh package/deploy/docker/install.sh opt");
-    const installed = join(home, "opt", "lib", "node_modules", "skein");
-    const read = (...path: string[]) => JSON.parse(readFileSync(join(...path), "utf8"));
-    const locked = read(root, "package-lock.json").packages;
-    const found = Object.keys(read(installed, "node_modules", ".package-lock.json").packages);
-    expect(found).toContain("node_modules/pino");
-    for (const path of found)
-      expect(read(installed, path, "package.json").version, path).toBe(locked[path].version);
-    const load = createRequire(join(installed, "dist", "cli", "main.js"));
-    expect(load("@aws-sdk/credential-provider-node")).toHaveProperty("defaultProvider");
-    const { stdout } = await sh("opt/bin/skein --version");
-    expect(stdout).toContain(read(root, "package.json").version);
-  },
-);
+test("the image's installer takes the locked versions, and the package for credentials=aws", async () => {
+  const { home, sh } = newMachine();
+  await sh(`npm pack --ignore-scripts --silent ${root} && tar -xzf skein*.tgz`);
+  await sh("sh package/deploy/docker/install.sh opt");
+  const installed = join(home, "opt", "lib", "node_modules", "skein");
+  const read = (...path: string[]) => JSON.parse(readFileSync(join(...path), "utf8"));
+  const locked = read(root, "package-lock.json").packages;
+  const found = Object.keys(read(installed, "node_modules", ".package-lock.json").packages);
+  expect(found).toContain("node_modules/pino");
+  for (const path of found)
+    expect(read(installed, path, "package.json").version, path).toBe(locked[path].version);
+  const load = createRequire(join(installed, "dist", "cli", "main.js"));
+  expect(load("@aws-sdk/credential-provider-node")).toHaveProperty("defaultProvider");
+  const { stdout } = await sh("opt/bin/skein --version");
+  expect(stdout).toContain(read(root, "package.json").version);
+});

@@ -126,7 +126,7 @@ test("a standby that slept through --new-key stops, and says why", async () => {
   expect(standby.stderr).toMatch(/the cluster's key has changed.*Copy tls.key and token/);
 });
 
-test("a directory of 0.1.0 listens once no old master runs, and old programs go on (release only)", async () => {
+test("a directory of 0.1.0 listens once no old master runs, and old programs go on", async () => {
   using old = installRelease("0.1.0");
   const dir = newFolder();
   const oldMaster = started(["master", "--data", dir, "--port", "0"], old.cli);

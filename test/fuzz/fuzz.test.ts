@@ -5,7 +5,6 @@ import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { installRelease } from "../released/releases.ts";
 import { changing, Fuzzer } from "./fuzzer.ts";
 import { startEchoApp } from "../processes/echo-app.ts";
-import { repeats, variants } from "../tools/run-mode.ts";
 
 const seed = Number(process.env["FUZZ_SEED"] ?? 1);
 
@@ -23,12 +22,12 @@ test("after odd requests to every changing route, a restarted master has the sam
   const wanted = changing
     .map(([name]) => name)
     .filter((name) => !["stepDown", "whatIf"].includes(name));
-  await fuzzer.run(repeats({ always: 2, release: 8 }), wanted);
+  await fuzzer.run(8, wanted);
   expect([...fuzzer.faults, ...cluster.errors]).toEqual([]);
   expect(wanted.filter((name) => !fuzzer.accepted.has(name))).toEqual([]);
 });
 
-test("the fuzzer finds the fault of 0.6.0 (release only)", async () => {
+test("the fuzzer finds the fault of 0.6.0", async () => {
   using old = installRelease("0.6.0");
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4, cli: () => old.cli });
   const fuzzer = new Fuzzer(cluster, 1);
@@ -36,12 +35,10 @@ test("the fuzzer finds the fault of 0.6.0 (release only)", async () => {
   expect(fuzzer.faults.join("\n")).toMatch(/changed or lost|does not start/);
 });
 
-test.each(
-  variants<[string, string]>({
-    always: [["half an emoji", `${"Weekly report, ".repeat(4)}🎉`.slice(0, -1)]],
-    release: [["a byte order mark", `\ufeff${"Weekly report, ".repeat(14)}`]],
-  }),
-)("a cluster that 0.6.0 cannot start because of %s starts again, whole", async (_, text) => {
+test.each<[string, string]>([
+  ["half an emoji", `${"Weekly report, ".repeat(4)}🎉`.slice(0, -1)],
+  ["a byte order mark", `\ufeff${"Weekly report, ".repeat(14)}`],
+])("a cluster that 0.6.0 cannot start because of %s starts again, whole", async (_, text) => {
   using old = installRelease("0.6.0");
   let current = old.cli;
   await using cluster = await ProcessCluster.start({ workers: 0, cli: () => current });

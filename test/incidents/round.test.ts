@@ -15,7 +15,7 @@ test("a round kills the only master, and the report names it", async () => {
   expect(score(played)).toMatchObject({ faults: 1, found: 1 });
 });
 
-test("a round whose fault has no effect proves nothing (release only)", async () => {
+test("a round whose fault has no effect proves nothing", async () => {
   const harmless: Fault = {
     ...{ name: "harmless", family: "leader", text: "nothing is done", setup },
     strike: ({ hold, probes }) => hold({ cause: [], shows: () => probes.mastersDead() }),

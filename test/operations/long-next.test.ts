@@ -53,7 +53,7 @@ describe.skipIf(!installed)("a Next.js app (needs the npm registry)", () => {
     expect(await next.ended).toMatchObject({ code: 0, stderr: "" });
   });
 
-  test("runs from a copy, and a deploy uploads little (release only)", async () => {
+  test("runs from a copy, and a deploy uploads little", async () => {
     const line = `${serve} --dir . --npm -- npm start`;
     const url = await terminal.serve(line);
     await expectShop(url);

@@ -7,16 +7,12 @@ import { at, Said } from "../faults/tools.ts";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { installRelease, releases } from "../released/releases.ts";
 import { startLoad } from "./load.ts";
-import { variants } from "../tools/run-mode.ts";
 
 const orders = [
   ["m2", "m1", "w1"],
   ["w1", "m2", "m1"],
 ];
-/** Gives each release one order, alternately. */
-const alternating = (shift: number) =>
-  releases.map((release, n) => ({ release, order: orders[(n + shift) % orders.length] ?? [] }));
-const upgrades = variants({ always: alternating(0), release: alternating(1) });
+const upgrades = releases.flatMap((release) => orders.map((order) => ({ release, order })));
 
 test.for(upgrades)(
   "an upgrade from $release under load, in the order $order, loses nothing",

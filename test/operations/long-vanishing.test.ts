@@ -7,7 +7,6 @@ import { filmProgram } from "../../examples/film/hosts.ts";
 import { Said } from "../faults/tools.ts";
 import { VanishingMachine } from "../processes/cloud/vanishing/machine.ts";
 import { runVanishing } from "../processes/cloud/vanishing/rounds.ts";
-import { repeats } from "../tools/run-mode.ts";
 import { until } from "../processes/tools.ts";
 import { hasPgBouncer, startPgBouncer } from "../tools/pgbouncer.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../tools/postgres.ts";
@@ -19,14 +18,14 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
       await using postgres = await Postgres.start();
       await using bouncer = await startPgBouncer(postgres);
       const env = { SKEIN_JOURNAL: postgres.journalUrl({ port: bouncer.port }) };
-      const rounds = repeats({ always: 3, release: 6 });
+      const rounds = 6;
       const { problems, counts, said } = await runVanishing({ rounds, seed: 1, env });
       expect(problems, said).toEqual([]);
       expect(Math.min(...Object.values(counts))).toBeGreaterThan(0);
       expect(said).not.toContain(postgresPassword);
     });
 
-    test("a film that is half rendered ends as the same file as an undisturbed one (release only)", async () => {
+    test("a film that is half rendered ends as the same file as an undisturbed one", async () => {
       await using postgres = await Postgres.start();
       await using machine = await VanishingMachine.with({ SKEIN_JOURNAL: postgres.journalUrl() });
       const token = await machine.start();

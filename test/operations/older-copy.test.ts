@@ -108,7 +108,7 @@ test("after an older copy is put back, a new job gets no other job's outcome, an
   expect(readFileSync(kept).includes("OLD")).toBe(true);
 });
 
-test("what a worker had done is recorded, not done again, when the next one has another name (release only)", async () => {
+test("what a worker had done is recorded, not done again, when the next one has another name", async () => {
   const master = await startMaster();
   const worker = await startWorker(master, "old-name");
   const job = await skein("run", "--detach", "--", ...gated("once", "done"));

@@ -65,7 +65,7 @@ test("a closed terminal does not end what nohup started, and what is killed is s
   await cluster.end();
 });
 
-test("kill -9 of a slot, the worker, the master or `skein up` under load loses and doubles no outcome (release only)", async () => {
+test("kill -9 of a slot, the worker, the master or `skein up` under load loses and doubles no outcome", async () => {
   const data = mkdtempSync(join(tmpdir(), "skein-unattended-"));
   await using first = await up(data);
   const { url, pids } = first.ready;

@@ -17,7 +17,6 @@ import { newToken, parseToken } from "../../src/protocol/access/token.ts";
 import { startTestCluster } from "../../src/testing/index.ts";
 import type { WorkerApp } from "../../src/worker/apps/app-options.ts";
 import { Project } from "../../src/worker/apps/project.fixture.ts";
-import { isRelease, variants } from "../tools/run-mode.ts";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 const head = `import { appendFileSync } from "node:fs";
@@ -52,7 +51,7 @@ async function start(body: string, options: Partial<WorkerApp> = {}, env = "") {
   return { cluster, skein, project, run, ownerOf, rows, output: () => output };
 }
 
-const perSlots = variants({ always: [8], release: [1] });
+const perSlots = [8, 1];
 
 test.each(perSlots)("an app enqueues at any time, with perSlot %i", async (perSlot) => {
   const { skein, run, ownerOf } = await start(`
@@ -158,16 +157,12 @@ async function buffered(listener: keyof typeof listeners, perSlot: number) {
   return world;
 }
 
-const ends = variants<[keyof typeof listeners, "shutdown" | "drain" | "reload", number]>({
-  always: [
-    ["an async listener", "shutdown", 50],
-    ["a handler that exits", "reload", 1],
-  ],
-  release: [
-    ["a plain listener", "drain", 1],
-    ["a handler that raises the signal again", "drain", 50],
-  ],
-});
+const ends: [keyof typeof listeners, "shutdown" | "drain" | "reload", number][] = [
+  ["an async listener", "shutdown", 50],
+  ["a handler that exits", "reload", 1],
+  ["a plain listener", "drain", 1],
+  ["a handler that raises the signal again", "drain", 50],
+];
 
 test.each(ends)(
   "%s keeps 600 of 600 rows at a %s, with perSlot %i",
@@ -196,8 +191,8 @@ test("a worker that stays up is called drained only after its app has cleaned up
   expect(rows()).toBe(1);
 });
 
-test.runIf(isRelease).each([1, 50])(
-  "the clean-up also runs beside an attempt that outlasts the grace, with perSlot %i (release only)",
+test.each([1, 50])(
+  "the clean-up also runs beside an attempt that outlasts the grace, with perSlot %i",
   async (perSlot) => {
     const { cluster, skein, rows, output } = await buffered("an async listener", perSlot);
     await skein.enqueueMany([{ task: "deaf" }, { task: "deaf" }]);

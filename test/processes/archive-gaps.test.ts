@@ -6,7 +6,6 @@ import { promisify } from "node:util";
 import { createClient, type Client } from "skein/client";
 import { expect, test } from "vitest";
 import { installRelease } from "../released/releases.ts";
-import { isRelease } from "../tools/run-mode.ts";
 import type { MasterProcess } from "./master-process.ts";
 import { cli, ProcessCluster, until } from "./process-cluster.ts";
 
@@ -108,30 +107,27 @@ test("a master that lost its archive rebuilds it from its history, or else repor
   }
 });
 
-test.skipIf(!isRelease)(
-  "masters that 0.7.0 left with different gaps repair each other during the upgrade (release only)",
-  async () => {
-    using old = installRelease("0.7.0");
-    let current = old.cli;
-    await using cluster = await ProcessCluster.start({
-      masters: 3,
-      workers: 0,
-      env,
-      cli: () => current,
-    });
-    const jobs = new Jobs(cluster);
-    for (const master of cluster.masters) {
-      await master.stop();
-      await jobs.pastTrim();
-      await master.restart();
-      expect((await master.status())?.verdict).toContain("The archive lacks batches");
-    }
-    current = cli;
-    // The first has only masters of 0.7.0 to ask, and none of them has a complete archive.
-    for (const master of cluster.masters) {
-      await master.stop();
-      await master.restart();
-      await jobs.expectAllOn(master);
-    }
-  },
-);
+test("masters that 0.7.0 left with different gaps repair each other during the upgrade", async () => {
+  using old = installRelease("0.7.0");
+  let current = old.cli;
+  await using cluster = await ProcessCluster.start({
+    masters: 3,
+    workers: 0,
+    env,
+    cli: () => current,
+  });
+  const jobs = new Jobs(cluster);
+  for (const master of cluster.masters) {
+    await master.stop();
+    await jobs.pastTrim();
+    await master.restart();
+    expect((await master.status())?.verdict).toContain("The archive lacks batches");
+  }
+  current = cli;
+  // The first has only masters of 0.7.0 to ask, and none of them has a complete archive.
+  for (const master of cluster.masters) {
+    await master.stop();
+    await master.restart();
+    await jobs.expectAllOn(master);
+  }
+});

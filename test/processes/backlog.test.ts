@@ -5,7 +5,6 @@ import { readFileSync } from "node:fs";
 import type { Client } from "skein/client";
 import { expect, test } from "vitest";
 import { hasPostgres, Postgres } from "../tools/postgres.ts";
-import { isRelease, repeats } from "../tools/run-mode.ts";
 import { startEchoApp } from "./echo-app.ts";
 import type { MasterProcess } from "./master-process.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
@@ -22,14 +21,14 @@ const env = () => ({
 
 test.skipIf(!isLinux).each([
   ["100 KB inputs", 100_000],
-  ["8 KB inputs (release only)", 8_000],
-  ["200 B inputs (release only)", 200],
+  ["8 KB inputs", 8_000],
+  ["200 B inputs", 200],
 ])("masters refuse a backlog of %s, restart, and work it off (needs Linux)", async (_, size) => {
   expect(await peakWithBacklog(size)).toBeLessThan(limitBytes);
 });
 
 test.skipIf(!isLinux || !hasPostgres())(
-  "so do masters on PostgreSQL (needs Linux and PostgreSQL) (release only)",
+  "so do masters on PostgreSQL (needs Linux and PostgreSQL)",
   async () => {
     await using postgres = await Postgres.start();
     expect(await peakWithBacklog(8_000, postgres.journalUrl())).toBeLessThan(limitBytes);
@@ -39,7 +38,7 @@ test.skipIf(!isLinux || !hasPostgres())(
 /** Returns the most memory that any master has used. */
 async function peakWithBacklog(inputBytes: number, journal?: string): Promise<number> {
   // A release adds a standby, which catches up at the limit and takes over.
-  const masters = repeats({ always: 1, release: 2 });
+  const masters = 2;
   const options = { masters, workers: 0, env, ...(journal && { journal }) };
   await using cluster = await ProcessCluster.start(options);
   const app = await startEchoApp(cluster, "w1", ["count"], "(input) => input.length");
@@ -64,7 +63,7 @@ async function peakWithBacklog(inputBytes: number, journal?: string): Promise<nu
   await cluster.leader();
   expect((await client.status()).jobs.unfinished).toBe(accepted);
   // This snapshot starts from a full one.
-  if (isRelease) await snapshotOfAll(client);
+  await snapshotOfAll(client);
 
   cluster.startWorker("w1", ["--app", app]);
   await until(async () => (await client.status()).tasks.succeeded === accepted, 240_000);

@@ -2,7 +2,6 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { repeats } from "../tools/run-mode.ts";
 import { gated, work } from "./ledger-tasks.ts";
 import { readLedger } from "./ledger.ts";
 import { between, Load } from "./load.ts";
@@ -13,7 +12,7 @@ test("everything killed at once and started again: all acknowledged work is done
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 5_000 });
-  const times = repeats({ always: 1, release: 4 });
+  const times = 4;
   for (let time = 0; time < times; time++) {
     await load.readyForOutage();
     await sleep(between(500, 1_500));

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFailed, test } from "vitest";
 import { connect, defineCommand, type Skein } from "skein";
 import { createClient } from "skein/client";
-import { variants } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";
@@ -39,10 +38,7 @@ test("leaders are killed and step down under clients: no error, no loss, no repe
   });
   const printed = follow(skein, id);
   printed.catch(() => {});
-  const faults = variants({
-    always: ["kill", "step down", "kill a standby"],
-    release: ["kill", "kill"],
-  });
+  const faults = ["kill", "step down", "kill a standby", "kill", "kill"];
   for (const fault of faults) {
     await sleep(between(1_000, 2_500));
     const leader = await cluster.leader();

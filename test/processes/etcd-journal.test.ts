@@ -14,7 +14,6 @@ import { methods, opDelete, opPut, opRange, txn } from "../../src/journal/etcd/m
 import { txnAnswer } from "../../src/journal/etcd/messages.ts";
 import { EtcdCluster } from "../tools/etcd.ts";
 import { findEtcd, howToGetEtcd } from "../tools/find-etcd.ts";
-import { repeats } from "../tools/run-mode.ts";
 
 const scratch = mkdtempSync(join(tmpdir(), "skein-etcd-test-"));
 let etcd: EtcdCluster;
@@ -43,7 +42,7 @@ function etcdBench(): JournalBench {
     // etcd writes its database and updates its usage figure every 100 ms.
     usageLagMs: 5_000,
     durable: {
-      kills: repeats({ always: 5, release: 20 }),
+      kills: 20,
       url,
       options: {},
       scratch,

@@ -2,7 +2,6 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
-import { repeats } from "../tools/run-mode.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
 const job = (script: string, inputs: readonly unknown[]) => ({
@@ -60,7 +59,7 @@ test("a worker that starts again pushes what its predecessor had not pushed", as
 test("many tasks that print a line each make a few pushes, and every line is kept", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   await using skein = await cluster.connect();
-  const count = repeats({ always: 400, release: 2_000 });
+  const count = 2_000;
   const inputs = Array.from({ length: count }, (_, n) => n);
   const { id } = await skein.client.submit(job("echo here", inputs));
   await until(async () => (await skein.client.job(id)).ended !== null, 120_000);

@@ -1,13 +1,12 @@
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { wrongOrLost } from "./outcomes.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
-const kills = repeats({ always: 5, release: 50 });
+const kills = 50;
 
 test(`a master killed ${kills} times at any moment loses nothing and restarts no task (P1, P2, P3)`, async () => {
   // On a slow machine the only master is down most of the time, and 30 s of retries can miss each short life.

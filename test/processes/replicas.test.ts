@@ -8,7 +8,6 @@ import { join } from "node:path";
 import type { Skein } from "skein";
 import { expect, test } from "vitest";
 import { isAlive } from "../../src/worker/slots/slot-trial.fixture.ts";
-import { repeats } from "../tools/run-mode.ts";
 import { ProcessCluster, until } from "./process-cluster.ts";
 
 const server = `
@@ -16,7 +15,7 @@ const server = `
   require("http").createServer(async (request, response) => {
     if (request.url === "/flood") {
       const block = Buffer.alloc(2 ** 20, "x".repeat(1023) + "\\n");
-      for (let i = 0; i < ${repeats({ always: 160, release: 300 })}; i++) process.stdout.write(block);
+      for (let i = 0; i < 300; i++) process.stdout.write(block);
       console.log("the last line");
     }
     response.end(JSON.stringify({ pid: process.pid, secret: process.env.SECRET, file: readFileSync("file", "utf8") }));
@@ -137,7 +136,7 @@ test("a worker that keeps no blobs opens its port for its replicas", async () =>
   });
 });
 
-test("a replica that prints without end leaves the disks small, and its log can be followed (release only)", async () => {
+test("a replica that prints without end leaves the disks small, and its log can be followed", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
   await deploy(cluster);

@@ -92,7 +92,7 @@ withNpm(
 );
 
 test.skipIf(!hasUvicorn())(
-  "a Python server runs with uvicorn (needs uvicorn on PATH) (release only)",
+  "a Python server runs with uvicorn (needs uvicorn on PATH)",
   async () => {
     await terminal.ok(
       shown("skein serve --name ml --dir . -- sh -c 'uvicorn app:api --port $PORT'"),
@@ -102,7 +102,7 @@ test.skipIf(!hasUvicorn())(
 );
 
 withNpm(
-  "the clients of a socket.io chat come back after a deploy (needs the npm registry) (release only)",
+  "the clients of a socket.io chat come back after a deploy (needs the npm registry)",
   async () => {
     const line = "skein serve --name chat --route /socket.io --dir . -- node chat.js";
     const { origin } = new URL(await terminal.serve(shown(line)));

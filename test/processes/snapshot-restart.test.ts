@@ -4,7 +4,6 @@ import { join } from "node:path";
 import type { Skein, SkeinError } from "skein";
 import { expect, test } from "vitest";
 import { OwnHistory } from "../../src/master/deciding/recovery/own-history.ts";
-import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { resultOf, work, type Work } from "./ledger-tasks.ts";
 import { wrongInAny } from "./outcomes.ts";
@@ -19,7 +18,7 @@ test("masters that are killed go on from snapshots, and no result is lost with t
   await using skein = await cluster.connect();
   const jobs: Jobs = new Map();
   const restarts: string[] = [];
-  const kills = repeats({ always: 2, release: 5 });
+  const kills = 5;
   const share = 1_250 / kills;
   for (let kill = 0; kill < kills; kill++) {
     const running = runJobs(cluster, skein, jobs, share);
@@ -46,7 +45,7 @@ test("masters that are killed go on from snapshots, and no result is lost with t
   );
 });
 
-test("a damaged snapshot is named, and the one before it is used; without either the master says what is missing (release only)", async () => {
+test("a damaged snapshot is named, and the one before it is used; without either the master says what is missing", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1, env: often });
   await using skein = await cluster.connect();
   const jobs = await untilTrimmed(cluster, skein);
@@ -67,7 +66,7 @@ test("a damaged snapshot is named, and the one before it is used; without either
   expect(said).toContain("restore");
 });
 
-test("a journal with a byte that was not written halts the master, which says so (release only)", async () => {
+test("a journal with a byte that was not written halts the master, which says so", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1 });
   await using skein = await cluster.connect();
   await runJobs(cluster, skein, new Map(), 20);

@@ -9,7 +9,6 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFailed, test, vi } from "vitest";
-import { repeats } from "../tools/run-mode.ts";
 import { readLedger, startsByTask } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import type { MasterProcess } from "./master-process.ts";
@@ -44,7 +43,7 @@ test("a leader stopped inside a commit is killed by who stands; stopped for a mo
   await expect.poll(() => brief.status()).toMatchObject({ master: { leads: true, term } });
 
   const took: number[] = [];
-  const stops = repeats({ always: 2, release: 4 });
+  const stops = 4;
   for (let stop = 1; stop <= stops; stop++) {
     const leader = await settled(cluster);
     const before = lines.length;

@@ -77,7 +77,7 @@ test("jobs go on while the gateway's port is taken, and the gateway starts when 
   await expect.poll(() => answerAt(`http://127.0.0.1:${port}/`)).toEqual(answer);
 });
 
-test("with --listen the gateway listens too, and calls continue while the master is down (release only)", async () => {
+test("with --listen the gateway listens too, and calls continue while the master is down", async () => {
   await using terminal = await Terminal.open();
   await terminal.write("server.cjs", server);
   const up = terminal.start("skein up --port 0 --listen 127.0.0.1 --no-restart --json");

@@ -3,14 +3,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { JobHandle, Skein } from "skein";
 import { expect, test } from "vitest";
-import { repeats } from "../tools/run-mode.ts";
 import { deadly, family, gated } from "./ledger-tasks.ts";
 import { readLedger, type Run } from "./ledger.ts";
 import { between, Load } from "./load.ts";
 import { lossCauses, wrongInAny } from "./outcomes.ts";
 import { descendantsOf, isAlive, ProcessCluster, processesIn, until } from "./process-cluster.ts";
 
-const rounds = repeats({ always: 1, release: 5 });
+const rounds = 5;
 
 test("a killed worker's tasks start elsewhere, and no process of it is left (P4, W7)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
@@ -59,7 +58,7 @@ test("workers killed again and again under load: every task has one right outcom
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 2 });
   const ledger = join(cluster.dir, "ledger");
   const load = new Load(cluster, { ledger, longMs: 1_500 });
-  const kills = repeats({ always: 2, release: 10 });
+  const kills = 10;
   for (let kill = 0; kill < kills; kill++) {
     await sleep(between(100, 1_500));
     const id = `w${between(1, 2)}`;
@@ -109,7 +108,7 @@ test("a paused worker is suspect, and when it is heard again its task has not be
 
 const lostSoon = () => ({ SKEIN_LOST_AFTER_MS: "4000" });
 
-test("a late success of a lost worker is the outcome, and the attempt that took its place ends (K5) (release only)", async () => {
+test("a late success of a lost worker is the outcome, and the attempt that took its place ends (K5)", async () => {
   await using cluster = await ProcessCluster.start({ workers: 1, cpus: 2, env: lostSoon });
   await using skein = await cluster.connect();
   const { task, gate, ledger } = await startTwice(cluster, skein, { fenced: false });

@@ -1,11 +1,10 @@
 import { expect, test } from "vitest";
 import { Random } from "../simulator/random.ts";
 import { CloudModel } from "./cloud-model.ts";
-import { repeats } from "../tools/run-mode.ts";
 
 test("after any faults no machine exists twice, none is left over, and all work is done", () => {
   const met = new Set<string>();
-  for (let seed = 0; seed < repeats({ always: 60, release: 200 }); seed++) {
+  for (let seed = 0; seed < 200; seed++) {
     const model = new CloudModel(new Random(`cloud/${seed}`));
     expect(() => model.run(45, "rough"), `seed ${seed}`).not.toThrow();
     expect(() => model.run(120, "calm"), `seed ${seed}`).not.toThrow();

@@ -5,9 +5,8 @@ import { Random } from "../simulator/random.ts";
 import { loadKinds, loads, undoneShrinks, type LoadKind } from "./loads.ts";
 import { drawPool, runPool } from "./machine-model.ts";
 import { drawService, runService } from "./replica-model.ts";
-import { repeats } from "../tools/run-mode.ts";
 
-const seeds = repeats({ always: 400, release: 2_000 });
+const seeds = 2_000;
 const times = scalingTimes();
 
 /** Returns what the seeds did wrong, as "seed: promise". */

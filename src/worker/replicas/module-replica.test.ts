@@ -131,7 +131,7 @@ describe("a module that exports fetch", () => {
     expect((await both.get("/")).status).toBe(200);
   });
 
-  it("is sick in a busy loop, and can still be killed (release only)", async () => {
+  it("is sick in a busy loop, and can still be killed", async () => {
     await using trial = await ReplicaTrial.ready({ module: web });
     const spinning = trial.get("/spin").catch(() => "broken");
     await trial.until(() => trial.state === "sick");

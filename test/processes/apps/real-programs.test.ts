@@ -7,7 +7,7 @@ import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { processesIn } from "../tools.ts";
 
-test("Jest runs the recipe with ts-jest and no configuration, and leaves no master behind (release only)", async ({
+test("Jest runs the recipe with ts-jest and no configuration, and leaves no master behind", async ({
   skip,
 }) => {
   await using terminal = await Terminal.open();
@@ -24,7 +24,7 @@ test("Jest runs the recipe with ts-jest and no configuration, and leaves no mast
 });
 
 test.skipIf(!hasPostgres())(
-  "Vendure's search finds all variants of a new collection (needs PostgreSQL) (release only)",
+  "Vendure's search finds all variants of a new collection (needs PostgreSQL)",
   async ({ skip }) => {
     await using terminal = await Terminal.open();
     skip(!(await installApp(terminal, "vendure")), "needs the npm registry");

@@ -12,7 +12,6 @@ import type { Skein } from "skein";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { installFrom, linkSkein } from "../../tools/frameworks.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { repeats } from "../../tools/run-mode.ts";
 import { Terminal, type Typed } from "../../tools/terminal.ts";
 import { endProcess, ProcessCluster, until } from "../process-cluster.ts";
 
@@ -235,10 +234,7 @@ describe.skipIf(!hasPostgres())("the shop, which needs PostgreSQL and the npm re
 
   day("a seller who floods the queue does not hold up another", async () => {
     const before = accepted.size;
-    const to = Array.from(
-      { length: repeats({ always: 60, release: 300 }) },
-      (_, i) => `reader-${i}`,
-    );
+    const to = Array.from({ length: 300 }, (_, i) => `reader-${i}`);
     await terminal.ok("skein queue pause mail", asAdmin());
     await call("POST", "/sellers/flood/newsletters", { to, text: "Sale" });
     await call("POST", "/sellers/calm/newsletters", { to: ["gus"], text: "Hello" });

@@ -182,7 +182,7 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
     expect(await ledger()).toEqual(["first", `second by w${workers}`]);
   });
 
-  test(`a task that has caught an error of its own class is handed over before the grace period ends${perSlot === 1 ? "" : " (release only)"}`, async () => {
+  test(`a task that has caught an error of its own class is handed over before the grace period ends`, async () => {
     await endProcess(cluster.worker(`w${workers}`), "SIGTERM");
     await startWorker(["a"], "3s");
     const { job, ledger } = await enqueue("refunds");

@@ -77,7 +77,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     await outlast(await start(context, { journal: postgres.journalUrl() }), 17 * mib, true);
   });
 
-  test.concurrent("on PostgreSQL alone, those up to 16 MiB do, and a larger one is counted (release only)", async (context) => {
+  test.concurrent("on PostgreSQL alone, those up to 16 MiB do, and a larger one is counted", async (context) => {
     const machines = await start(context, { journal: postgres.journalUrl(), masterArgs: [] });
     await outlast(machines, 16 * mib, true);
     const { skein } = machines;
@@ -146,7 +146,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
   });
 
   test.skipIf(!findEtcd())(
-    "on etcd, they outlast every worker, and reach a master that joins (needs etcd) (release only)",
+    "on etcd, they outlast every worker, and reach a master that joins (needs etcd)",
     async (context) => {
       const etcd = await EtcdCluster.start({ members: 1 });
       context.onTestFinished(() => etcd[Symbol.asyncDispose]());
@@ -319,7 +319,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     return { cluster, begin, keys };
   }
 
-  test("an empty master starts from a checkpoint in the bucket, and what is deleted leaves the bucket (release only)", async () => {
+  test("an empty master starts from a checkpoint in the bucket, and what is deleted leaves the bucket", async () => {
     const { cluster, begin, keys } = await inProcess("checkpoints");
     const first = await begin();
     const [kept, doomed] = [await jobWithBlob(first), await jobWithBlob(first)];
@@ -343,7 +343,7 @@ describe.skipIf(!hasTools)(`blobs in the store (needs PostgreSQL)${weed.whySkipp
     expect(await readAt(empty, kept.hash)).toBe(kept.hash);
   });
 
-  test("a copy of the database and its original delete nothing, until the copy's marker has lapsed (release only)", async (context) => {
+  test("a copy of the database and its original delete nothing, until the copy's marker has lapsed", async (context) => {
     using proxy = await bucketProxy(seaweed.port);
     const { cluster, begin, keys } = await inProcess("copied", proxy.port);
     const first = await begin();

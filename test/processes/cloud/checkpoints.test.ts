@@ -23,7 +23,6 @@ import { defer } from "../../../src/sdk/deferred.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { isRelease, variants } from "../../tools/run-mode.ts";
 import { leaveLayerJobs } from "../compute/layer-job.ts";
 import { CheckpointCluster, dayMs, hourMs, outcomesOf, spec } from "./checkpoint-cluster.ts";
 import type { Started } from "./checkpoint-cluster.ts";
@@ -105,7 +104,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     expect(await cluster.rows()).toHaveLength(2);
   });
 
-  test("after trims, an empty master and a new worker have the cache and the files of layers (release only)", async () => {
+  test("after trims, an empty master and a new worker have the cache and the files of layers", async () => {
     const cluster = new CheckpointCluster(postgres);
     const workerOf = ({ url, token }: Started, id: string) =>
       startWorker({ id, dataDir: cluster.newFolder(), version, log, masters: [url], token });
@@ -193,7 +192,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       "insert into \\S+checkpoints",
       "set trimmed",
     ];
-    for (const step of steps.filter((one) => isRelease || /installing.draft|insert/.test(one))) {
+    for (const step of steps) {
       const end = await once(cluster.spawn({ dataDir }, step), "exit");
       expect(end, step).toEqual([null, "SIGKILL"]);
     }
@@ -210,7 +209,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     }
   });
 
-  test("a running standby that a trim overtakes gets the archive and the history, and leads with them (release only)", async () => {
+  test("a running standby that a trim overtakes gets the archive and the history, and leads with them", async () => {
     const cluster = new CheckpointCluster(postgres);
     const leader = await cluster.start({ snapshotEvery: { batches: 5 } });
     await cluster.work(leader);
@@ -230,7 +229,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await untilWholeHistory({ client }, missed);
   });
 
-  test("a leader that is deposed during its upload leaves only garbage (release only)", async () => {
+  test("a leader that is deposed during its upload leaves only garbage", async () => {
     const bucket = new MemoryStore();
     const cluster = new CheckpointCluster(postgres, { objects: { bucket } });
     const old = await cluster.startAndTrim();
@@ -332,7 +331,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await cluster.expectAllWork(await cluster.start({ dataDir }));
   });
 
-  test("after a move, an empty master waits for the checkpoint that the old disk stores at once (release only)", async () => {
+  test("after a move, an empty master waits for the checkpoint that the old disk stores at once", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.start({ journalUrl: undefined, archiveBytes: 50_000 * mib });
     await cluster.work(old);
@@ -351,7 +350,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
       .toBe(50_000 * mib);
   });
 
-  test("when the database goes back, a surviving disk brings all back, and without one callers get older_copy (release only)", async () => {
+  test("when the database goes back, a surviving disk brings all back, and without one callers get older_copy", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.startAndTrim();
     const kept = await cluster.work(old);
@@ -376,7 +375,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     await expect(old.client.job(lost)).rejects.toMatchObject({ code: "older_copy" });
   });
 
-  test.each(variants({ always: ["stays"], release: ["is replaced by an empty one each day"] }))(
+  test.each(["stays", "is replaced by an empty one each day"])(
     "a deleted job leaves journal and archives in 3 quiet days, and the history in 12, if the master %s",
     async (fate) => {
       const cluster = new CheckpointCluster(postgres);
@@ -408,7 +407,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     },
   );
 
-  test("a name and the history outlast empty masters whose clocks are a year ahead (release only)", async () => {
+  test("a name and the history outlast empty masters whose clocks are a year ahead", async () => {
     const cluster = new CheckpointCluster(postgres);
     const old = await cluster.startAndTrim();
     await old.client.keep("model", "1", { forMs: 90 * dayMs });

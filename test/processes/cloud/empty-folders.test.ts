@@ -132,7 +132,7 @@ describe.skipIf(!hasPostgres())("on empty folders (needs PostgreSQL)", () => {
     expect(said).not.toContain(postgresPassword);
   });
 
-  test("no request fails while masters are replaced, at new and at reused addresses (release only)", async () => {
+  test("no request fails while masters are replaced, at new and at reused addresses", async () => {
     const secrets = parseEnv(await skein(container({}), "secrets")) as Variables;
     const { SKEIN_TOKEN, SKEIN_KEY, SKEIN_WORKER_TOKEN, SKEIN_GATEWAY_TOKEN } = secrets;
     const settings = {

@@ -4,7 +4,6 @@ import { afterAll, beforeAll, describe, test } from "vitest";
 import { journalCases, openJournal, type JournalBench } from "../../../src/journal/index.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { isRelease, repeats } from "../../tools/run-mode.ts";
 import { until } from "../tools.ts";
 
 describe.skipIf(!hasPostgres() || !hasPgBouncer())(
@@ -46,7 +45,7 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
         flip: (index) => change(`update ${schema}.batches set bytes = ${flipped}`, index),
         remove: (index) => change(`delete from ${schema}.batches`, index),
         durable: {
-          kills: repeats({ always: 5, release: 20 }),
+          kills: 20,
           url,
           options: {},
           scratch,
@@ -57,15 +56,9 @@ describe.skipIf(!hasPostgres() || !hasPgBouncer())(
     }
 
     describe.each(["directly", "through PgBouncer"])("%s", (way) => {
-      // A pooler can only make the contract harder to keep, so the direct connection adds little.
-      // Only a follower works differently there.
-      const hasAll = isRelease || way !== "directly";
-      test.for(journalCases.filter(({ name }) => hasAll || name.includes("follower")))(
-        "$name",
-        async ({ run }) => {
-          await run(await benchAt(way === "directly" ? postgres.port : pooler.port));
-        },
-      );
+      test.for(journalCases)("$name", async ({ run }) => {
+        await run(await benchAt(way === "directly" ? postgres.port : pooler.port));
+      });
     });
   },
 );

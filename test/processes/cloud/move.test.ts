@@ -9,7 +9,6 @@ import { Said } from "../../faults/tools.ts";
 import { EtcdCluster } from "../../tools/etcd.ts";
 import { findEtcd } from "../../tools/find-etcd.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
-import { isRelease } from "../../tools/run-mode.ts";
 import { bucketKeys, Seaweed, weed } from "../../tools/seaweed.ts";
 import { large } from "../ledger-tasks.ts";
 import { ProcessCluster, until, type ProcessClusterOptions } from "../process-cluster.ts";
@@ -81,7 +80,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   test("a cluster outlives its folder after a move that is killed repeatedly, and again after a restore", async () => {
     const [dir, journal] = [copyOfOriginal(), postgres.journalUrl({ schema: "moved" })];
     const steps = ["checked", "prepared", "closed", "begun", "noted"];
-    for (const step of isRelease ? steps : ["closed", "begun", "noted"]) {
+    for (const step of steps) {
       const move = new Said([dir, journal, step], {}, "ignore", [], killedMove);
       expect(await move.ended(), move.stderr).toBeNull();
       // At no time are both open.
@@ -109,7 +108,7 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
   });
 
   test.skipIf(!weed.path)(
-    "a backup has the blobs of a bucket, and is restored without it (needs SeaweedFS) (release only)",
+    "a backup has the blobs of a bucket, and is restored without it (needs SeaweedFS)",
     async () => {
       await using seaweed = await Seaweed.start();
       const [dir, journal] = [copyOfOriginal(), postgres.journalUrl()];
@@ -123,23 +122,20 @@ describe.skipIf(!hasPostgres())("needs PostgreSQL", () => {
     },
   );
 
-  test.skipIf(!findEtcd())(
-    "a cluster on etcd moves by a backup (needs etcd) (release only)",
-    async () => {
-      await using etcd = await EtcdCluster.start({ members: 1 });
-      const [dataDir, dir, journal] = [copyOfOriginal(), newFolder(), postgres.journalUrl()];
-      await moveJournal({ dataDir, url: etcd.url("/skein"), log });
-      await using old = await start({ dir: dataDir, workers: 1 });
-      expect(await old.masters[0]?.status()).toMatchObject({ journal: { engine: "etcd" } });
-      await expectResult(old);
-      const file = await backUp(old);
-      await old.killAll();
-      await skein(["restore", file, "--data", dir], { SKEIN_JOURNAL: journal });
-      await storeAndDelete({ dir });
-      await using restored = await start({ journal });
-      await expectResult(restored);
-    },
-  );
+  test.skipIf(!findEtcd())("a cluster on etcd moves by a backup (needs etcd)", async () => {
+    await using etcd = await EtcdCluster.start({ members: 1 });
+    const [dataDir, dir, journal] = [copyOfOriginal(), newFolder(), postgres.journalUrl()];
+    await moveJournal({ dataDir, url: etcd.url("/skein"), log });
+    await using old = await start({ dir: dataDir, workers: 1 });
+    expect(await old.masters[0]?.status()).toMatchObject({ journal: { engine: "etcd" } });
+    await expectResult(old);
+    const file = await backUp(old);
+    await old.killAll();
+    await skein(["restore", file, "--data", dir], { SKEIN_JOURNAL: journal });
+    await storeAndDelete({ dir });
+    await using restored = await start({ journal });
+    await expectResult(restored);
+  });
 
   test("an interrupted move continues in one place only, and a copy of its folder cannot follow", async () => {
     const [dataDir, url] = [copyOfOriginal(), postgres.journalUrl({ schema: "once" })];

@@ -10,9 +10,7 @@ import { writeOutboxApp } from "./outbox-app.ts";
 /** Prisma sends no telemetry, and does not download the engine that only migrations need. */
 const offline = { CHECKPOINT_DISABLE: "1", PRISMA_SCHEMA_ENGINE_BINARY: "/usr/bin/false" };
 
-test("each library's commit makes a job, and its rollback makes none (release only)", async ({
-  skip,
-}) => {
+test("each library's commit makes a job, and its rollback makes none", async ({ skip }) => {
   if (!hasPostgres()) skip("PostgreSQL is not installed");
   await using terminal = await Terminal.open();
   if (!(await installApp(terminal, "orms"))) skip("the npm registry cannot be reached");

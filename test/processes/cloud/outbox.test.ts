@@ -12,7 +12,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vit
 import { Closer } from "../../../src/lib/closer.ts";
 import { hasPgBouncer, startPgBouncer, type PgBouncer } from "../../tools/pgbouncer.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { isRelease } from "../../tools/run-mode.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 import { writeOutboxApp } from "./outbox-app.ts";
 
@@ -279,7 +278,7 @@ describe.skipIf(!hasTools)("the outbox (needs PostgreSQL and PgBouncer)", () => 
 
   const names = Object.keys(steps) as (keyof typeof steps)[];
 
-  test.each(isRelease ? names : (["deletes the row"] as const))(
+  test.each(names)(
     "the job runs once if all masters and their disks go as the leader %s",
     async (step) => {
       const id = `dies as it ${step}`;

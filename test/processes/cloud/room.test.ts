@@ -17,7 +17,6 @@ import { applyLimits } from "../../simulator/knobs.ts";
 import { freePorts } from "../../tools/etcd.ts";
 import { LoopDisk, mayPlugIn } from "../../tools/loop-disk.ts";
 import { hasPostgres, Postgres, postgresPassword } from "../../tools/postgres.ts";
-import { variants } from "../../tools/run-mode.ts";
 import { bucketKeys } from "../../tools/seaweed.ts";
 import { noise } from "./room-tasks.ts";
 
@@ -99,12 +98,10 @@ describe.skipIf(!hasPostgres())("a cluster on PostgreSQL (needs PostgreSQL)", ()
     expect(await partialOf((await second.skein.map(noise, [{ length: 1 }])).id)).toBeUndefined();
   });
 
-  test.each(
-    variants({
-      always: [{ what: "stored values", length: mib, tasks: 7 }],
-      release: [{ what: "small results", length: 10_000, tasks: 750 }],
-    }),
-  )(
+  test.each([
+    { what: "stored values", length: mib, tasks: 7 },
+    { what: "small results", length: 10_000, tasks: 750 },
+  ])(
     "at its limit keeps all $what, and takes submits again after a deletion",
     async ({ length, tasks }) => {
       await using own = await machine({

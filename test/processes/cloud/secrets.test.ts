@@ -8,7 +8,6 @@ import type { MasterOptions } from "../../../src/master/master.ts";
 import { newOwnToken } from "../../../src/master/storage/disk/token.ts";
 import { newToken } from "../../../src/protocol/access/token.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { variants } from "../../tools/run-mode.ts";
 
 function newSecrets() {
   const key = newKey();
@@ -106,12 +105,10 @@ describe.skipIf(!hasPostgres())("the cluster's secrets (needs PostgreSQL)", () =
     await expect(start("renewed", old)).rejects.toThrow("SKEIN_TOKEN does not match the token");
   });
 
-  test.each(
-    variants<[string, string | undefined]>({
-      always: [["tls", "127.0.0.1"]],
-      release: [["plain", undefined]],
-    }),
-  )("new given secrets replace nothing while a master runs (%s)", async (schema, listen) => {
+  test.each<[string, string | undefined]>([
+    ["tls", "127.0.0.1"],
+    ["plain", undefined],
+  ])("new given secrets replace nothing while a master runs (%s)", async (schema, listen) => {
     const [old, next, own, empty] = [newSecrets(), newSecrets(), newFolder(), newFolder()];
     const first = await start(schema, { ...old, listen }, own);
     await first.shows("/leaderz", /^leader/);

@@ -175,7 +175,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
   afterAll(() => postgres[Symbol.asyncDispose]());
 
   test(
-    "60 days at 50 jobs per second bring no refusal (release only)",
+    "60 days at 50 jobs per second bring no refusal",
     { timeout: 1_800_000 },
     async ({ annotate }) => {
       const cluster = scaledCluster();
@@ -212,7 +212,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     );
   });
 
-  test("a standby prunes its archive as the leader does (release only)", async () => {
+  test("a standby prunes its archive as the leader does", async () => {
     const cluster = scaledCluster();
     const master = await cluster.start();
     const { url, token } = await cluster.start({ id: "m2" });
@@ -224,7 +224,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect.poll(ofStandby).toMatchObject({ master: { id: "m2" }, archive });
   });
 
-  test("a backlog is rejected before its checkpoints outgrow the database, and is then worked off (release only)", async () => {
+  test("a backlog is rejected before its checkpoints outgrow the database, and is then worked off", async () => {
     const cluster = scaledCluster();
     const master = await cluster.start();
     await (await workerFor(cluster, master))[Symbol.asyncDispose]();
@@ -249,7 +249,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
   });
 
-  test("a database far over its quota finishes its jobs with their steps, children and events (release only)", async () => {
+  test("a database far over its quota finishes its jobs with their steps, children and events", async () => {
     const cluster = scaledCluster();
     const roomy = await cluster.start({ databaseBytes: 1_000 * mib });
     await (await workerFor(cluster, roomy))[Symbol.asyncDispose]();
@@ -274,7 +274,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
   });
 
-  test("stored values leave with the oldest jobs, but not before their time (release only)", async () => {
+  test("stored values leave with the oldest jobs, but not before their time", async () => {
     const cluster = scaledCluster();
     onTestFinished(applyLimits({ finishedJobsMax: 0 }));
     const master = await cluster.start();
@@ -292,20 +292,17 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     expect((await recent.results())[0]).toHaveLength(6.5 * mib);
   });
 
-  test.skipIf(!findEtcd())(
-    "on etcd, a small quota is trimmed in time (needs etcd) (release only)",
-    async () => {
-      await using etcd = await EtcdCluster.start({ members: 1, quotaBytes: 24 * mib });
-      const cluster = new CheckpointCluster(postgres, { journalUrl: etcd.url("/skein") });
-      await using master = await cluster.start();
-      await using _ = await workerFor(cluster, master);
-      await runSteadily({ cluster, master }, 300, () => mails(10, () => noise(10_000)));
-      expect((await master.client.status()).journal.trimmed).toBeGreaterThan(0);
-    },
-  );
+  test.skipIf(!findEtcd())("on etcd, a small quota is trimmed in time (needs etcd)", async () => {
+    await using etcd = await EtcdCluster.start({ members: 1, quotaBytes: 24 * mib });
+    const cluster = new CheckpointCluster(postgres, { journalUrl: etcd.url("/skein") });
+    await using master = await cluster.start();
+    await using _ = await workerFor(cluster, master);
+    await runSteadily({ cluster, master }, 300, () => mails(10, () => noise(10_000)));
+    expect((await master.client.status()).journal.trimmed).toBeGreaterThan(0);
+  });
 
   test.skipIf(!mayMount)(
-    "on SQLite, finished jobs make way on a small disk (needs root) (release only)",
+    "on SQLite, finished jobs make way on a small disk (needs root)",
     async () => {
       await using disk = smallDisk(320);
       const cluster = new CheckpointCluster(postgres, { journalUrl: undefined });

@@ -19,7 +19,6 @@ import { connect } from "../../../src/sdk/index.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
 import { applyLimits } from "../../simulator/knobs.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
-import { variants } from "../../tools/run-mode.ts";
 import { remember, shout } from "./store-tasks.ts";
 
 /** Too large to be inline, and too small for a blob. */
@@ -234,12 +233,7 @@ describe.skipIf(!hasPostgres())("the store (skipped without PostgreSQL)", () => 
     await expect.poll(() => master.status()).not.toContain("so large values cannot be stored yet");
   });
 
-  test.each(
-    variants({
-      always: ["after a put", "before a delete"],
-      release: ["before a put", "after a delete"],
-    }),
-  )(
+  test.each(["after a put", "before a delete", "before a put", "after a delete"])(
     "a leader that ends %s loses nothing that was acknowledged, and its leftovers go",
     async (step) => {
       const { objects, reach } = await heldAt(step);

@@ -2,7 +2,6 @@
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { shellWord } from "../../../src/protocol/command-line.ts";
-import { repeats } from "../../tools/run-mode.ts";
 import { Terminal } from "../../tools/terminal.ts";
 
 const terminal = await Terminal.open();
@@ -13,7 +12,7 @@ const typed = (script: string) => terminal.ok(`sh -ec ${shellWord(script)}`);
 const printed = async (line: string) => (await typed(line)).stdout;
 
 test("one changed input of many runs alone, and then the join", async () => {
-  const count = repeats({ always: 10, release: 100 });
+  const count = 100;
   const ran = `${terminal.home}/ran`;
   const convert = `sh -c 'echo {/} | tee -a ${ran}; tr a-z A-Z < {} > {out}/{/}'`;
   const join = `sh -c 'echo join >> ${ran}; cat small/* > $SKEIN_OUT/all; echo joined'`;
@@ -50,7 +49,7 @@ test("the cache sees stdin, {#}, and the content of an input without --out", asy
   expect(await printed(`echo z > a.txt; ${map}`)).toBe("1 z\n2 y\n");
 });
 
-test("a script that reads its task's number gets it, also when the inputs are equal or move (release only)", async () => {
+test("a script that reads its task's number gets it, also when the inputs are equal or move", async () => {
   await terminal.write("shard.sh", "echo $1$((SKEIN_TASK))");
   const map = (lines: string) =>
     `printf '${lines}' | skein map --input - --in shard.sh --cache -- sh shard.sh`;
@@ -92,7 +91,7 @@ test("a second run with fewer outputs names the old ones, and leaves them", asyn
   expect(stdout).toBe("1.part\n2.part\n");
 });
 
-test("the next leader has the same results (release only)", async () => {
+test("the next leader has the same results", async () => {
   const run = "skein run -n --cache -- sh -c 'echo $SKEIN_JOB'";
   await using pair = await Terminal.open();
   await pair.up("--masters 2");

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { maySandbox } from "../../tools/sandbox.ts";
 import { linkSkein, registryEnv } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
-import { skipBecause, variants } from "../../tools/run-mode.ts";
+import { skipBecause } from "../../tools/run-mode.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { endProcess } from "../tools.ts";
 
@@ -32,10 +32,10 @@ export const thumb = defineTask({
 const photos = `import sharp from "sharp";
 for (const background of ["red", "blue"])
   await sharp({ create: { width: 64, height: 32, channels: 3, background } }).toFile("photos/" + background + ".jpg");`;
-const installers = variants<[name: string, install: string]>({
-  always: [["pnpm", "npx --yes pnpm@10.34.10 install"]],
-  release: [["npm", "npm install --no-audit"]],
-});
+const installers: [name: string, install: string][] = [
+  ["pnpm", "npx --yes pnpm@10.34.10 install"],
+  ["npm", "npm install --no-audit"],
+];
 const workers: [id: string, flags: string, layers: number][] = [
   ["sandboxed", "--sandbox", 1],
   ["near", "", 0],
@@ -138,7 +138,7 @@ describe.skipIf(!mayHide)("native packages (skipped without mount namespaces)", 
   });
 
   test.skipIf(!maySandbox).each(workers)(
-    "children and served modules get sharp on a %s worker (needs bubblewrap) (release only)",
+    "children and served modules get sharp on a %s worker (needs bubblewrap)",
     async (id, more, layers) => {
       write("flow", {
         "package.json": {

@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { connect } from "skein";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { variants } from "../../tools/run-mode.ts";
 import { cli, isAlive, ProcessCluster } from "../process-cluster.ts";
 
 const workerArgs = ["--prepare-env", "REGISTRY_KEY"];
@@ -84,16 +83,12 @@ test("a worker that is killed in a build leaves no process and no half layer", a
   );
 });
 
-const stages = variants<[string, string, number]>({
-  always: [
-    ["makes the folders", "mkdir .*downloads$", 1],
-    ["writes the record", "rename .*ready.draft$", 2],
-  ],
-  release: [
-    ["deletes the downloads", "rm .*downloads$", 2],
-    ["measures the layer", "readdir .*/environments/", 2],
-  ],
-});
+const stages: [string, string, number][] = [
+  ["makes the folders", "mkdir .*downloads$", 1],
+  ["writes the record", "rename .*ready.draft$", 2],
+  ["deletes the downloads", "rm .*downloads$", 2],
+  ["measures the layer", "readdir .*/environments/", 2],
+];
 
 test.each(stages)(
   "a worker that is killed while it %s builds from nothing again",

@@ -9,7 +9,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { condaDownloads, findConda } from "../../tools/find-conda.ts";
-import { isRelease } from "../../tools/run-mode.ts";
 import { cli, ProcessCluster } from "../process-cluster.ts";
 
 const micromamba = findConda("micromamba");
@@ -92,7 +91,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
     );
     cluster.startWorker("w1");
     await typed(
-      `HOME="$PWD" CONDA_PKGS_DIRS="${condaDownloads}" micromamba create -y -p "${root}/by-hand" --override-channels -c conda-forge ffmpeg python=3.12 ${isRelease ? "povray" : ""} >&2`,
+      `HOME="$PWD" CONDA_PKGS_DIRS="${condaDownloads}" micromamba create -y -p "${root}/by-hand" --override-channels -c conda-forge ffmpeg python=3.12 povray >&2`,
     );
     write("units.py", "metre = 100\n");
     write("units-1.0.dist-info/METADATA", "Metadata-Version: 2.1\nName: units\nVersion: 1.0\n");
@@ -128,7 +127,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
     expect(await videoFacts("small.mp4")).toBe("640,360,70");
   });
 
-  test("renders the frames that POV-Ray renders by hand (release only)", async () => {
+  test("renders the frames that POV-Ray renders by hand", async () => {
     write("scene.pov", blocks("Render an animation", "c")[0]);
     await typed(blocks("Render an animation")[0]);
     await typed("mkdir own; povray scene.pov -D +W320 +H240 +KFF6 +Oown/frame.png");
@@ -191,7 +190,7 @@ describe.skipIf(whySkipped)(`a worker that lacks the programs${whySkipped}`, () 
     expect(stderr).toMatch(/skein-no-such-package.* does not exist/);
   });
 
-  test("ends a map after few requests if the registry is down (release only)", async () => {
+  test("ends a map after few requests if the registry is down", async () => {
     let requests = 0;
     await using registry = createServer((_, response) => {
       requests++;

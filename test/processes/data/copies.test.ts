@@ -4,7 +4,6 @@ import { cpSync, existsSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { join } from "node:path";
 import type { StoredFile } from "skein";
 import { expect, test } from "vitest";
-import { repeats } from "../../tools/run-mode.ts";
 import { hasEnded, until } from "../process-cluster.ts";
 import { make, measure, textOf } from "./copy-tasks.ts";
 import { hashOf, linesOf, Machines, on } from "./machines.ts";
@@ -12,7 +11,7 @@ import { hashOf, linesOf, Machines, on } from "./machines.ts";
 const slow = { workerArgs: ["--data-rate", "500KB"] };
 
 // This test and the next mostly wait, so the others run beside them.
-test.concurrent("nothing is lost with a zone, and the copies are made again on the remaining workers (B8) (release only)", async (context) => {
+test.concurrent("nothing is lost with a zone, and the copies are made again on the remaining workers (B8)", async (context) => {
   const machines = await Machines.start(context, ["a1", "b1", "b2"]);
   const task = await machines.made("b1", { word: "zone" });
   const hash = hashOf("zone");
@@ -24,7 +23,7 @@ test.concurrent("nothing is lost with a zone, and the copies are made again on t
   expect(await reader.result()).toBe(100_000);
 });
 
-test.concurrent("a task waits while both holders restart, and masters take the copies when the last workers drain (B10, B11) (release only)", async (context) => {
+test.concurrent("a task waits while both holders restart, and masters take the copies when the last workers drain (B10, B11)", async (context) => {
   const machines = await Machines.start(context, ["w1", "w2"]);
   const { cluster, skein } = machines;
   const task = await machines.made("w1", { word: "away" });
@@ -103,13 +102,13 @@ test.concurrent("a copy goes on without any master, and the next leader orders n
   expect([await machines.holders(hash), linesOf(making.runs)]).toEqual([before, ["w1"]]);
 });
 
-test.concurrent("bytes that are freed and made again at once stay, and so does a replaced file that is being read (B6) (release only)", async (context) => {
+test.concurrent("bytes that are freed and made again at once stay, and so does a replaced file that is being read (B6)", async (context) => {
   const ids = ["w1", "w2"];
   const machines = await Machines.start(context, ids);
   const { skein } = machines;
   const hash = hashOf("again");
   let task = await machines.made("w1", { word: "again" });
-  for (let round = 0; round < repeats({ always: 6, release: 20 }); round++) {
+  for (let round = 0; round < 20; round++) {
     const next = machines.made(`w${1 + (round % 2)}`, { word: "again" });
     [task] = await Promise.all([next, skein.client.freeResults(task.id)]);
     await until(async () => (await machines.holders(hash)).length >= 2);

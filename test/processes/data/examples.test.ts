@@ -51,7 +51,7 @@ async function withKill<T>(
 }
 
 describe.each(seeds)("while a worker is killed (seed %i)", { timeout: 240_000 }, (seed) => {
-  test("the data set example finds each image's twin (release only)", async () => {
+  test("the data set example finds each image's twin", async () => {
     const numbers = Array.from({ length: 24 }, (_, n) => n);
     const names = numbers.map((n) => `${n}.pgm`);
     const lines = await withKill(seed, 12, (cluster) =>
@@ -60,7 +60,7 @@ describe.each(seeds)("while a worker is killed (seed %i)", { timeout: 240_000 },
     expect(lines).toEqual(numbers.map((n) => `${n}.pgm is most similar to ${n + 100}.pgm`));
   });
 
-  test("the shuffle returns each of ten million rows once, in order (release only)", async () => {
+  test("the shuffle returns each of ten million rows once, in order", async () => {
     const folder = `${samples}/sorted`;
     rmSync(folder, { recursive: true, force: true });
     await withKill(seed, 19, (cluster) => example(cluster, "shuffle.ts", folder));

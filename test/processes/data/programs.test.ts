@@ -27,7 +27,7 @@ async function runPipeline(skein: Skein): Promise<void> {
     expect(await readFile(at(`out/${n}.fq.bam`), "utf8")).toBe(`${bases}lane ${n}`);
 }
 
-test("files pass through a pipeline on the cluster that connect() starts (release only)", async () => {
+test("files pass through a pipeline on the cluster that connect() starts", async () => {
   await using skein = await connect({ url: "" });
   await runPipeline(skein);
 });

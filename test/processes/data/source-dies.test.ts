@@ -7,7 +7,7 @@ import { ProcessCluster } from "../process-cluster.ts";
 
 const patient = { timeout: 120_000, interval: 200 };
 
-test("tasks wait and say for what when the only source dies, and finish when it is back (release only)", async () => {
+test("tasks wait and say for what when the only source dies, and finish when it is back", async () => {
   await using cluster = await ProcessCluster.start({ workers: 0, machines: true });
   await using skein = await cluster.connect();
   // At this rate the transfer cannot end before the source is killed.

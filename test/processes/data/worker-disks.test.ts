@@ -32,7 +32,7 @@ describe.concurrent("a worker's disk", () => {
   });
 
   test.skipIf(!mayMount)(
-    "if it fills during a fetch, the task waits and then runs (only root may mount a disk) (release only)",
+    "if it fills during a fetch, the task waits and then runs (only root may mount a disk)",
     async ({ expect }) => {
       await using cluster = await ProcessCluster.start(machines);
       await using skein = await cluster.connect();

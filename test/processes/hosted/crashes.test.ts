@@ -7,7 +7,7 @@ import { Stage, watched } from "./stage.ts";
 
 const program = fileURLToPath(new URL("crashing.mjs", import.meta.url));
 
-test("a job that crashes its application fails, and its neighbours succeed (release only)", async () => {
+test("a job that crashes its application fails, and its neighbours succeed", async () => {
   await using stage = await Stage.start();
   const app = await stage.newApp("shop");
   const env = { ...process.env, SKEIN_URL: app.url, SKEIN_TOKEN: app.token };

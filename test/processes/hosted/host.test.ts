@@ -109,7 +109,7 @@ test("with `data`, no finished step runs again and no job is lost when the app, 
   await app.reaches("mail succeeded", 2);
 });
 
-test("with TLS and a pinned token, jobs and enqueues continue through a failover (release only)", async () => {
+test("with TLS and a pinned token, jobs and enqueues continue through a failover", async () => {
   const masterArgs = ["--listen", "127.0.0.1"];
   await using cluster = await ProcessCluster.start({ workers: 0, masters: 2, masterArgs });
   await using skein = await cluster.connect();
@@ -132,7 +132,7 @@ test("with TLS and a pinned token, jobs and enqueues continue through a failover
   expect([app.count("charge"), app.count("ship begins")]).toEqual([1, 1]);
 });
 
-test("an attempt continues the trace of its enqueue in the application's provider, and no other (release only)", async () => {
+test("an attempt continues the trace of its enqueue in the application's provider, and no other", async () => {
   await using stage = await Stage.start();
   const { url, token } = await stage.newApp("shop");
   const env = { SKEIN_URL: url, SKEIN_TOKEN: token };

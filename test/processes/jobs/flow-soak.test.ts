@@ -2,7 +2,6 @@
 import { expect, test } from "vitest";
 import { findEtcd } from "../../tools/find-etcd.ts";
 import { hasPostgres } from "../../tools/postgres.ts";
-import { isRelease } from "../../tools/run-mode.ts";
 import { weed } from "../../tools/seaweed.ts";
 import { soakFlows } from "./flow-rounds.ts";
 
@@ -13,7 +12,7 @@ test.skipIf(!hasPostgres() || !weed.path)(
   `no effect is missing or doubled after deploys, leader kills, retries and outages (needs PostgreSQL)${weed.whySkipped}`,
   { timeout },
   async () => {
-    const faults = isRelease ? { faults: 8 } : { faults: 1, kinds: ["all at once"] };
+    const faults = { faults: 8 };
     const options = { ...faults, outageMs: 4_000, crashes: false, rate: 5, seed: "1" };
     expect(await soakFlows({ ...options, print: () => {} })).toEqual([]);
   },
@@ -23,7 +22,7 @@ test.for([
   ["SQLite", false],
   ["etcd", true],
 ] as const)(
-  "no effect is missing or doubled after rolling reboots past a trim on %s (release only)",
+  "no effect is missing or doubled after rolling reboots past a trim on %s",
   { timeout },
   async ([, etcd], { skip }) => {
     skip(etcd && !findEtcd(), "needs etcd");

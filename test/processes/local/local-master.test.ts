@@ -50,7 +50,7 @@ test("two processes share one master, which they restart after a kill, and which
   expect(files.filter((file) => /\.([cm]?js|json|ts)$/.test(file))).toEqual([]);
 });
 
-test("a job resumes after its step when both the application and its master were killed (release only)", async () => {
+test("a job resumes after its step when both the application and its master were killed", async () => {
   await using project = await Project.open();
   const app = await project.serve({ ORDER: "o1" });
   await app.prints(/charged o1/);
@@ -66,7 +66,7 @@ test("a job resumes after its step when both the application and its master were
   expect((await project.run("skein master stop")).stderr).toContain("Stop shop first");
 });
 
-test("after SIGTERM to both, the master records the application's last result before it exits (release only)", async () => {
+test("after SIGTERM to both, the master records the application's last result before it exits", async () => {
   await using project = await Project.open();
   const app = await project.serve({ ORDER: "o1" });
   await app.prints(/charged o1/);
@@ -84,7 +84,7 @@ test("after SIGTERM to both, the master records the application's last result be
   expect((await project.run(`skein job get ${await jobOf(app)}`)).stdout).toContain("succeeded");
 });
 
-test("`skein up` replaces the application's master until Ctrl-C, and `skein worker` calls a webhook (release only)", async () => {
+test("`skein up` replaces the application's master until Ctrl-C, and `skein worker` calls a webhook", async () => {
   await using project = await Project.open();
   await project.terminal.write("open", "");
   const app = await project.serve();
@@ -112,7 +112,7 @@ test("`skein up` replaces the application's master until Ctrl-C, and `skein work
   expect(existsSync(join(project.dir, ".skein/workers"))).toBe(true);
 });
 
-test("a launcher replaces a revoked token and an older master, also when its port is taken (release only)", async () => {
+test("a launcher replaces a revoked token and an older master, also when its port is taken", async () => {
   await using project = await Project.open();
   const first = await ensured(project, {
     npm_lifecycle_event: "npx",
@@ -141,7 +141,7 @@ test("a launcher replaces a revoked token and an older master, also when its por
   expect(project.masters()).not.toEqual(before);
 });
 
-test("a copy of a folder whose master is running neither uses nor stops that master (release only)", async () => {
+test("a copy of a folder whose master is running neither uses nor stops that master", async () => {
   await using project = await Project.open();
   const original = await ensured(project);
   const masters = project.masters();
@@ -156,7 +156,7 @@ test("a copy of a folder whose master is running neither uses nor stops that mas
   expect((await project.run(ensureCopy)).stdout).not.toContain(`"${original.url}"`);
 });
 
-test("a master whose folder is deleted exits, and does not bring the folder back (release only)", async () => {
+test("a master whose folder is deleted exits, and does not bring the folder back", async () => {
   await using project = await Project.open();
   await ensured(project);
   rmSync(join(project.dir, ".skein"), { recursive: true });
@@ -164,7 +164,7 @@ test("a master whose folder is deleted exits, and does not bring the folder back
   expect(existsSync(join(project.dir, ".skein"))).toBe(false);
 });
 
-test("a running application continues with a new master after its folder is deleted (release only)", async () => {
+test("a running application continues with a new master after its folder is deleted", async () => {
   await using project = await Project.open();
   await project.terminal.write("open", "");
   const app = await project.serve();
@@ -175,7 +175,7 @@ test("a running application continues with a new master after its folder is dele
   await app.prints(/shipped o1/);
 });
 
-test("`start` rejects with the cause if the folder is held elsewhere, or its journal is damaged (release only)", async () => {
+test("`start` rejects with the cause if the folder is held elsewhere, or its journal is damaged", async () => {
   await using project = await Project.open();
   const own = join(project.dir, ".skein/masters/m1");
   mkdirSync(own, { recursive: true });
@@ -192,7 +192,7 @@ test("`start` rejects with the cause if the folder is held elsewhere, or its jou
   expect((await project.run("node server.mjs", {}, 1)).stderr).toMatch(/did not start.*journal/s);
 });
 
-test("a running master of 0.7.0 is too old and is left alone, but its folder can be used afterward (release only)", async () => {
+test("a running master of 0.7.0 is too old and is left alone, but its folder can be used afterward", async () => {
   await using project = await Project.open();
   await project.terminal.write("open", "");
   using release = installRelease("0.7.0");
@@ -204,7 +204,7 @@ test("a running master of 0.7.0 is too old and is left alone, but its folder can
   await (await project.serve({ ORDER: "o1" })).prints(/shipped o1/);
 });
 
-test("a bundled application finds the installed package, or says that it is missing (release only)", async () => {
+test("a bundled application finds the installed package, or says that it is missing", async () => {
   await using project = await Project.open();
   const contents = `import { ensureMaster } from "./dist/worker/hosted/local-master.js";
     ensureMaster({ dataDir: process.env.DATA, app: "@acme/shop" }).then(({ url }) => console.log(url));`;
@@ -227,7 +227,7 @@ test("a bundled application finds the installed package, or says that it is miss
 });
 
 test.skipIf(!hasPostgres())(
-  "a job that began under `data` ends on PostgreSQL without repeating its step (needs PostgreSQL) (release only)",
+  "a job that began under `data` ends on PostgreSQL without repeating its step (needs PostgreSQL)",
   async () => {
     await using postgres = await Postgres.start();
     await using project = await Project.open();

@@ -4,7 +4,6 @@ import { appendFileSync, existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { installApp } from "../../tools/frameworks.ts";
-import { variants } from "../../tools/run-mode.ts";
 import type { Terminal } from "../../tools/terminal.ts";
 import { until } from "../tools.ts";
 import { Project } from "./project.ts";
@@ -12,7 +11,7 @@ import { Project } from "./project.ts";
 const vitest = join(import.meta.dirname, "../../../node_modules/vitest/vitest.mjs");
 
 test.for(["node --watch", "node_modules/.bin/nodemon"])(
-  "under %s, a save restarts the application but not its master, and the folder restarts nothing (release only)",
+  "under %s, a save restarts the application but not its master, and the folder restarts nothing",
   async (watcher, { skip }) => {
     const install = async (terminal: Terminal) => {
       if (!(await installApp(terminal, "nodemon"))) skip("needs the npm registry");
@@ -48,15 +47,11 @@ test("a job runs", { timeout: 120_000 }, async () => {
 });
 `;
 
-test.each(
-  variants({
-    always: [["node a.test.mjs", "node:test"]],
-    release: [
-      ["node --test", "node:test"],
-      [`node ${vitest} run --globals`, ""],
-    ],
-  }),
-)("the suite of `%s` leaves no master behind", async (line = "", from = "") => {
+test.each([
+  ["node a.test.mjs", "node:test"],
+  ["node --test", "node:test"],
+  [`node ${vitest} run --globals`, ""],
+])("the suite of `%s` leaves no master behind", async (line = "", from = "") => {
   await using project = await Project.open();
   for (const name of line.includes("a.test") ? ["a"] : ["a", "b"]) {
     const header = from && `import { test } from "${from}";`;
@@ -67,7 +62,7 @@ test.each(
   expect(project.read(".skein/master.log")).toContain("the test that started it has exited");
 });
 
-test("a Jest suite with a temporary folder for each test leaves no master and no folder behind (release only)", async ({
+test("a Jest suite with a temporary folder for each test leaves no master and no folder behind", async ({
   skip,
 }) => {
   await using project = await Project.open(async (terminal) => {

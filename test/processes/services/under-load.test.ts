@@ -2,17 +2,13 @@
 // only if the process that had it died.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { repeats } from "../../tools/run-mode.ts";
 import { endProcess, until } from "../tools.ts";
 import { ServedCluster, workers } from "./served-cluster.ts";
 
 let served: ServedCluster;
 
 beforeAll(async () => {
-  served = await ServedCluster.start(
-    {},
-    { masters: repeats({ always: 2, release: 3 }), callMs: repeats({ always: 40, release: 15 }) },
-  );
+  served = await ServedCluster.start({}, { masters: 3, callMs: 15 });
 });
 afterAll(() => served[Symbol.asyncDispose]());
 afterEach(() => {
@@ -116,7 +112,7 @@ describe("under constant load", () => {
     await served.settled();
     const pids = [...served.load.replicas.keys()].toSorted((a, b) => a - b);
     await Promise.all(served.cluster.masters.map((master) => master.kill()));
-    await served.load.passes(repeats({ always: 1_000, release: 2_000 }));
+    await served.load.passes(2_000);
     await Promise.all(served.cluster.masters.map((master) => master.restart()));
     await served.cluster.workersActive(workers.length);
     await served.settled();
@@ -124,7 +120,7 @@ describe("under constant load", () => {
     expect(await served.failures()).toEqual([]);
   });
 
-  it("a deploy ends although all masters are killed in the middle (release only)", async () => {
+  it("a deploy ends although all masters are killed in the middle", async () => {
     const version = await served.deploy("good");
     await until(() => [...served.load.replicas.values()].includes(version));
     await Promise.all(served.cluster.masters.map((master) => master.kill()));

@@ -15,7 +15,6 @@ import { openArchive } from "./sqlite/sqlite-archive.ts";
 import { stepCases } from "./conformance-steps.fixture.ts";
 import { namedCases } from "./conformance-named.fixture.ts";
 import { factCases } from "./conformance-facts.fixture.ts";
-import { repeats } from "../../../../test/tools/run-mode.ts";
 
 const folders: string[] = [];
 afterEach(() => {
@@ -372,7 +371,7 @@ test("any history gives the same answers as the naive model", async () => {
       }
     }),
     {
-      numRuns: Number(process.env["RUNS"] ?? repeats({ always: 10, release: 30 })),
+      numRuns: Number(process.env["RUNS"] ?? 30),
       endOnFailure: true,
     },
   );

@@ -16,7 +16,6 @@ import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { HistoryGone } from "./history-gone.ts";
 import { openHistory, type History, type HistoryOptions } from "./history.ts";
 import type { RecentSnapshot } from "./kept-snapshots.ts";
-import { repeats } from "../../../../test/tools/run-mode.ts";
 
 let dir = "";
 const opened: History[] = [];
@@ -315,6 +314,6 @@ test("any cut of adding, reopening and reading gives every batch once, in order"
       await history[Symbol.asyncDispose]();
       rmSync(dir, { recursive: true, force: true });
     }),
-    { numRuns: repeats({ always: 10, release: 40 }) },
+    { numRuns: 40 },
   );
 });
