@@ -1,12 +1,11 @@
-// No request can poison the journal (J9). FUZZ_SEED tries another seed.
+// No request can poison the journal (J9).
 
 import { expect, test } from "vitest";
 import { cli, ProcessCluster } from "../processes/process-cluster.ts";
 import { installRelease } from "../released/releases.ts";
 import { changing, Fuzzer } from "./fuzzer.ts";
 import { startEchoApp } from "../processes/echo-app.ts";
-
-const seed = Number(process.env["FUZZ_SEED"] ?? 1);
+import { testSeed } from "../tools/seed.ts";
 
 test("after odd requests to every changing route, a restarted master has the same state", async () => {
   await using cluster = await ProcessCluster.start({ workers: 2, cpus: 4 });
@@ -17,7 +16,7 @@ test("after odd requests to every changing route, a restarted master has the sam
   // The task that lends its pass must run on w1.
   await using skein = await cluster.connect();
   await skein.client.cordonWorker("w3");
-  const fuzzer = new Fuzzer(cluster, seed);
+  const fuzzer = new Fuzzer(cluster, testSeed);
   // A lone master has nobody to step down for, and a what-if changes nothing.
   const wanted = changing
     .map(([name]) => name)

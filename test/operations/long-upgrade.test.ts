@@ -4,9 +4,9 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { at, Said } from "../faults/tools.ts";
-import { cli, ProcessCluster } from "../processes/process-cluster.ts";
+import { ProcessCluster } from "../processes/process-cluster.ts";
 import { installRelease, releases } from "../released/releases.ts";
-import { startLoad } from "./load.ts";
+import { expectLosslessUpgrade } from "./rolling-upgrade.ts";
 
 const orders = [
   ["m2", "m1", "w1"],
@@ -16,29 +16,7 @@ const upgrades = releases.flatMap((release) => orders.map((order) => ({ release,
 
 test.for(upgrades)(
   "an upgrade from $release under load, in the order $order, loses nothing",
-  async ({ release, order }) => {
-    using old = installRelease(release);
-    let installed = old.cli;
-    const options = { masters: 2, workers: 1, cli: () => installed };
-    await using cluster = await ProcessCluster.start(options);
-    expect(cluster.master.spawnargs).toContain(old.cli);
-    await using skein = await cluster.connect();
-    installed = cli;
-    for (const name of order) {
-      const load = await startLoad(skein);
-      const master = cluster.masters.find(({ id }) => id === name);
-      if (master) {
-        expect(await master.stop()).toBe(0);
-        await master.restart();
-      } else {
-        await cluster.killWorker(name);
-        cluster.startWorker(name);
-      }
-      // The client may be connected to a standby, and only the leader judges the cluster's health.
-      await load.finish(skein, async () => (await cluster.leader()).status());
-    }
-    expect(cluster.errors).toEqual([]);
-  },
+  ({ release, order }) => expectLosslessUpgrade(release, order),
 );
 
 const tasks = `import { defineTask } from "skein";

@@ -37,7 +37,7 @@ test.skipIf(!isLinux || !hasPostgres())(
 
 /** Returns the most memory that any master has used. */
 async function peakWithBacklog(inputBytes: number, journal?: string): Promise<number> {
-  // A release adds a standby, which catches up at the limit and takes over.
+  // The standby catches up at the limit and takes over.
   const masters = 2;
   const options = { masters, workers: 0, env, ...(journal && { journal }) };
   await using cluster = await ProcessCluster.start(options);

@@ -64,6 +64,8 @@ export function describeProcess(pid: number): string {
 }
 
 function pids(): number[] {
+  // `npm test` also runs on systems without /proc, where it cannot look for leftover processes.
+  if (process.platform !== "linux") return [];
   return readdirSync("/proc").map(Number).filter(Number.isInteger);
 }
 

@@ -1,5 +1,5 @@
-// Programs from npm use the packed package. They take long to install, so between releases test/package.test.ts
-// covers CommonJS, and test/processes/app-frameworks.test.ts covers a host.
+// Programs from npm use the packed package. They take long to install, so in the gate test/package.test.ts
+// covers CommonJS.
 
 import { expect, test } from "vitest";
 import { installApp, installSkein, recipeOf } from "../../tools/frameworks.ts";
