@@ -1,4 +1,4 @@
-// Keeps `npm run check` short: a unit test that starts a process fails, and is told where it belongs.
+// Keeps `npm test` short: a unit test that starts a process fails, and is told where it belongs.
 
 import childProcess from "node:child_process";
 import { syncBuiltinESMExports } from "node:module";
@@ -20,7 +20,7 @@ if (!(mark in childProcess)) {
       // A thread that runs from its source is compiled by esbuild.
       if (program.includes("esbuild")) return start(program, ...rest);
       throw new Error(
-        `A unit test starts ${program}. List its file under "processes" in vitest.config.ts.`,
+        `A unit test starts ${program}. List its file under "sweep" or "components" in test/suites/projects.ts.`,
       );
     };
     Object.assign(childProcess, { [name]: guarded, [mark]: true });

@@ -1,0 +1,100 @@
+// Assigns every test file to one Vitest project. CONTRIBUTING.md says where a new test belongs.
+
+import { fileURLToPath } from "node:url";
+import { globSync } from "tinyglobby";
+
+export const root: string = fileURLToPath(new URL("../..", import.meta.url));
+
+/** A file belongs to the first project that matches it. Keep the gate's lists free of wildcards. */
+const patterns = {
+  /** `npm test`: real processes that need only Node, and tolerate a busy machine. */
+  smoke: ["test/processes/smoke.test.ts"],
+
+  /** The gate: fixed seeds and mutants, in virtual time. */
+  seeds: ["test/simulator/gate-{seeds,mutants}.test.ts", "test/steps/differential.test.ts"],
+
+  /** The gate: the programs, types and data of each release. */
+  releases: [
+    "test/released/{data,interface,program,steps,types,undos}.test.ts",
+    "test/processes/cloud/released.test.ts",
+  ],
+
+  /** The gate: components that start a process, need a real timer, or cost too much for `npm test`. */
+  components: [
+    "src/cli/{compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
+    "src/files/save.test.ts",
+    "src/journal/{sqlite,sqlite/files}.test.ts",
+    "src/lib/{files/foreign-files,files/lock-holders,files/make-dir,own-process,port/accept-bursts,proc,tar/tar}.test.ts",
+    "src/master/api/{http/package-download,incidents/incidents,past/moments,services/services}.test.ts",
+    "src/master/api/tokens/{passes,roles}.test.ts",
+    "src/master/past/past-client.test.ts",
+    "src/master/storage/{archive/archive,archive/sqlite/sqlite-archive,backup/backup,backup/quiet-days,disk/data-dir}.test.ts",
+    "src/master/{two-masters,worker-clones,wrong-clock,masters/keying}.test.ts",
+    "src/payloads/payload-store.test.ts",
+    "src/producer/size.test.ts",
+    "src/protocol/command-line.test.ts",
+    "src/sdk/laptop.test.ts",
+    "src/worker/{worker,hosted/port-link}.test.ts",
+    "src/worker/slots/{child/slot-trace,parent/result-uploads,parent/slot-folder,common/real-pipes}.test.ts",
+    "test/{deploy,chaos/whims,incidents/score,past/look-back,reference/reference}.test.ts",
+  ],
+
+  /** The gate: real clusters, including those that docs/reliability.md names. */
+  clusters: [
+    "test/{readme,package}.test.ts",
+    "test/acceptance/find-and-mend.test.ts",
+    "test/chaos/gate-rounds.test.ts",
+    "test/faults/{disks,sudden-disk}.test.ts",
+    "test/fleet/joining.test.ts",
+    "test/operations/{upgrade,read-only,long-power-cut}.test.ts",
+    "test/processes/{backup,etcd-journal}.test.ts",
+    "test/processes/cloud/outbox.test.ts",
+    "test/processes/data/task-files.test.ts",
+    "test/processes/hosted/crashes.test.ts",
+    "test/processes/jobs/flow-soak.test.ts",
+    "test/processes/services/under-load.test.ts",
+  ],
+
+  /** The sweep: seeds, mutants and long random histories, in virtual time. */
+  "sweep-seeds": [
+    "test/{simulator,scaling,steps}/**/*.test.ts",
+    "examples/film/film.test.ts",
+    "src/core/*/histories.test.ts",
+    "src/worker/agent/agent-property.test.ts",
+  ],
+
+  /** The sweep: files that use every core, and therefore run one at a time. */
+  "sweep-serial": ["test/processes/overload.test.ts", "test/versions/other-nodes.test.ts"],
+
+  /** The sweep: all other tests that start a process. */
+  sweep: [
+    "test/{acceptance,browser,faults,fleet,fuzz,operations,processes,released,versions}/**/*.test.ts",
+    "test/{chaos/rounds,incidents/round,past/damage}.test.ts",
+    "bench/failover/world.test.ts",
+    "src/cli/up.test.ts",
+    "src/master/{storage/history/history,past/replay/what-if}.test.ts",
+    "src/{sdk/bundling,testing,worker/slots}/*.test.ts",
+    "src/worker/replicas/*-replica.test.ts",
+  ],
+
+  /** `npm test`: everything else. These tests may not start a process. */
+  unit: ["{src,dashboard/src,examples,bench,test}/**/*.test.ts"],
+};
+
+export type Project = keyof typeof patterns;
+
+export const npmTest: readonly Project[] = ["unit", "smoke"];
+export const gate: readonly Project[] = [...npmTest, "seeds", "releases", "components", "clusters"];
+export const sweep: readonly Project[] = ["sweep-seeds", "sweep-serial", "sweep"];
+
+export function globsOf(project: Project): { include: string[]; exclude: string[] } {
+  const earlier = Object.values(patterns).slice(0, Object.keys(patterns).indexOf(project));
+  return { include: patterns[project], exclude: [...earlier.flat(), "**/node_modules/**"] };
+}
+
+/** Returns the projects' files, relative to the root. */
+export function filesOf(projects: readonly Project[]): string[] {
+  return projects
+    .map(globsOf)
+    .flatMap(({ include, exclude }) => globSync(include, { cwd: root, ignore: exclude }));
+}

@@ -1,0 +1,60 @@
+// `npm run costs -- FILE…` runs test files and records their costs. Without files, it records what the last
+// `.ci/run` measured. Use an otherwise idle Linux machine.
+
+import { spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { caps, coreSeconds, costsPath, formatCost, readCosts } from "./costs.ts";
+import { filesOf, gate, npmTest, root, sweep } from "./projects.ts";
+
+/** The result of `calibrate` on the reference machine, an AMD EPYC with Node 20. */
+const referenceMs = 100;
+const header = "#  CPU   wait  (seconds on the reference machine, written by `npm run costs`)\n";
+
+const named = process.argv.slice(2);
+const log = join(root, named.length > 0 ? "out/costs.log" : "out/ci/costs.log");
+if (named.length > 0) measure(named);
+if (!existsSync(log)) fail("Nothing has been measured. Name test files, or run .ci/run first.");
+
+const speed = referenceMs / calibrate();
+const costs = new Map(readCosts());
+for (const [file, cost] of readCosts(log)) {
+  costs.set(file, { ...cost, cpuSeconds: cost.cpuSeconds * speed });
+}
+const rows = filesOf([...gate, ...sweep])
+  .toSorted()
+  .flatMap((file) => {
+    const cost = costs.get(file);
+    return cost ? [formatCost(file, cost)] : [];
+  });
+writeFileSync(costsPath, header + rows.join(""));
+
+const total = (projects: typeof gate) => Math.round(coreSeconds(costs, filesOf(projects)));
+console.log(`This machine has ${speed.toFixed(2)} times the speed of the reference machine.`);
+console.log(`npm test: ${total(npmTest)} of ${caps.npmTest} core seconds`);
+console.log(`the gate: ${total(gate)} of ${caps.gate}`);
+console.log(`the sweep: ${total(sweep)}`);
+
+function measure(files: readonly string[]): void {
+  mkdirSync(dirname(log), { recursive: true });
+  writeFileSync(log, "");
+  const env = { ...process.env, TEST_COST_LOG: log, SKEIN_TEST_NO_SKIPS: "1" };
+  const { status } = spawnSync("npx", ["vitest", "run", ...files], { env, stdio: "inherit" });
+  if (status !== 0) fail("The tests failed, so no cost was recorded.");
+}
+
+/** Times a fixed workload, in milliseconds. It uses none of Skein's code, so a slower Skein shows as a higher cost. */
+function calibrate(): number {
+  const rounds = Array.from({ length: 9 }, () => {
+    const began = performance.now();
+    const keys = Array.from({ length: 200_000 }, (_, n) => `key ${Math.imul(n, 2_654_435_761)}`);
+    structuredClone(new Set(keys.toSorted()));
+    return performance.now() - began;
+  });
+  return Math.min(...rounds);
+}
+
+function fail(message: string): never {
+  console.error(message);
+  process.exit(1);
+}
