@@ -51,7 +51,8 @@ export class Load {
 
   /**
    * Resolves when the clients have enough retries left for another outage. `skein.run` gets no response before its
-   * result, so it takes kills in quick succession for one outage, and gives up after 30 s.
+   * result, so it takes kills in quick succession for one outage, and gives up after 30 s. That is a fault of the
+   * client: remove this method once the expected failure in src/client/short-outages.test.ts passes.
    */
   async readyForOutage(): Promise<void> {
     await until(() => performance.now() - this.#runSentAt < unansweredMsMax);
