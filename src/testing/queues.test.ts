@@ -1,7 +1,7 @@
 // A producer's queues, schedules and reused ids, on a real cluster.
 
 import { fileURLToPath } from "node:url";
-import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
+import { afterAll, afterEach, beforeAll, beforeEach, expect, test, vi } from "vitest";
 import { hashOfSecret } from "../lib/tls/certificate.ts";
 import { createProducer, type NamedQueue, type Producer } from "../producer/index.ts";
 import { newToken, parseToken } from "../protocol/access/token.ts";
@@ -20,6 +20,7 @@ beforeAll(async () => {
   jobs = createProducer({ ...access, callTimeout: "30s" });
 });
 afterAll(() => cluster[Symbol.asyncDispose]());
+beforeEach(keepSlowResponses);
 afterEach(() => void vi.unstubAllGlobals());
 
 const zeros = {
@@ -46,13 +47,24 @@ async function accessOf(app: string) {
   return { url: cluster.url, token };
 }
 
+/**
+ * Stops the producer from aborting a slow request, which would make `done` and `created` wrong on a busy machine.
+ * Remove this once the expected failures in src/producer/slow-responses.test.ts pass.
+ */
+function keepSlowResponses(): void {
+  const real = fetch;
+  vi.stubGlobal("fetch", (url: string, init: RequestInit) =>
+    real(url, /[?&]wait=[1-9]/.test(url) ? init : { ...init, signal: null }),
+  );
+}
+
 /** Loses the response to the first request that matches, after `meanwhile` has run. */
 function loseResponse(isIt: (line: string) => boolean, meanwhile: () => Promise<unknown>): void {
   const real = fetch;
   vi.stubGlobal("fetch", async (url: string, init: RequestInit & { body: string }) => {
     const response = await real(url, init);
     if (!isIt(`${url} ${init.body}`)) return response;
-    vi.unstubAllGlobals();
+    vi.stubGlobal("fetch", real);
     await meanwhile();
     throw new TypeError("fetch failed");
   });
@@ -192,10 +204,8 @@ test("a deletion takes all its jobs and no later one, even if a response is lost
     (line) => line.includes('"upTo"'),
     () => jobs.enqueue("echo", 1, { queue: "drain", id: "later" }),
   );
-  const { done, refused } = await queue.delete({ state: "ready" });
-  expect(refused).toEqual([]);
-  // The lost response counted 200 jobs. A producer also abandons a request that a busy master is slow to finish.
-  expect(done).toBeLessThanOrEqual(210);
+  // The lost response counted the other 200 jobs.
+  expect(await queue.delete({ state: "ready" })).toEqual({ done: 210, refused: [] });
   await reaches(queue, { ready: 1, delayed: 1 });
   expect((await queue.list({ state: "ready" })).jobs).toMatchObject([{ id: "later" }]);
 });
