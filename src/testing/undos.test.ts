@@ -102,7 +102,11 @@ test("of a cancelled map, only the tasks that had started are undone", async () 
   await expect.poll(async () => new Set(await states())).toEqual(new Set(["succeeded"]));
   const namesOf = (effect: string) =>
     effects().flatMap((one) => (one.startsWith(effect) ? one.slice(effect.length) : []));
-  expect(namesOf("release W").toSorted()).toEqual(namesOf("start W").toSorted());
+  // A cancel reaches the tasks one by one, so more than two may start, and each of them needs its undo. A quick task
+  // is also undone if the cancel was recorded before its success.
+  const started = namesOf("start W").toSorted();
+  expect(namesOf("release W").toSorted()).toEqual(started);
+  expect(namesOf("refund W").toSorted()).toEqual(started);
 });
 
 test("the children of a cancelled task are undone before it is", async () => {
