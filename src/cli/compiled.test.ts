@@ -126,6 +126,7 @@ describe("a start loads little:", () => {
   });
   afterAll(() => cluster[Symbol.asyncDispose]());
 
+  // These caps catch an accidental import. They may grow with the modules, because a usual start loads a bundle.
   test.each([
     ["--help", 16],
     ["job --help", 35],

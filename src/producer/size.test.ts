@@ -21,6 +21,7 @@ test("the producer is small, and has no Node module, no package and nothing of t
   const { inputs, code } = await bundled("producer/index.ts");
   expect(inputs.filter((path) => !/^(producer|client|protocol)\//.test(path))).toEqual([]);
   expect(code).toContain("/v1/enqueue");
+  // The caps are just above the size of the current API, so that they catch an accidental import.
   // A fifth of it is the table of errors.
   expect(code.length).toBeLessThan(41_000);
   expect(gzipSync(code).length).toBeLessThan(16_900);

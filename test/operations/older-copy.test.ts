@@ -102,7 +102,10 @@ test("after an older copy is put back, a new job gets no other job's outcome, an
   expect(JSON.parse(await skein("results", job))).toMatchObject({ stdout: "NEW\n" });
   await worker.says(/stopping tasks and restarting/);
   expect(await waits.ended(), waits.stderr).toBe(5);
-  expect(waits.stderr).toMatch(/older copy of .* data/);
+  // The master reports the restore to a call that resumes a stream. The client reports it if the job is missing.
+  expect(waits.stderr).toMatch(
+    /restored from an older copy of its data|An older copy of the cluster's data was restored/,
+  );
   const [aside = ""] = readdirSync(join(dir, "worker", "workers", "w1", "set-aside"));
   const kept = join(dir, "worker", "workers", "w1", "set-aside", aside, "spool.skein");
   expect(readFileSync(kept).includes("OLD")).toBe(true);

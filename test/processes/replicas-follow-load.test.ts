@@ -35,6 +35,7 @@ test("replicas follow the load up, down, to zero and back, and no call fails", a
     "--replicas",
     "0..3",
     // One caller must need under two thirds of a replica, or a service that shrinks to two stays there.
+    // That margin is deliberate: one replica would be near its target load, and the service would soon grow again.
     "--concurrency",
     "3",
     "--drain",

@@ -311,6 +311,7 @@ describe("a backlog", () => {
     expect(reloaded(state).jobs.packedCount).toBe(state.jobs.packedCount);
   });
 
+  // The sizes include a second copy of the deadlines, which lets a master arm its timers without decoding the jobs.
   test.each([
     ["delayed", 140],
     ["suspended", 190],
