@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Deadline, IdleBackoff, onEveryTick } from "./deadline.ts";
+import { Deadline, IdleBackoff, IdleTimer, onEveryTick } from "./deadline.ts";
 import { HandClock } from "./hand-clock.fixture.ts";
 
 test("periodic checks share their wake-ups, whenever they began", () => {
@@ -49,4 +49,14 @@ test("a poll backs off while nothing happens, and is due as soon as something do
   backoff.reset();
   clock.pass(2_000);
   expect(polls).toEqual([1, 2, 4, 8, 16, 26, 36, 41, 42]);
+});
+
+test("an idle timer counts from its last refresh, and fires once", () => {
+  const clock = new HandClock();
+  const firedAt: number[] = [];
+  const timer = new IdleTimer(clock, 100, () => firedAt.push(clock.now()));
+  clock.pass(60);
+  timer.refresh();
+  clock.pass(1_000);
+  expect(firedAt).toEqual([160]);
 });

@@ -29,6 +29,49 @@ export function onEveryTick(clock: Clock, periodMs: number, fire: () => void): C
   return () => cancel();
 }
 
+/** Calls `fire` every `periodMs`, counted from now. */
+export function onInterval(clock: Clock, periodMs: number, fire: () => void): CancelTimer {
+  let cancel = clock.after(periodMs, function again() {
+    cancel = clock.after(periodMs, again);
+    fire();
+  });
+  return () => cancel();
+}
+
+/** Like `AbortSignal.timeout`, but on the given clock. */
+export function timeoutSignal(clock: Clock, ms: number): AbortSignal {
+  const controller = new AbortController();
+  const message = "The operation was aborted due to timeout";
+  clock.after(ms, () => controller.abort(new DOMException(message, "TimeoutError")));
+  return controller.signal;
+}
+
+/** Fires once, after `idleMs` without a refresh. A refresh sets no timer, so it is cheap enough for every message. */
+export class IdleTimer {
+  readonly #clock: Clock;
+  #activeAt: number;
+  #cancel: CancelTimer;
+
+  constructor(clock: Clock, idleMs: number, fire: () => void) {
+    this.#clock = clock;
+    this.#activeAt = clock.now();
+    const check = (): void => {
+      const leftMs = this.#activeAt + idleMs - clock.now();
+      if (leftMs > 0) this.#cancel = clock.after(Math.ceil(leftMs), check);
+      else fire();
+    };
+    this.#cancel = clock.after(idleMs, check);
+  }
+
+  refresh(): void {
+    this.#activeAt = this.#clock.now();
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+}
+
 /**
  * A timer that fires at the earliest time that was asked for, and says how late it is. Lateness is a stall of this
  * process, which its owner must not blame on others. A pending time is never postponed, since that would hide a stall.
