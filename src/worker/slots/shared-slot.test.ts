@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { type Clock, systemClock } from "../../lib/clock.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { hostedTrial } from "../hosted/hosted-trial.fixture.ts";
@@ -18,6 +19,7 @@ const acts = {
   late: () => void gone.then(() => console.log("too late")),
   large: () => "x".repeat(100_000),
   obeys: aborted,
+  reports: (ctx) => { ctx.progress(1); return aborted(ctx); },
   ignores: () => new Promise(() => {}),
   throws: () => new Promise(() => setTimeout(() => { throw new RangeError("in a timer"); })),
   rejects: (ctx) => { Promise.reject(new RangeError("unawaited")); return aborted(ctx); },
@@ -85,13 +87,16 @@ describe.each([
   });
 
   test("goes on after a cancel and a timeout that are obeyed", async () => {
-    await using trial = await ready(await start({ job: { killGraceMs: 60_000 } }));
+    const clock = new HandClock();
+    await using trial = await ready(
+      await start({ job: { killGraceMs: 60_000 }, executor: { clock } }),
+    );
     trial.give("wait", "obeys");
-    // A slot gives an attempt back if it times out before it starts, as it may on a busy machine.
-    for (let tries = 1; trial.ends.length === 0; tries++) {
-      trial.giveJobs(["obeys"], () => ({ timeouts: { queuedMs: 0, runMs: 20, silenceMs: 0 } }));
-      await trial.until(() => trial.ends.length + trial.dropped.length === tries);
-    }
+    trial.giveJobs(["reports"], () => ({ timeouts: { queuedMs: 0, runMs: 20, silenceMs: 0 } }));
+    // A slot gives an attempt back if it times out before it starts.
+    await trial.until(() => trial.progress.length === 1);
+    clock.pass(20);
+    await trial.until(() => trial.ends.length === 1);
     trial.cancel(1, endReasons.cancelled.code, 60_000);
     trial.give("go");
     await trial.until(() => trial.ends.length === 4);

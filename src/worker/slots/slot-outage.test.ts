@@ -4,8 +4,9 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
-import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, onTestFinished, test } from "vitest";
+import { systemClock } from "../../lib/clock.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { silentLog } from "../../lib/log.ts";
 import { formatToken } from "../../protocol/access/token.ts";
 import { SkeinError, toProblem } from "../../protocol/errors.ts";
@@ -43,7 +44,7 @@ class Leader {
   }
 }
 
-async function started(job: Partial<JobDescriptor>) {
+async function started(job: Partial<JobDescriptor>, clock = systemClock) {
   const leader = new Leader();
   const server = createServer((request, response) => {
     const respond = (body: string) => {
@@ -60,6 +61,7 @@ async function started(job: Partial<JobDescriptor>) {
     ...evaluating(),
     job: { passes: true, stepsVersion: 2, ...job },
     executor: {
+      clock,
       log: { ...silentLog, warn: (message) => said.warnings.push(message) },
       onUnstored: (_at, why) => (said.why = why),
       issuePass: async (pass) => {
@@ -82,14 +84,15 @@ describe.each([
   ["a shared slot", { perSlot: 10 }],
 ])("%s", (_name, kind) => {
   test("lets a finished step outwait its timeouts, and says why", async () => {
-    const timeouts = { queuedMs: 0, runMs: 5_000, silenceMs: 5_000 };
-    const { leader, trial, said } = await started({ ...kind, timeouts });
+    const timeouts = { queuedMs: 0, runMs: 2_000, silenceMs: 2_000 };
+    const clock = new HandClock();
+    const { leader, trial, said } = await started({ ...kind, timeouts }, clock);
     leader.outage = away;
     trial.give({ code: charge() });
     await expect
       .poll(() => said.why)
       .toBe("a step is waiting to be recorded. The database is away");
-    await sleep(timeouts.runMs + 500);
+    clock.jump(2 * timeouts.runMs);
     leader.outage = undefined;
     await trial.until(() => trial.ends.length > 0);
     expect([trial.ends[0]?.reason, said.why]).toEqual(["succeeded", undefined]);
