@@ -5,6 +5,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, test } from "vitest";
+import { HandClock } from "../src/lib/hand-clock.fixture.ts";
 import { ApiWorld } from "../src/master/api/api-world.fixture.ts";
 import { Metrics } from "../src/master/health/metrics/metrics.ts";
 import type { MetricInfo } from "../src/master/health/metrics/registry.ts";
@@ -20,7 +21,7 @@ const alertsPath = "deploy/prometheus/alerts.yml";
 const promtool = { name: "promtool", debian: "prometheus" };
 
 function allMetrics(): readonly MetricInfo[] {
-  const metrics = new Metrics();
+  const metrics = new Metrics(new HandClock());
   metrics.stop();
   // The sources are read only during a scrape.
   addStateGauges(metrics, {} as GaugeSources);

@@ -31,7 +31,6 @@ let overHttp: number;
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   // As the real archive's filter does, this spares a new id the lookup.
   vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   await world.register("w1", { cpu: 4_000 }, manifestOf(["echo"]));

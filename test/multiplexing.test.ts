@@ -7,6 +7,7 @@ import { createClient, type Transport, type TransportRequest } from "../src/clie
 import { SubmitGroups } from "../src/client/submit-groups.ts";
 import { Dialer } from "../src/lib/tls/dialer.ts";
 import { ApiWorld, commandSpec, token } from "../src/master/api/api-world.fixture.ts";
+import { checkMs } from "../src/master/api/http/token-requests.ts";
 import { ClientWatch } from "../src/master/api/jobs/client-watch.ts";
 import { running, succeed, viewOf, w1 } from "../src/master/api/jobs/flow-world.fixture.ts";
 import { passOf, stall } from "../src/master/api/tokens/holders.fixture.ts";
@@ -30,7 +31,6 @@ let connections: number;
 let sent: TransportRequest[];
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   node = await openNodeTransport(new Dialer());
   [connections, sent] = [0, []];
   world.api.server.on("connection", () => connections++);
@@ -329,7 +329,7 @@ test("recent results come from memory, older ones from the archive, and large jo
 test("a wait shows that the client of an open job is alive", async () => {
   using holds = vi.spyOn(ClientWatch.prototype, "hold");
   const id = await world.submit([], { open: true });
-  const { text } = await world.post("/v1/jobs:wait?wait=1", { jobs: [id] });
+  const { text } = await world.expire(1, world.post("/v1/jobs:wait?wait=1", { jobs: [id] }));
   expect(JSON.parse(text)).toMatchObject({ kind: "opened", tookOver: false });
   expect(holds.mock.calls).toEqual([[jobs()[0]?.number]]);
 });
@@ -418,6 +418,7 @@ test("an attempt carries the wait of newer ones until its pass ends, and then an
   expect(passes).toEqual([passes[0], passes[0]]);
   first.over.abort(new SkeinError("attempt_over", "It has ended."));
   await succeed(world, jobs()[0]?.id ?? "", 0);
+  await world.pass(checkMs);
   await expect.poll(() => new Set(passes).size).toBe(2);
   await world.work(w1, child.id);
   expect([await lost, await result]).toEqual(["attempt_over", 1]);

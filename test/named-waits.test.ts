@@ -21,7 +21,6 @@ let connections: number;
 let requests: string[];
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   w1 = await world.register("w1", { cpu: 1_000_000_000 }, manifestOf(["echo"]));
   const { text: token } = await holder(world, "producer", "web");
   place = { url: `http://127.0.0.1:${world.port}`, token };
@@ -180,7 +179,10 @@ test("behind a proxy that buffers responses, a slow job does not hold up a fast 
   const { signal } = stop;
   const [, fast] = await enqueue(jobs, 2);
   const results = ["0", "1"].map((id) => jobs.job("echo", id).result({ signal }).catch(String));
+  const polled = world.clock.timerSet(500);
   await world.work(w1, fast?.jobId ?? "");
+  await polled;
+  await world.pass(500);
   expect(await results[1]).toBe(1);
   expect(requests).toContain("/v1/jobs:wait?wait=500");
   stop.abort(new Error("enough"));

@@ -5,6 +5,7 @@ import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { MessageReader } from "../src/client/message-reader.ts";
 import { manifestOf } from "../src/core/apps/apps.fixture.ts";
+import { pollMs } from "../src/master/api/logs/stream-sender.ts";
 import { createProducer, type StreamItem } from "../src/producer/index.ts";
 import { limits } from "../src/protocol/limits.ts";
 import { encodePiece, pieceFlags } from "../src/protocol/log-push.ts";
@@ -13,7 +14,7 @@ import { endReasons } from "../src/protocol/model.ts";
 import { propose } from "../src/master/deciding/loop/propose.ts";
 import { ApiWorld, settled, token, type Asked } from "../src/master/api/api-world.fixture.ts";
 import { enqueue } from "../src/master/api/tokens/app-role.fixture.ts";
-import { holder, skipAhead, waiting } from "../src/master/api/tokens/holders.fixture.ts";
+import { holder, waiting } from "../src/master/api/tokens/holders.fixture.ts";
 import { AttemptLog } from "../src/worker/logs/attempt-log.ts";
 
 let world: ApiWorld;
@@ -30,7 +31,6 @@ beforeEach(async () => {
   await settled();
 });
 afterEach(async () => {
-  vi.useRealTimers();
   await world[Symbol.asyncDispose]();
 });
 
@@ -120,7 +120,7 @@ test("a hole, a damaged record and a missing end are gaps, which a resumed reade
   await run(texts);
   await loseWorker();
   // A worker that has left may still push for a while.
-  skipAhead(60_000);
+  world.clock.skipWall(60_000);
   const { items, brief } = await read();
   expect(brief).toEqual(["a=1", "gap", "gap", "a=4", "gap"]);
   expect((await read(`${path}?after=${items[1]?.cursor}`)).brief).toEqual(brief.slice(2));
@@ -130,8 +130,10 @@ test("a hole, a damaged record and a missing end are gaps, which a resumed reade
 test("a reader waits for a worker that may return, instead of reporting a gap", async () => {
   await run(["a\n1"]);
   const reading = read();
+  await world.clock.timerSet(pollMs.first);
   await expect.poll(() => world.master.hub.size).toBe(1);
   await push(recordsOf("a\n1"));
+  await world.pass(pollMs.first);
   expect((await reading).brief).toEqual(["a=1"]);
   await expect.poll(() => world.master.hub.size).toBe(0);
 });
@@ -231,16 +233,13 @@ test("streams cannot fill the port, and one over the limit is accepted when anot
 
 test("a reader of a waiting job gets ticks, and causes no reads", async () => {
   await enqueue(world, { task: "chat", id: "later", delay: "1d" });
-  vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const reads = vi.spyOn(world.archive, "task");
   let text = "";
   const onPiece = (piece: Buffer) => (text += piece.toString());
   const reading = read("/v1/tasks/chat/jobs/later/stream", { onPiece });
-  // Each check advances the fake timers by its interval, which must not add up to a tick.
-  const often = { ...waiting, interval: 1 };
-  await vi.waitUntil(() => reads.mock.calls.length === 2 && text !== "", often);
-  vi.advanceTimersByTime(limits.streamTickMs);
-  await vi.waitUntil(() => text.split("event: tick").length === 3, often);
+  await vi.waitUntil(() => reads.mock.calls.length === 2 && text !== "", waiting);
+  world.clock.pass(limits.streamTickMs);
+  await vi.waitUntil(() => text.split("event: tick").length === 3, waiting);
   expect(reads).toHaveBeenCalledTimes(2);
   await world.post("/v1/tasks/chat/jobs/later/cancel", {});
   expect((await reading).events.at(-1)?.data).toEqual({ state: "cancelled" });

@@ -210,6 +210,7 @@ async function createMaster(
     ...ownProcess(),
   };
   const master = await wire({
+    clock: systemClock,
     identity,
     token: dir.token,
     dialer: dir.dialer,

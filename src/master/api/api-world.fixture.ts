@@ -1,5 +1,7 @@
 // A master for API tests, served over real HTTP on loopback. The loop, sessions, hub and auth check are real. The
 // journal and archive are in memory, and workers are simulated by requests to the loop.
+//
+// The master's time stands still until the test advances it, so a stall of the process cannot cause a timeout.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { request as httpRequest } from "node:http";
@@ -13,7 +15,7 @@ import { featureLevels } from "../../core/masters/feature-level.ts";
 import { inputsOf } from "../../core/parts.ts";
 import { createState } from "../../core/state.ts";
 import { MemoryStore, openMemoryJournal, type MemoryJournal } from "../../journal/memory.ts";
-import { systemClock } from "../../lib/clock.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { createLog, type Log, type LogFields } from "../../lib/log.ts";
 import { Dialer } from "../../lib/tls/dialer.ts";
 import { openPayloadStore } from "../../payloads/payload-store.ts";
@@ -69,9 +71,13 @@ export interface Others {
 export type Answerer = (task: number, input: string) => Partial<OutcomeItem> & { text?: string };
 
 const { archiveBytesMax } = limits;
+const incrementMs = 100;
+/** The masters of one journal share a clock. */
+const clocks = new WeakMap<MemoryStore, HandClock>();
 
 export class ApiWorld {
   readonly master: Master;
+  readonly clock: HandClock;
   readonly api: Api;
   readonly journal: MemoryJournal;
   readonly archive: MemoryArchive;
@@ -89,11 +95,12 @@ export class ApiWorld {
   private constructor(
     parts: Pick<
       ApiWorld,
-      "master" | "api" | "journal" | "archive" | "logs" | "usage" | "others" | "logged"
+      "master" | "clock" | "api" | "journal" | "archive" | "logs" | "usage" | "others" | "logged"
     >,
     folder: string,
   ) {
     this.master = parts.master;
+    this.clock = parts.clock;
     this.api = parts.api;
     this.journal = parts.journal;
     this.archive = parts.archive;
@@ -111,6 +118,8 @@ export class ApiWorld {
     store = new MemoryStore(),
     { keepsHistory = false } = {},
   ): Promise<ApiWorld> {
+    const clock = clocks.get(store) ?? new HandClock(Date.now());
+    clocks.set(store, clock);
     const folder = await mkdtemp(join(tmpdir(), "skein-api-"));
     const journal = await openMemoryJournal({ store });
     const archive = new MemoryArchive();
@@ -124,15 +133,16 @@ export class ApiWorld {
       addresses: [] as string[],
       levels: featureLevels,
     };
-    const logs = new InlineLogs(join(folder, "logs"));
+    const logs = new InlineLogs(join(folder, "logs"), clock);
     // No snapshots are kept, and a history only for tests that look back.
     const history = keepsHistory
-      ? await historyIn(folder, journal)
+      ? await historyIn(folder, journal, clock)
       : { add() {}, begins() {}, async write() {} };
     const snapshots = { serve() {}, appended() {} };
     const stores = { journal, archive, payloads, logStore: logs, history, snapshots, objects: {} };
-    const wall = () => systemClock.wall();
+    const wall = () => clock.wall();
     const wired = await wire({
+      clock,
       identity,
       token,
       dialer: new Dialer(),
@@ -155,24 +165,36 @@ export class ApiWorld {
     const master = withOthers(wired, others);
     const api = createApi(master, options);
     const world: ApiWorld = new ApiWorld(
-      { master, api, journal, archive, logs, usage, others, logged },
+      { master, clock, api, journal, archive, logs, usage, others, logged },
       folder,
     );
+    // Node measures these in real time.
+    Object.assign(api.server, { headersTimeout: 0, requestTimeout: 0, keepAliveTimeout: 0 });
     await new Promise<void>((resolve) => api.server.listen(0, "127.0.0.1", resolve));
     world.port = (api.server.address() as AddressInfo).port;
     identity.addresses.push(`http://127.0.0.1:${world.port}`);
     world.cutSockets = serveUpgrades({ ...api, paths: socketsOf(wired, api) });
-    world.stopMaster = () => {
-      for (const part of [wired.leadership, wired.tail, wired.copies, wired.absences, wired.series])
-        part.stop();
-      wired.peers.stop("the test is over");
-      wired.metrics.stop();
-      wired.planner.stop();
-      wired.past.stop();
-      wired.troubles.stop();
-    };
+    world.stopMaster = () => stopParts(wired);
     await (store.head.index === 0 ? lead(wired) : follow(wired));
     return world;
+  }
+
+  /** Advances time in small increments, and lets the master react to each. */
+  async pass(ms: number): Promise<void> {
+    for (let leftMs = ms; leftMs > 0; leftMs -= incrementMs) {
+      this.clock.pass(Math.min(leftMs, incrementMs));
+      await settled();
+    }
+  }
+
+  /** Advances time by `ms` as soon as the master sets a timer of that length for `request`, which was just sent. */
+  async expire<T>(ms: number, request: Promise<T>): Promise<T> {
+    const isSet = await Promise.race([
+      this.clock.timerSet(ms).then(() => true),
+      request.then(() => false),
+    ]);
+    if (isSet) await this.pass(ms);
+    return request;
   }
 
   /** The state forgets the job, as when it is retired. */
@@ -332,6 +354,22 @@ export class ApiWorld {
   }
 }
 
+function stopParts(master: Master): void {
+  for (const part of [
+    master.leadership,
+    master.tail,
+    master.copies,
+    master.absences,
+    master.series,
+  ])
+    part.stop();
+  master.peers.stop("the test is over");
+  master.metrics.stop();
+  master.planner.stop();
+  master.past.stop();
+  master.troubles.stop();
+}
+
 function logInto(logged: ApiWorld["logged"]): Log {
   return createLog({
     level: "warn",
@@ -342,12 +380,17 @@ function logInto(logged: ApiWorld["logged"]): Log {
   });
 }
 
-function historyIn(folder: string, { journalId }: MemoryJournal): Promise<History> {
+function historyIn(
+  folder: string,
+  { journalId }: MemoryJournal,
+  clock: HandClock,
+): Promise<History> {
   const retain = { ms: limits.historyMs, bytes: limits.historyBytesMax };
   return openHistory({
     dir: join(folder, "history"),
     journalId,
     retain,
+    clock,
     snapshots: async () => [],
   });
 }
@@ -424,6 +467,7 @@ function withOthers(master: Master, others: Others): Master {
       store,
       token,
       dialer: master.dialer,
+      clock: master.clock,
       others: () => others.addresses ?? [],
       log,
     }),

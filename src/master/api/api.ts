@@ -10,7 +10,6 @@
 
 import { fastify, type FastifyInstance } from "fastify";
 import type { RequestListener, Server } from "node:http";
-import { systemClock, type Clock } from "../../lib/clock.ts";
 import { SkeinError, type Problem } from "../../protocol/errors.ts";
 import { noRouteText } from "../../protocol/old-messages.ts";
 import { TokenAuthenticator } from "../access/bearers.ts";
@@ -61,7 +60,6 @@ export interface Api {
 /** A backstop. The loop itself normally reports an unknown outcome after 5 s. */
 const answerMsDefault = 12_000;
 export interface ApiOptions {
-  readonly clock?: Clock;
   readonly answerMs?: number;
   /** The folder of the built dashboard. */
   readonly dashboardDir?: string;
@@ -70,9 +68,9 @@ export interface ApiOptions {
 }
 
 export function createApi(master: Master, options: ApiOptions = {}): Api {
-  const { clock = systemClock, answerMs = answerMsDefault } = options;
+  const { answerMs = answerMsDefault } = options;
   const newId = requestIds(master.identity.incarnation);
-  const { token, settings, loop, refusals, retentionClock } = master;
+  const { token, settings, loop, refusals, retentionClock, clock } = master;
   const overview = new Overview(master, clock);
   const streams = new EventStreams(master, () => overview.brief());
   const watch = new ClientWatch({ master, clock });

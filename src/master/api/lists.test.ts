@@ -251,7 +251,7 @@ describe("a cursor", () => {
     await world.submit([2]);
     const first = await jobs("created>2h", { limit: "1" });
     const [, wall = ""] = Buffer.from(cursorOf(first), "base64url").toString().split(".");
-    expect(Math.abs(Number.parseInt(wall, 36) - Date.now())).toBeLessThan(60_000);
+    expect(Math.abs(Number.parseInt(wall, 36) - world.clock.wall())).toBeLessThan(60_000);
     expect(items(await jobs("created>2h", { cursor: cursorOf(first) }))).toHaveLength(1);
   });
 });

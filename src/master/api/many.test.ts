@@ -145,7 +145,7 @@ describe("attempts", () => {
       { task: 0 },
       { task: 1, code: endReasons.error.code, value: error },
     ]);
-    await settled();
+    await world.pass(retry.backoffMs);
     await world.report(worker, job, [{ task: 2, code: endReasons.finalError.code, value: error }]);
     await settled();
     const path = `/v1/jobs/${job}/attempts`;
@@ -199,6 +199,7 @@ describe("attempts", () => {
     expect(problem(early)).toContain(
       "409 conflict Worker w1 is active. Only a worker that is lost or gone",
     );
+    await world.pass(1);
     await lose(worker);
     expect(names(await list(path))).toEqual(["1.1 lost", "0.1 succeeded"]);
     expect((await world.get("/v1/workers/w1")).json).toMatchObject({

@@ -61,11 +61,11 @@ function watchUse(server: Server): () => number {
 }
 
 export function socketsOf(master: Master, { links }: Api): Record<string, ServeSocket> {
-  const { sessions, copies, peers, log, tls, nearest } = master;
+  const { sessions, copies, peers, log, tls, nearest, clock } = master;
   return {
     [sessionPath]: serveSessions({
       sessions,
-      clock: systemClock,
+      clock,
       log,
       copies,
       isBlob: (hash) => master.blobs.isBlob(hash),

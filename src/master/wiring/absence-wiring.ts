@@ -1,18 +1,17 @@
 // Connects the part that forgets masters and workers that are away.
 
-import { systemClock } from "../../lib/clock.ts";
 import { AbsentMasters } from "../masters/leading/absences.ts";
 import type { Master, Stores } from "./parts.ts";
 
-interface Wiring extends Pick<Master, "loop" | "identity"> {
+interface Wiring extends Pick<Master, "loop" | "identity" | "clock"> {
   readonly stores: Stores;
   readonly parts: () => Master;
 }
 
-export function wireAbsences({ loop, identity, stores, parts }: Wiring): AbsentMasters {
+export function wireAbsences({ loop, identity, stores, parts, clock }: Wiring): AbsentMasters {
   const excuseOf = (id: string) => parts().troubles.evidence.excuseOf(id);
   return new AbsentMasters({
-    clock: systemClock,
+    clock,
     loop,
     own: identity.id,
     live: () => parts().peers.live(),

@@ -1,6 +1,7 @@
 // The type that lists all parts of a running master. wiring.ts creates it, and code that needs less takes a `Pick`.
 
 import type { Journal } from "../../journal/journal.ts";
+import type { Clock } from "../../lib/clock.ts";
 import type { SavedClock } from "../../lib/conservative-clock.ts";
 import type { Log } from "../../lib/log.ts";
 import type { Dialer } from "../../lib/tls/dialer.ts";
@@ -63,6 +64,8 @@ export interface Master {
   readonly settings: MasterSettings;
   readonly startedWall: number;
   readonly log: Log;
+  /** The source of timestamps and timeouts. A pause that only batches or polls may use a real timer. */
+  readonly clock: Clock;
   /** This master was told to stop, so no new clients should be sent to it. */
   isLeaving: boolean;
 

@@ -1,13 +1,15 @@
 // Connects the repair of the archive to this master's files and to the other masters.
 
-import { systemClock } from "../../lib/clock.ts";
 import { canTakeOver } from "../masters/leading/leadership.ts";
 import { ArchiveRepair } from "../storage/repair/archive-repair.ts";
 import { surveyArchives } from "../storage/repair/peer-archives.ts";
 import { RepairFiles } from "../storage/repair/repair-files.ts";
 import type { Master, Stores } from "./parts.ts";
 
-interface RepairWiring extends Pick<Master, "identity" | "loop" | "token" | "dialer" | "log"> {
+interface RepairWiring extends Pick<
+  Master,
+  "identity" | "loop" | "token" | "dialer" | "log" | "clock"
+> {
   readonly dir: string;
   readonly stores: Stores;
   readonly parts: () => Master;
@@ -15,12 +17,12 @@ interface RepairWiring extends Pick<Master, "identity" | "loop" | "token" | "dia
 }
 
 export function wireRepair(wiring: RepairWiring): Pick<Master, "repair" | "repairFiles"> {
-  const { identity, loop, token, dialer, log, dir, parts, otherAddresses } = wiring;
+  const { identity, loop, token, dialer, log, dir, parts, otherAddresses, clock } = wiring;
   const { journal, archive, history } = wiring.stores;
   const repairFiles = new RepairFiles({ dir, journal, archive, history, token, dialer, log });
   const access = { token, dialer, journalId: journal.journalId };
   const repair = new ArchiveRepair({
-    clock: systemClock,
+    clock,
     log,
     own: identity.id,
     loop,

@@ -1,21 +1,20 @@
 // Connects the store to the other parts of a master.
 
 import { present } from "../../core/invariants.ts";
-import { systemClock } from "../../lib/clock.ts";
 import { StoredPayloads } from "../masters/payloads/stored-payloads.ts";
 import { Store } from "../storage/store/store.ts";
 import type { Master, Stores } from "./parts.ts";
 
-interface StoreWiring extends Pick<Master, "loop" | "log"> {
+interface StoreWiring extends Pick<Master, "loop" | "log" | "clock"> {
   readonly stores: Stores;
   readonly parts: () => Master;
 }
 
-export function wireStore({ stores, loop, log, parts }: StoreWiring): Store | undefined {
+export function wireStore({ stores, loop, log, parts, clock }: StoreWiring): Store | undefined {
   const { objects, retentionClock, trashMs } = stores;
   if (!objects.database && !objects.bucket) return undefined;
   return new Store({
-    clock: systemClock,
+    clock,
     retentionClock,
     log,
     loop,

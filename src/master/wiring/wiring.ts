@@ -15,7 +15,6 @@ import { isUsedBlob } from "../../core/data/users.ts";
 import type { State } from "../../core/state.ts";
 import { asError } from "../../lib/as-error.ts";
 import { processMemory } from "../../lib/capacity.ts";
-import { systemClock } from "../../lib/clock.ts";
 import type { Closer } from "../../lib/closer.ts";
 import { networkId } from "../../lib/network-id.ts";
 import { stopOf } from "../../lib/own-process.ts";
@@ -83,7 +82,7 @@ import { AppPayloads } from "../access/app-payloads.ts";
 
 export interface WiringOptions extends Pick<
   Master,
-  "identity" | "version" | "token" | "dialer" | "journalUrl" | "settings" | "log"
+  "identity" | "version" | "token" | "dialer" | "journalUrl" | "settings" | "log" | "clock"
 > {
   /** The master's own folder. */
   readonly dir: string;
@@ -112,9 +111,9 @@ interface Wiring extends WiringOptions, Pick<Master, "loop" | "metrics" | "neare
 
 /** Loads the state and creates all parts. The master does not campaign before `startParts`. */
 export async function wire(options: WiringOptions): Promise<Master> {
-  const { identity, version, token, dialer, journalUrl, settings, log, stores, dir } = options;
+  const { identity, version, token, dialer, journalUrl, settings, log, stores, clock } = options;
   const parts = () => master;
-  const metrics = new Metrics();
+  const metrics = new Metrics(clock);
   const loop = new Loop(await options.loadState(), identity, loopPorts(options, parts, metrics));
   const wrongBucket = loop.peek(({ store }) => checkBucket(store.bucket, stores.objects));
   if (wrongBucket) throw wrongBucket;
@@ -137,7 +136,8 @@ export async function wire(options: WiringOptions): Promise<Master> {
     journalUrl,
     settings,
     log,
-    startedWall: systemClock.wall(),
+    clock,
+    startedWall: clock.wall(),
     isLeaving: false,
     // Storage
     ...stores,
@@ -145,7 +145,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     appPayloads: new AppPayloads(),
     store: wireStore(wiring),
     usage: () => options.usage.usage,
-    keptLogs: new KeptLogs({ id: identity.id, store: stores.logStore, token, dialer, others, log }),
+    keptLogs: wireKeptLogs(wiring),
     database: wireDatabase(wiring),
     // Deciding
     loop,
@@ -158,7 +158,7 @@ export async function wire(options: WiringOptions): Promise<Master> {
     absences: wireAbsences(wiring),
     peers,
     nearest,
-    files: new PeerFiles({ ...stores, dir, journalId: stores.journal.journalId }),
+    files: new PeerFiles({ ...stores, dir: options.dir, journalId: stores.journal.journalId }),
     // Workers
     sessions: wireSessions(wiring, blobs, logs),
     logs,
@@ -170,11 +170,11 @@ export async function wire(options: WiringOptions): Promise<Master> {
     planner: wirePlanner(wiring),
     // Health, the past and access
     metrics,
-    series: new Series({ clock: systemClock, peek: (see) => loop.peek(see) }),
-    workerEnds: new WorkerEnds(systemClock),
+    series: new Series({ clock, peek: (see) => loop.peek(see) }),
+    workerEnds: new WorkerEnds(clock),
     troubles: wireTroubles(wiring, peers),
     past: wirePast(wiring),
-    refusals: new RefusalLog({ log, metrics }, systemClock),
+    refusals: new RefusalLog({ log, metrics }, clock),
   };
   stores.journal.follow?.(() => master.tail.look());
   stores.snapshots.serve(loop, { live, addresses: others }, () => master.memory.fitsSnapshot());
@@ -218,31 +218,36 @@ export function startParts(master: Master): void {
 
 // ── storage ──────────────────────────────────────────────────────────────────────────────
 
+function wireKeptLogs(wiring: Wiring): KeptLogs {
+  const { identity, stores, token, dialer, otherAddresses: others, log, clock } = wiring;
+  const store = stores.logStore;
+  return new KeptLogs({ id: identity.id, store, token, dialer, others, log, clock });
+}
+
 function startRetention(master: Master): MasterRetention {
-  master.retentionClock.beginAt(master.loop.peek(lastKnownWall) ?? systemClock.wall());
+  master.retentionClock.beginAt(master.loop.peek(lastKnownWall) ?? master.clock.wall());
   return new MasterRetention({
     ...master,
     archiveLimit: () => archiveLimit(master),
     isArchiveCrowded: () => isArchiveCrowded(master),
     logs: master.logStore,
-    clock: systemClock,
   });
 }
 
 // ── deciding ─────────────────────────────────────────────────────────────────────────────
 
 function loopPorts(options: WiringOptions, parts: () => Master, metrics: Metrics): LoopPorts {
-  const { stores, usage, log, halt } = options;
+  const { stores, usage, log, halt, clock } = options;
   const ofJournal = journalPorts(stores.journal, halt);
   const append = metrics.timed(ofJournal.append);
   const isStored = (hash: string) => stores.payloads.has(hash);
   const needsStore = stores.objects.database !== undefined;
   const isOnWorkers = (hash: string) => parts().blobs.has(hash);
   return {
-    clock: systemClock,
+    clock,
     log,
     ...ofJournal,
-    defer: createDefer(systemClock),
+    defer: createDefer(clock),
     append(expected, batch, done) {
       const { stalls } = parts().troubles;
       stalls.appending(batch.index);
@@ -325,15 +330,15 @@ async function rebuild(
   }
 }
 
-function wireMemory({ identity, memoryBytes, loop, stores }: Wiring): MemoryBudget {
+function wireMemory({ identity, memoryBytes, loop, stores, clock }: Wiring): MemoryBudget {
   const own = { master: identity.id, ...processMemory(memoryBytes) };
-  return new MemoryBudget({ own, loop, archive: stores.archive, clock: systemClock });
+  return new MemoryBudget({ own, loop, archive: stores.archive, clock });
 }
 
-function wireTail({ stores, loop, log, halt }: Wiring): JournalTail {
+function wireTail({ stores, loop, log, halt, clock }: Wiring): JournalTail {
   const { journal, archive } = stores;
   return new JournalTail({
-    clock: systemClock,
+    clock,
     log,
     loop,
     readAfter: (index, done) => void readInStep(journal, archive, index).then(done, done),
@@ -347,9 +352,9 @@ function wireTail({ stores, loop, log, halt }: Wiring): JournalTail {
 // ── other masters ────────────────────────────────────────────────────────────────────────
 
 function wireLeadership(wiring: Wiring): Leadership {
-  const { stores, loop, log, identity, token, dialer, halt, parts } = wiring;
+  const { stores, loop, log, identity, token, dialer, halt, parts, clock } = wiring;
   return new Leadership({
-    clock: systemClock,
+    clock,
     log,
     loop,
     identity,
@@ -377,11 +382,11 @@ function wireLeadership(wiring: Wiring): Leadership {
 }
 
 function wireStoppedWriters(wiring: Wiring): StoppedWriters | undefined {
-  const { stores, loop, log, identity, parts } = wiring;
+  const { stores, loop, log, identity, parts, clock } = wiring;
   const { journal } = stores;
   if (journal.engine !== "sqlite") return undefined;
   return new StoppedWriters({
-    clock: systemClock,
+    clock,
     log,
     isCandidate: () => loop.isCandidate,
     ready: () => !loop.leads && !loop.halted && !loop.rebuilding && loop.doubts === 0,
@@ -400,13 +405,13 @@ function wireStoppedWriters(wiring: Wiring): StoppedWriters | undefined {
 }
 
 /** Makes the tail read the journal. Calls `done(false)` if the journal did not answer. */
-function lookNow({ tail }: Master, done: (answered: boolean) => void): void {
-  const asked = systemClock.now();
+function lookNow({ tail, clock }: Master, done: (answered: boolean) => void): void {
+  const asked = clock.now();
   tail.look(() => done(tail.answeredAt >= asked));
 }
 
 function wirePeers(wiring: Wiring): Peers {
-  const { stores, loop, log, identity, version, nearest, halt, parts } = wiring;
+  const { stores, loop, log, identity, version, nearest, halt, parts, clock } = wiring;
   const disputes = new DigestDisputes({
     log,
     halt,
@@ -415,7 +420,7 @@ function wirePeers(wiring: Wiring): Peers {
     refold: (index, done) => void stores.snapshots.refold(index).then(done, done),
   });
   return new Peers({
-    clock: systemClock,
+    clock,
     log,
     identity,
     version,
@@ -430,7 +435,7 @@ function wirePeers(wiring: Wiring): Peers {
       watermark: stores.archive.watermark,
       snapshot: stores.snapshots.newest,
       doubts: loop.doubts,
-      wall: systemClock.wall(),
+      wall: clock.wall(),
       troubles: parts().troubles.watch.offered(),
       ...(parts().repair.gaps && { gaps: parts().repair.gaps }),
       memoryBytes: parts().memory.own.bytes,
@@ -462,9 +467,9 @@ function wirePeers(wiring: Wiring): Peers {
 // ── workers ──────────────────────────────────────────────────────────────────────────────
 
 function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessions {
-  const { stores, loop, log, version, identity, token, lostAfterMs, parts } = wiring;
+  const { stores, loop, log, version, identity, token, lostAfterMs, parts, clock } = wiring;
   return new WorkerSessions({
-    clock: systemClock,
+    clock,
     log,
     loop,
     journalId: stores.journal.journalId,
@@ -477,7 +482,7 @@ function wireSessions(wiring: Wiring, blobs: Blobs, logs: LogRelay): WorkerSessi
     forPort: ({ id, incarnation }, appToken) => {
       const { tls } = parts();
       const key = workerKey(token, id, incarnation, appToken);
-      return { key, wall: systemClock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
+      return { key, wall: clock.wall(), listens: Boolean(tls), ...(tls && { pin: tls.pin }) };
     },
     unseal: (name, sealed) => unseal(token, name, sealed),
     recent: (job) => parts().hub.recent(job),
@@ -517,16 +522,16 @@ function workerHost(master: Master, worker: number): string | undefined {
 // ── data ─────────────────────────────────────────────────────────────────────────────────
 
 function wireBlobs(wiring: Wiring): Blobs {
-  const { loop, log, token } = wiring;
+  const { loop, log, token, clock } = wiring;
   return new Blobs({
-    clock: systemClock,
+    clock,
     log,
     loop,
     master: ownCopies(wiring),
     store: storeCopies(wiring.stores, wiring.parts),
     probe: portProbe(wiring),
     grant({ id, incarnation }, to, what) {
-      const until = systemClock.wall() + limits.grantMs;
+      const until = clock.wall() + limits.grantMs;
       return makeGrant(workerKey(token, id, incarnation), { to, what, until });
     },
   });
@@ -557,10 +562,10 @@ function wirePayloads(
   peers: Peers,
   blobs: Blobs,
 ): Pick<Master, "copies" | "relay"> {
-  const { stores, loop, log, token, dialer, identity, nearest, dir, workersDir } = wiring;
+  const { stores, loop, log, token, dialer, identity, nearest, dir, workersDir, clock } = wiring;
   const stored = storedPayloads(wiring);
   const copies = new PayloadCopies({
-    clock: systemClock,
+    clock,
     log,
     payloads: stores.payloads,
     token,
@@ -598,7 +603,7 @@ function wirePayloads(
     store: () => wiring.parts().store,
   };
   const own = { dir, workersDir, retentionClock: stores.retentionClock };
-  const relay: Relay = new Relay({ ...parts, ...own, token, dialer, leader });
+  const relay: Relay = new Relay({ ...parts, ...own, token, dialer, leader, clock });
   return { copies, relay };
 }
 
@@ -617,9 +622,9 @@ function* keptByMasters(
 // ── controllers ──────────────────────────────────────────────────────────────────────────
 
 function wireServices(wiring: Wiring): Pick<Master, "services" | "pools"> {
-  const { stores, loop, log, token, parts, scalingTimes: times = scalingTimes() } = wiring;
+  const { stores, loop, log, token, parts, scalingTimes: times = scalingTimes(), clock } = wiring;
   const services: Services = new Services({
-    clock: systemClock,
+    clock,
     log,
     loop,
     headTerm: (done) => headTerm(stores.journal, done),
@@ -629,7 +634,7 @@ function wireServices(wiring: Wiring): Pick<Master, "services" | "pools"> {
     onWaiting: (name) => scaler.wake(name),
   });
   const scaler = new ReplicaScaler({
-    clock: systemClock,
+    clock,
     loop,
     times,
     loadOf: (name) => services.loadOf(name),
@@ -644,39 +649,39 @@ function wireServices(wiring: Wiring): Pick<Master, "services" | "pools"> {
   return { services, pools: new Pools({ loop, times, isStopped, lastCopiesOn, isBuilding }) };
 }
 
-function wirePlanner({ usage, loop }: Wiring): Planner {
+function wirePlanner({ usage, loop, clock }: Wiring): Planner {
   const isFull = () => usage.usage.share >= limits.refuseSubmitsAt;
-  return new Planner({ clock: systemClock, loop, newJobId, isFull });
+  return new Planner({ clock, loop, newJobId, isFull });
 }
 
 // ── health and the past ──────────────────────────────────────────────────────────────────
 
 function wireTroubles(wiring: Wiring, peers: Peers): Troubles {
-  const { identity, loop, metrics, dir, workersDir, log, parts } = wiring;
+  const { identity, loop, metrics, dir, workersDir, log, parts, clock } = wiring;
   return watchTroubles({
-    clock: systemClock,
+    clock,
     loop,
     log,
     metrics,
     own: identity.id,
     dataDir: workersDir === undefined ? dir : dirname(workersDir),
     ownDir: dir,
-    sample: backlogSampler(systemClock, wiring.stores.archive),
+    sample: backlogSampler(clock, wiring.stores.archive),
     live: () => peers.live(),
     problems: (state) => watchedProblems(parts(), state, loop.time()),
   });
 }
 
-function wirePast({ identity, loop, dir, stores, log, parts }: Wiring): PastClient {
+function wirePast({ identity, loop, dir, stores, log, parts, clock }: Wiring): PastClient {
   const { history, journal } = stores;
   return new PastClient({
     owner: { master: identity.id, dir, journalId: journal.journalId },
-    clock: systemClock,
+    clock,
     log,
     write: () => history.write(),
     present: () => ({
       index: history.added,
-      wall: systemClock.wall(),
+      wall: clock.wall(),
       isCurrent: loop.leads || parts().leadership.leaderElsewhere() !== undefined,
     }),
   });

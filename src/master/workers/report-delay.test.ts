@@ -26,7 +26,6 @@ const info = workerInfo("w1", { cpu: 2_000 });
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout"] });
   // The archive on disk knows from its filter that an id is new. A lookup would be a read, which ends the delay.
   vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   [reports, recordedWaits] = [0, []];
@@ -38,7 +37,6 @@ beforeEach(async () => {
   await settled(20);
 });
 afterEach(async () => {
-  vi.useRealTimers();
   await world[Symbol.asyncDispose]();
 });
 
@@ -80,10 +78,10 @@ test("a lone job costs one batch and one turn, and its `recorded` waits for the 
 test("an outcome that finds no other batch is committed on its own", async () => {
   const [first, second] = [await enqueue(), await enqueue()];
   await report(first);
-  vi.advanceTimersByTime(limits.outcomeDelayMs - 1);
+  world.clock.pass(limits.outcomeDelayMs - 1);
   await report(second);
   expect([endOf(first), endOf(second)]).toEqual(["", ""]);
-  vi.advanceTimersByTime(1);
+  world.clock.pass(1);
   await settled();
   expect([endOf(first), endOf(second)]).toEqual(["succeeded", "succeeded"]);
 });
@@ -93,7 +91,7 @@ test("the delay may end while another batch is in flight", async () => {
   const append = world.journal.append.bind(world.journal);
   vi.spyOn(world.journal, "append").mockImplementationOnce(async (...batch) => {
     await report(job);
-    vi.advanceTimersByTime(limits.outcomeDelayMs);
+    world.clock.pass(limits.outcomeDelayMs);
     await settled();
     return append(...batch);
   });

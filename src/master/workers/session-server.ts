@@ -4,6 +4,7 @@ import type { IncomingMessage } from "node:http";
 import type { WebSocket } from "ws";
 import { asError } from "../../lib/as-error.ts";
 import type { Clock } from "../../lib/clock.ts";
+import { onInterval } from "../../lib/deadline.ts";
 import type { Log } from "../../lib/log.ts";
 import { may } from "../../protocol/access/may.ts";
 import { limits } from "../../protocol/limits.ts";
@@ -17,7 +18,7 @@ import { MessageError } from "../access/sockets/message-fields.ts";
 import type { PayloadCopies } from "../masters/payloads/payload-copies.ts";
 import { PayloadGate } from "../masters/payloads/payload-gate.ts";
 import { remoteOf, type ServeSocket } from "../access/sockets/upgrades.ts";
-import { keepAlive, listenTo, Wire } from "../access/sockets/wire.ts";
+import { listenTo, Wire } from "../access/sockets/wire.ts";
 import { WorkerMessages } from "./worker-messages.ts";
 
 export interface SessionServerOptions {
@@ -52,6 +53,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     remote: remoteOf(request),
     check: (raw) => messages.check(raw),
     weight,
+    clock,
   });
   const { nearest } = options;
   const connection = nearest && !("encrypted" in request.socket) ? local(wire, nearest) : wire;
@@ -70,7 +72,7 @@ function serve(socket: WebSocket, request: IncomingMessage, options: SessionServ
     ({ bytesRead } = request.socket);
     sessions.heard(connection);
   };
-  const stop = keepAlive(clock, pingMs, () => {
+  const stop = onInterval(clock, pingMs, () => {
     // On a slow link, one large frame can take longer than the timeout. Its first bytes count too.
     if (request.socket.bytesRead > bytesRead) heard();
     if (++quiet > quietMax) socket.terminate();

@@ -3,7 +3,7 @@
 
 import { Encoder } from "@msgpack/msgpack";
 import { WebSocket } from "ws";
-import type { Clock } from "../../../lib/clock.ts";
+import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { ExactDecoder } from "../../../lib/msgpack.ts";
 import { limits } from "../../../protocol/limits.ts";
 
@@ -13,6 +13,7 @@ export interface WireOptions<Sent, Received> {
   readonly check: (messages: readonly unknown[]) => readonly Received[];
   /** Estimates a message's size in bytes. Only large messages need a good estimate. */
   readonly weight?: (message: Sent) => number;
+  readonly clock?: Clock;
 }
 
 /** With more than this unsent, the other side is not reading and is disconnected. */
@@ -24,6 +25,7 @@ export class Wire<Sent, Received> {
   readonly remote: string;
   readonly #socket: WebSocket;
   readonly #options: WireOptions<Sent, Received>;
+  readonly #clock: Clock;
   #sent = 0;
   #received = 0;
   #pings = 0;
@@ -36,6 +38,7 @@ export class Wire<Sent, Received> {
   constructor(socket: WebSocket, options: WireOptions<Sent, Received>) {
     this.#socket = socket;
     this.#options = options;
+    this.#clock = options.clock ?? systemClock;
     this.remote = options.remote;
   }
 
@@ -67,7 +70,7 @@ export class Wire<Sent, Received> {
     // A close frame holds 123 bytes.
     this.#socket.close(1000, reason.replace(/[^\x20-\x7e]/g, "?").slice(0, 120));
     // A peer that does not answer the close is cut.
-    setTimeout(() => this.#socket.terminate(), 1_000).unref();
+    this.#clock.after(1_000, () => this.#socket.terminate());
   }
 
   /** Sends a WebSocket ping. Unlike a frame that was already under way, its pong proves that the peer lives. */
@@ -77,7 +80,7 @@ export class Wire<Sent, Received> {
     const number = ++this.#pings;
     let lastLook: NodeJS.Immediate | undefined;
     const end = (answered: boolean) => {
-      clearTimeout(timer);
+      cancel();
       clearImmediate(lastLook);
       socket.off("pong", onPong).off("close", giveUp);
       done(answered);
@@ -87,7 +90,7 @@ export class Wire<Sent, Received> {
       if (Number(data.toString()) >= number) end(true);
     };
     // If this process was stalled, the pong may be waiting. It is read before the immediate runs.
-    const timer = setTimeout(() => (lastLook = setImmediate(giveUp)), withinMs).unref();
+    const cancel = this.#clock.after(withinMs, () => (lastLook = setImmediate(giveUp)));
     // Any number of clones may be waiting for this one answer.
     socket.setMaxListeners(0).on("pong", onPong).on("close", giveUp).ping(String(number));
   }
@@ -162,13 +165,4 @@ export function listenTo<Sent, Received>(
     reason = error.message;
   });
   socket.on("close", () => events.closed(reason));
-}
-
-/** Calls `beat` every `pingMs`, and returns a function that stops it. */
-export function keepAlive(clock: Clock, pingMs: number, beat: () => void): () => void {
-  let cancel = clock.after(pingMs, function ping() {
-    cancel = clock.after(pingMs, ping);
-    beat();
-  });
-  return () => cancel();
 }

@@ -3,7 +3,6 @@
 import { byText } from "../../../core/classes.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
-import { systemClock } from "../../../lib/clock.ts";
 import type { AppActivityView } from "../../../protocol/apps/task-activity.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -79,7 +78,7 @@ function deploysOf({ apps }: State, only: string | undefined) {
 
 export function addTaskGauges(
   { registry, named }: Metrics,
-  master: Pick<Master, "loop" | "archive">,
+  master: Pick<Master, "loop" | "archive" | "clock">,
 ): void {
   const same = "Identical on all up-to-date masters; aggregate with max.";
   registry.gauge(
@@ -98,7 +97,7 @@ export function addTaskGauges(
     },
     () =>
       master.loop
-        .peek((state) => stillFailing(state, master.archive.failingTasks, systemClock.wall()))
+        .peek((state) => stillFailing(state, master.archive.failingTasks, master.clock.wall()))
         .slice(0, limits.tasksShownMax)
         .map(({ task }) => [1, task]),
   );

@@ -19,9 +19,7 @@ const own = bearing(token);
 const named = (task: string, more = {}) => ({ spec: { task, code: { kind: "app" }, ...more } });
 const retry = { ...plainSpec.retry, attempts: 2, backoffMs: 0 };
 
-/** The worker has no session, and so cannot fall silent. */
 async function deploy(...args: Parameters<typeof manifestOf>): Promise<void> {
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 4_000 }, manifestOf(...args));
 }
 
@@ -85,9 +83,9 @@ test("each order has the current timeouts, and each attempt shows its version", 
   const order = () => world.master.loop.peek((state) => startMessages(state, [start])[0]?.jobs[0]);
   expect(order()).toMatchObject({ attemptsMax: 2, timeouts: { runMs: 0 } });
   await world.call("PATCH", "/v1/queues/default", { body: '{"paused":true}' });
+  await world.pass(2);
   await fail(world, job);
-  const failed = Date.now();
-  await expect.poll(() => Date.now() - failed).toBeGreaterThan(2);
+  await world.pass(3);
   await deploy([{ name: "order", retry, timeouts: { ...plainSpec.timeouts, runMs: 9 } }], "v2");
   await world.call("PATCH", "/v1/queues/default", { body: '{"paused":false}' });
   await running(world, job, 0, 2);

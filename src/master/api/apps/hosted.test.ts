@@ -19,7 +19,6 @@ const infoOf = (id: string) => ({ ...workerInfo(id, {}), ...hostedInfo({ queues:
 
 /** The worker has no session, and so cannot fall silent. Returns a function that kills it. */
 async function start(id: string) {
-  world.master.sessions.stop();
   const info = infoOf(id);
   const said = { info, manifest: shop, otherAnswers: false, started: [] };
   const { worker } = await propose(world.master, { kind: "register", ...said });

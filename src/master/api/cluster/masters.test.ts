@@ -1,4 +1,6 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { limits } from "../../../protocol/limits.ts";
+import { lookMs } from "../../deciding/loop/read-gate.ts";
 import type { Standby } from "../../masters/peers/peers.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 
@@ -173,11 +175,16 @@ describe("a read", () => {
   test("waits until the batch that it asks for is applied", async () => {
     const next = world.master.loop.durableIndex + 1;
     const waiting = world.get(`/v1/status?atLeast=${next}`);
+    await world.clock.timerSet(lookMs);
     await world.submit([2]);
+    await world.pass(lookMs);
     const { status, json } = await waiting;
     expect(status).toBe(200);
     expect((json["journal"] as { index: number }).index).toBeGreaterThanOrEqual(next);
-    const far = await world.get("/v1/status?atLeast=1000000");
+    const late = world.get("/v1/status?atLeast=1000000");
+    await world.clock.timerSet(lookMs);
+    await world.pass(limits.atLeastMs);
+    const far = await late;
     expect([far.status, far.json["code"]]).toEqual([503, "stalled"]);
     expect(far.json["detail"]).toContain("Batch 1000000 was not applied within");
     expect((await world.get("/v1/status?atLeast=soon")).status).toBe(400);

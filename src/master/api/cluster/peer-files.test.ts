@@ -5,7 +5,6 @@ import { get, ServerResponse, type IncomingMessage } from "node:http";
 import { dirname, join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { delay } from "../../../lib/abort.ts";
-import { HandClock } from "../../../lib/hand-clock.fixture.ts";
 import { Dialer } from "../../../lib/tls/dialer.ts";
 import { PeerDownload } from "../../deciding/recovery/peer-download.ts";
 import { peerFilePaths } from "../../masters/peers/peer-http.ts";
@@ -14,8 +13,7 @@ import { ApiWorld, token } from "../api-world.fixture.ts";
 
 /** A master whose archive is copied by `copyTo`, and a reader that downloads the copy. */
 async function serving() {
-  const clock = new HandClock();
-  const world = await ApiWorld.open({ clock });
+  const world = await ApiWorld.open();
   onTestFinished(() => world[Symbol.asyncDispose]());
   const copyTo = vi.fn<(path: string) => Promise<void>>((path) => writeFile(path, "archive"));
   Object.assign(world.archive, { copyTo });
@@ -26,7 +24,7 @@ async function serving() {
     return readFileSync(await peer.get(address, peerFilePaths.archive, options), "utf8");
   };
   const copies = join(world.folder, "archive-copies");
-  return { clock, address, copyTo, download, copies, logged: world.logged };
+  return { clock: world.clock, address, copyTo, download, copies, logged: world.logged };
 }
 
 const minuteMs = 60_000;
@@ -35,7 +33,7 @@ test("a reader waits beyond its timeout while the copy is being made", async () 
   const { clock, copyTo, download } = await serving();
   copyTo.mockImplementationOnce(async (path) => {
     for (let round = 0; round < 30; round++) {
-      clock.pass(9 * minuteMs);
+      clock.jump(9 * minuteMs);
       await delay(100);
     }
     await writeFile(path, "slow");
@@ -45,7 +43,7 @@ test("a reader waits beyond its timeout while the copy is being made", async () 
 
 test("a reader times out if the copy never ends", async () => {
   const { clock, copyTo, download } = await serving();
-  const timer = setInterval(() => clock.pass(240 * minuteMs), 50);
+  const timer = setInterval(() => clock.jump(240 * minuteMs), 50);
   onTestFinished(() => clearInterval(timer));
   copyTo.mockReturnValueOnce(new Promise(() => {}));
   await expect(download({ beginMs: 1_000 })).rejects.toThrow("is not responding");

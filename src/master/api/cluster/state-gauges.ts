@@ -32,6 +32,7 @@ export type GaugeSources = Pick<
   Master,
   | keyof StoreSources
   | "archive"
+  | "clock"
   | "identity"
   | "journal"
   | "keptLogs"
@@ -303,7 +304,7 @@ function addJournal(metrics: Metrics, master: GaugeSources, see: ReadState): voi
   one(
     "skein_snapshot_age_seconds",
     "Time since this master saw the newest snapshot in the journal, or since it started.",
-    () => (performance.now() - metrics.snapshotSeenAt) / 1_000,
+    () => (master.clock.now() - metrics.snapshotSeenAt) / 1_000,
   );
   one(
     "skein_snapshot_lag_batches",

@@ -1,29 +1,20 @@
-// A whole master journals what its status shows, and the timeline has it. Time is faked, because troubles must last.
+// A whole master journals what its status shows, and the timeline has it.
 
-import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { afterEach, beforeEach, expect, test } from "vitest";
 import { z } from "zod";
 import { overviewSchema } from "../../../protocol/picture-views.ts";
 import { eventSchema } from "../../../protocol/views.ts";
-import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
 beforeEach(async () => {
-  vi.useFakeTimers({
-    toFake: ["setTimeout", "clearTimeout", "setInterval", "clearInterval", "performance", "Date"],
-  });
   world = await ApiWorld.open();
 });
 afterEach(async () => {
-  vi.useRealTimers();
   await world[Symbol.asyncDispose]();
 });
 
-async function pass(seconds: number): Promise<void> {
-  for (let i = 0; i < seconds; i++) {
-    await vi.advanceTimersByTimeAsync(1_000);
-    await settled();
-  }
-}
+const pass = (seconds: number) => world.pass(seconds * 1_000);
 
 async function troubleEvents() {
   const { items } = z

@@ -28,7 +28,7 @@ const namespace = "default";
 export async function handleKeep(context: ApiContext, call: Call<"keep">): Promise<NameView> {
   const { master } = context;
   // This comes first, because it also disposes of the body of a refused request.
-  using body = new UploadBody(call.reply.raw, master.relay.traffic);
+  using body = new UploadBody(call.reply.raw, master.relay.traffic, master.clock);
   if (!master.loop.leads) throw notLeading(master);
   return await asLeader(context, () => keep(context, call, body));
 }

@@ -18,7 +18,7 @@ export async function handleSave(
   { master }: ApiContext,
   call: Call<"save">,
 ): Promise<RouteResponse<"save">> {
-  using body = new UploadBody(call.reply.raw, master.relay.traffic);
+  using body = new UploadBody(call.reply.raw, master.relay.traffic, master.clock);
   const { step } = call.params;
   const asked = { ...present(call.bearer.pass, "the pass required by the route"), step };
   if (!master.loop.leads) throw notLeading(master);

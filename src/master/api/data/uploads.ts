@@ -29,7 +29,7 @@ async function upload(
   { bearer, reply }: Pick<Call<"putPayload">, "bearer" | "reply">,
   expected: Expected,
 ): Promise<RouteResponse<"putPayload">> {
-  using body = new UploadBody(reply.raw, master.relay.traffic);
+  using body = new UploadBody(reply.raw, master.relay.traffic, master.clock);
   if (!master.loop.leads) throw notLeading(master);
   const { hash } = expected;
   // The bytes of a stored payload are not hashed again, but an app must prove that it has them (D20).

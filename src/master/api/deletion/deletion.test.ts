@@ -29,7 +29,6 @@ let world: ApiWorld;
 beforeEach(async () => {
   store = new MemoryStore();
   world = await ApiWorld.open({}, "m1", store);
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 8_000, memory: 8_000_000 });
 });
 afterEach(() => world[Symbol.asyncDispose]());
@@ -184,7 +183,7 @@ test("a queue keeps its jobs for its own time, and failed ones for theirs", asyn
   const other = await world.submit([1]);
   await fail(world, failed);
   for (const id of [sent, other]) await succeed(world, id);
-  const after = (ms: number) => expireByQueue(world.master, Date.now() + ms);
+  const after = (ms: number) => expireByQueue(world.master, world.clock.wall() + ms);
   expect([await after(hour / 2), await after(2 * hour)]).toEqual([0, 1]);
   expect(await left()).toEqual([other, waiting, failed]);
   expect(await after(25 * hour)).toBe(1);
@@ -228,7 +227,7 @@ test("the failed run of a named job goes with its retry's retention, which frees
   const { id } = await enqueue(web);
   await fail(world, id);
   await succeed(world, await retried(id));
-  expect(await expireByQueue(world.master, Date.now() + 2 * hour)).toBe(2);
+  expect(await expireByQueue(world.master, world.clock.wall() + 2 * hour)).toBe(2);
   expect(await enqueue(web)).toMatchObject({ created: true });
 });
 

@@ -3,6 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import type { EventView } from "../../../protocol/views.ts";
+import { lookMs } from "../../deciding/loop/read-gate.ts";
 import { ApiWorld, settled, token } from "../api-world.fixture.ts";
 
 let world: ApiWorld;
@@ -201,7 +202,9 @@ describe("the stream of the timeline", () => {
 
   test("tells each second who leads and how old its news are", async () => {
     const seen = follow();
-    await expect.poll(() => only(seen, "tick").length).toBeGreaterThan(1);
+    await expect.poll(() => only(seen, "tick").length).toBe(1);
+    await world.pass(1_000);
+    await expect.poll(() => only(seen, "tick").length).toBe(2);
     expect(only(seen, "tick").at(-1)?.data).toMatchObject({
       master: "m1",
       leader: "m1",
@@ -254,7 +257,10 @@ describe("a position that cannot be gone on from", () => {
   });
 
   test("beyond the last batch resets it when that batch does not come", async () => {
-    const stream = await open("/v1/events", { "last-event-id": "9000.1" });
+    const opening = open("/v1/events", { "last-event-id": "9000.1" });
+    await world.clock.timerSet(lookMs);
+    await world.pass(limits.atLeastMs);
+    const stream = await opening;
     expect(await messagesUntil(stream, "reset")).toContain("Batch 9000 is not available");
   });
 

@@ -1,6 +1,7 @@
 // Pushes events to all readers at this master (docs/reference/events.md). Any number of readers share one archive read,
 // one look at the state and one encoded buffer. Writes go out in slices so that they do not block the loop.
 
+import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
@@ -30,7 +31,7 @@ export class EventStreams {
   readonly #brief: () => Promise<OverviewBrief>;
   readonly #viewers = new Set<Viewer>();
   #unwatch = () => {};
-  #ticks: NodeJS.Timeout | undefined;
+  #stopTicks = () => {};
   #timer: NodeJS.Timeout | undefined;
   #pushing = false;
   #notified = false;
@@ -46,12 +47,13 @@ export class EventStreams {
 
   /** Adds a reader that starts at `at`. Returns a function that removes it. */
   add(body: BodyStream, wanted: Subscriptions, at: Position): () => void {
-    const { archive } = this.#master;
+    const { archive, clock } = this.#master;
     const viewer = new Viewer(
       {
         body,
         wanted,
         archive,
+        clock,
         pushed: () => this.#at,
         values: () => this.#present(wanted),
         failed: (error) => this.#master.log.warn("event stream aborted", { error }),
@@ -82,7 +84,7 @@ export class EventStreams {
 
   stop(): void {
     this.#unwatch();
-    clearInterval(this.#ticks);
+    this.#stopTicks();
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#at = undefined;
@@ -100,7 +102,11 @@ export class EventStreams {
         this.#notify();
       },
     });
-    this.#ticks = setInterval(() => void this.#tick().catch(this.#failed), tickMs);
+    this.#stopTicks = onInterval(
+      this.#master.clock,
+      tickMs,
+      () => void this.#tick().catch(this.#failed),
+    );
   }
 
   #notify(): void {

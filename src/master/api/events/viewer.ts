@@ -1,6 +1,7 @@
 // One reader of the event stream. While it is caught up, it gets the chunks that are pushed to all readers.
 // Otherwise it reads the archive at its own pace until it catches up (E1).
 
+import type { Clock } from "../../../lib/clock.ts";
 import type { Position } from "../../../protocol/outcome-stream.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
@@ -10,6 +11,7 @@ import { chunkOf, reset, restOf, type Chunk } from "./messages.ts";
 import type { Subscriptions } from "./topics.ts";
 
 export interface ViewerOptions {
+  readonly clock: Clock;
   readonly body: BodyStream;
   readonly wanted: Subscriptions;
   readonly archive: Pick<Archive, "timelineAfter" | "added">;
@@ -30,10 +32,11 @@ export class Viewer {
   #at: Position;
   #reading = false;
   #missed = false;
-  #tookAt = performance.now();
+  #tookAt: number;
 
   constructor(options: ViewerOptions, at: Position) {
     this.#o = options;
+    this.#tookAt = options.clock.now();
     this.wanted = options.wanted;
     this.#at = at;
   }
@@ -112,12 +115,12 @@ export class Viewer {
   tick(bytes: Buffer): void {
     if (this.over) return;
     if (this.#o.body.waiting === 0) this.#takes();
-    else if (performance.now() - this.#tookAt > limits.viewerStuckMs) return this.#o.body.stop();
+    else if (this.#o.clock.now() - this.#tookAt > limits.viewerStuckMs) return this.#o.body.stop();
     if (this.#o.body.waiting <= valuesBytesMax) this.push(bytes);
   }
 
   #takes(): void {
-    this.#tookAt = performance.now();
+    this.#tookAt = this.#o.clock.now();
   }
 
   push(bytes: Buffer): void {

@@ -5,7 +5,6 @@ import { noSuchHook } from "../../../core/hooks/change.ts";
 import type { Hook } from "../../../core/hooks/hook.ts";
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
-import { systemClock } from "../../../lib/clock.ts";
 import type { HookView } from "../../../protocol/hooks/hook-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
@@ -14,7 +13,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 
 export function handleHooks({ master }: ApiContext): Promise<RouteResponse<"hooks">> {
-  return readState(master, (state) => ({ items: hookViews(state, master.token) }));
+  return readState(master, (state) => ({ items: hookViews(state, master) }));
 }
 
 export function handleHook(
@@ -24,16 +23,16 @@ export function handleHook(
   return readState(master, (state) => {
     const hook = state.hooks.get(params.hook);
     if (!hook) throw toError(noSuchHook(params.hook));
-    return hookView(state, hook, master.token);
+    return hookView(state, hook, master);
   });
 }
 
-function hookViews(state: State, token: string): HookView[] {
-  const views = [...state.hooks.values()].map((hook) => hookView(state, hook, token));
+function hookViews(state: State, master: Pick<Master, "token" | "clock">): HookView[] {
+  const views = [...state.hooks.values()].map((hook) => hookView(state, hook, master));
   return views.toSorted((a, b) => byText(a.name, b.name));
 }
 
-function hookView(state: State, hook: Hook, token: string): HookView {
+function hookView(state: State, hook: Hook, master: Pick<Master, "token" | "clock">): HookView {
   const { name, paused, jobs, failures, last } = hook;
   const { by, on, tasks, target } = hook.settings;
   const more = Object.values(hook.more).reduce((sum, count) => sum + count, 0);
@@ -48,7 +47,7 @@ function hookView(state: State, hook: Hook, token: string): HookView {
     paused: paused !== null,
     pausedReason: paused || null,
     stopped:
-      whyHookStopped(state, hook, token, systemClock.wall()) ??
+      whyHookStopped(state, hook, master.token, master.clock.wall()) ??
       (isTask ? null : whyNoCaller(state)),
     waiting: hook.waiting.length + (isTask ? 0 : more),
     lost: isTask ? more : 0,
@@ -75,10 +74,13 @@ function whyNoCaller(state: State): HookView["stopped"] {
   return hasApps ? { why, hint: "skein worker" } : null;
 }
 
-export function addHookMetrics(registry: Registry, master: Pick<Master, "loop" | "token">): void {
+export function addHookMetrics(
+  registry: Registry,
+  master: Pick<Master, "loop" | "token" | "clock">,
+): void {
   const each = (value: (view: HookView) => number) => () =>
     master.loop
-      .peek((state) => hookViews(state, master.token))
+      .peek((state) => hookViews(state, master))
       .map((view): GaugeSample => [value(view), view.name]);
   const named = (name: string, help: string) => ({
     name,

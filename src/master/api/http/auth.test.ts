@@ -165,10 +165,10 @@ describe("the edge", () => {
     await using stuck = await ApiWorld.open({ answerMs: 50 });
     await stuck.submit([1]);
     stuck.journal.latencyMs = 10_000_000;
-    const lost = await stuck.post("/v1/jobs", { spec: commandSpec, inputs: [1] });
+    const lost = await stuck.expire(50, stuck.post("/v1/jobs", { spec: commandSpec, inputs: [1] }));
     expect([lost.status, lost.json["code"]]).toEqual([503, "outcome_unknown"]);
     for (const path of ["/v1/status", "/v1/jobs/0123456789abcdef/outcomes"]) {
-      const { status, json, headers } = await stuck.get(path);
+      const { status, json, headers } = await stuck.expire(50, stuck.get(path));
       expect([status, json["code"], headers["retry-after"]]).toEqual([503, "stalled", "1"]);
     }
   });

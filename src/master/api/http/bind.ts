@@ -2,6 +2,7 @@
 
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { z } from "zod";
+import type { Clock } from "../../../lib/clock.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { waitQuery } from "../../../protocol/routes/time-queries.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -122,7 +123,13 @@ export function bindRoutes(
       handler: unbounded.has(name)
         ? (request, reply) => handle(context, handlers, name, request, reply)
         : (request, reply) =>
-            bounded(handle(context, handlers, name, request, reply), request, reply, answerMs),
+            bounded(
+              context.clock,
+              handle(context, handlers, name, request, reply),
+              request,
+              reply,
+              answerMs,
+            ),
     });
   }
 }
@@ -246,6 +253,7 @@ function takesWait(route: Route): boolean {
 
 /** Times out a request that waits for the journal. A stream that has started is not affected. */
 function bounded(
+  clock: Clock,
   answer: Promise<unknown>,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -254,20 +262,21 @@ function bounded(
   const { wait } = request.query as { wait?: string };
   const waitMs = wait === undefined ? preferredWaitMs(request) : waitQuery.safeParse(wait).data;
   const pastMs = looksBack(request) ? pastLimits.pastTurnMs + pastLimits.pastAnswerMs : 0;
-  return withinTime(answer, request, answerMs + (waitMs || 0) + pastMs, reply);
+  return withinTime(clock, answer, request, answerMs + (waitMs || 0) + pastMs, reply);
 }
 
 export function withinTime(
+  clock: Clock,
   answer: Promise<unknown>,
   { method }: Pick<FastifyRequest, "method">,
   ms: number,
   reply?: FastifyReply,
 ): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => {
+    const cancel = clock.after(ms, () => {
       if (!reply?.sent) reject(tooLate(method, ms));
-    }, ms);
-    answer.then(resolve, reject).finally(() => clearTimeout(timer));
+    });
+    answer.then(resolve, reject).finally(cancel);
   });
 }
 

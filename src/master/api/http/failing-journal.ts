@@ -1,6 +1,7 @@
 // Keeps requests from waiting for a journal that is known to fail, which would hide the cause until they time out.
 // The error handler adds that cause to these errors.
 
+import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -19,16 +20,16 @@ export function checkNotRefused(master: Master): void {
 
 /** For the routes that diagnose a cluster. Their reads wait until the state is durable. @throws SkeinError `stalled` */
 export function unlessJournalFails<T>(
-  { journal }: Pick<Master, "journal">,
+  { journal, clock }: Pick<Master, "journal" | "clock">,
   read: Promise<T>,
 ): Promise<T> {
   return new Promise((resolve, reject) => {
-    const timer = setInterval(() => {
+    const cancel = onInterval(clock, lookMs, () => {
       if (!journal.failure) return;
-      clearInterval(timer);
+      cancel();
       reject(stalled());
-    }, lookMs).unref();
-    read.then(resolve, reject).finally(() => clearInterval(timer));
+    });
+    read.then(resolve, reject).finally(cancel);
   });
 }
 

@@ -18,7 +18,6 @@ const dependent = { spec: { ...commandSpec, after: [{ job: unknown, mode: "all" 
 beforeEach(async () => {
   store = new MemoryStore();
   world = await ApiWorld.open({}, "m1", store);
-  world.master.sessions.stop();
   const worker = await world.register("w1", { cpu: 16_000 }, manifestOf(["order"]));
   const { json } = await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "done" }] });
   done = (json["items"] as [{ jobId: string }])[0].jobId;

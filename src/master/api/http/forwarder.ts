@@ -11,6 +11,7 @@ import { Agent, request as send } from "node:http";
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 import { pipeline } from "node:stream";
 import { delay } from "../../../lib/abort.ts";
+import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { freshLeader } from "../../masters/leading/known-leader.ts";
@@ -76,11 +77,11 @@ export class Forwarder {
   /** Waits for an election, unless the journal is away and none can take place. */
   async #leader(): Promise<string | undefined> {
     const master = this.#master;
-    for (const until = performance.now() + electionMs; ; await delay(lookMs)) {
+    for (const until = master.clock.now() + electionMs; ; await delay(lookMs)) {
       const address = freshLeader(master)?.addresses[0];
       if (address !== undefined) return master.nearest(address);
       const isCutOff = master.leadership.newsAgeMs() > limits.leaseMs;
-      if (master.loop.leads || isCutOff || performance.now() > until) return undefined;
+      if (master.loop.leads || isCutOff || master.clock.now() > until) return undefined;
     }
   }
 
@@ -90,12 +91,12 @@ export class Forwarder {
       throw new Error(`${this.#open} other requests are already being forwarded`);
     const headers = { ...endToEnd(given), [forwardedHeader]: this.#proof };
     const onward = send({ agent: this.#agentFor(leader), method, path, headers });
-    const body = new UploadBody(response, { receivedBytes: 0 });
-    const watch = this.#whenDeposed(() => onward.destroy(new Error("the leader changed")));
+    const body = new UploadBody(response, { receivedBytes: 0 }, this.#master.clock);
+    const unwatch = this.#whenDeposed(() => onward.destroy(new Error("the leader changed")));
     this.#open++;
     response.once("close", () => {
       this.#open--;
-      clearInterval(watch);
+      unwatch();
       if (!response.writableFinished || !onward.writableEnded) onward.destroy();
     });
     onward.on("error", (error) => {
@@ -127,14 +128,14 @@ export class Forwarder {
   }
 
   /** A machine can vanish without closing its connections, and a stream from it would then hang. */
-  #whenDeposed(cut: () => void): NodeJS.Timeout {
+  #whenDeposed(cut: () => void): () => void {
     const termNow = () => this.#master.loop.peek(({ term }) => term);
     const first = termNow();
     let seen = first;
-    return setInterval(() => {
+    return onInterval(this.#master.clock, deposedMs, () => {
       if (seen !== first) cut();
       seen = termNow();
-    }, deposedMs);
+    });
   }
 
   #fail(response: ServerResponse, cause: Error): void {

@@ -20,8 +20,6 @@ test("a standby whose archive awaits a repair serves no jobs and is not ready, b
 test("a submit waits for the election at a standby that lacks a batch which its client has seen", async () => {
   const store = new MemoryStore();
   await using leader = await ApiWorld.open({}, "m1", store);
-  // Otherwise it would stand again by itself if the standby is slow to open.
-  leader.stopMaster();
   await new Promise((resolve) => leader.master.loop.resign(null, resolve));
   await using standby = await ApiWorld.open({}, "m2", store);
   const { loop, tail } = standby.master;

@@ -6,13 +6,13 @@ import { checkToken } from "../../../core/tokens/token-table.ts";
 import type { State } from "../../../core/state.ts";
 import { isAway } from "../../../core/workers/worker.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { onInterval } from "../../../lib/deadline.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { keepAlive } from "../../access/sockets/wire.ts";
 
 /** No entry records that an end date has passed, so dates and passes are checked this often. */
-const checkMs = 250;
+export const checkMs = 250;
 
 export class TokenRequests {
   readonly #master: Pick<Master, "loop" | "hub">;
@@ -39,7 +39,7 @@ export class TokenRequests {
       },
       onMissed: cutNow,
     });
-    this.#stops = [unwatch, keepAlive(this.#clock, checkMs, () => this.#check())];
+    this.#stops = [unwatch, onInterval(this.#clock, checkMs, () => this.#check())];
   }
 
   /** Lets a request that may end its own token get its answer. */

@@ -6,6 +6,8 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
+import type { Clock } from "../../../lib/clock.ts";
+import { IdleTimer } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 
 const silenceMs = 20 * 60_000;
@@ -30,21 +32,23 @@ export class UploadBody implements AsyncIterable<Uint8Array>, Disposable {
   readonly #response: ServerResponse;
   readonly #socket: Socket;
   readonly #traffic: { receivedBytes: number };
-  #silence: NodeJS.Timeout | undefined;
+  readonly #clock: Clock;
+  #silence: IdleTimer | undefined;
 
-  constructor(response: ServerResponse, traffic: { receivedBytes: number }) {
+  constructor(response: ServerResponse, traffic: { receivedBytes: number }, clock: Clock) {
     const length = response.req.headers["content-length"];
     this.size = length === undefined ? undefined : Number(length);
     this.#response = response;
     this.#socket = response.req.socket;
     this.#traffic = traffic;
+    this.#clock = clock;
     uploading.add(this.#socket);
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
     const request = this.#response.req;
     if (waiting.delete(request)) this.#response.writeContinue();
-    this.#silence = setTimeout(() => request.destroy(), silenceMs).unref();
+    this.#silence = new IdleTimer(this.#clock, silenceMs, () => request.destroy());
     try {
       // Stopping early keeps the connection open, so an error response can still be sent.
       const pieces: AsyncIterable<Uint8Array> = request.iterator({ destroyOnReturn: false });
@@ -56,19 +60,19 @@ export class UploadBody implements AsyncIterable<Uint8Array>, Disposable {
     } catch (cause) {
       throw new SkeinError("bad_request", "The upload was interrupted.", { cause });
     } finally {
-      clearTimeout(this.#silence);
+      this.#silence.stop();
     }
   }
 
   [Symbol.dispose](): void {
     const socket = this.#socket;
-    clearTimeout(this.#silence);
+    this.#silence?.stop();
     uploading.delete(socket);
     if (this.#response.req.complete) return;
     // Node calls this after the response. Closing with unread bytes would send a reset, which can overtake it.
     socket.destroySoon = () => {
       socket.end();
-      setTimeout(() => socket.destroy(), lingerMs).unref();
+      this.#clock.after(lingerMs, () => socket.destroy());
     };
   }
 }

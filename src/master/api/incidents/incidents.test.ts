@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { incidentRoutes, type ReportView } from "../../../protocol/past/incident-routes.ts";
 import { countSpan } from "../../health/incidents/tally.ts";
@@ -15,15 +15,13 @@ const times = { quiet: 0, since: 0 };
 
 /** Returns a time that lies between the batches so far and all later ones. */
 async function between(): Promise<number> {
-  const wall = Date.now() + 1;
-  await vi.waitUntil(() => Date.now() > wall, { interval: 2, timeout: 30_000 });
+  const wall = world.clock.wall() + 1;
+  await world.pass(2);
   return wall;
 }
 
 beforeAll(async () => {
   world = await ApiWorld.open({}, "m1", undefined, { keepsHistory: true });
-  // These workers have no session, so a slow test would see them lost.
-  world.master.sessions.stop();
   const w1 = await world.register("w1", { cpu: 4_000 });
   await world.work(w1, await world.submit([1, 2, 3]));
   times.quiet = await between();
@@ -112,10 +110,10 @@ test("a count that runs out of time says how far it has come", async () => {
   const { journal, loop, history } = world.master;
   await history.flush();
   const moments = new Moments({ master: "m1", dir: world.folder, journalId: journal.journalId });
-  await moments.refresh({ index: loop.durableIndex, wall: Date.now(), isCurrent: true });
+  await moments.refresh({ index: loop.durableIndex, wall: world.clock.wall(), isCurrent: true });
   const question = {
     since: 0,
-    until: Date.now(),
+    until: world.clock.wall(),
     suspects: { workers: [], tasks: [], queues: [] },
   };
   expect(await countSpan(moments, question, Infinity)).toMatchObject({ cut: null, succeeded: 7 });

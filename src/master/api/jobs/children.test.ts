@@ -8,6 +8,7 @@ import { makePass } from "../../../payloads/transfer/passes.ts";
 import { jobGraphSchema } from "../../../protocol/picture-views.ts";
 import { lendMessage, verdictMessages } from "../../workers/verdict.ts";
 import { ApiWorld, commandSpec, token, workerInfo } from "../api-world.fixture.ts";
+import { checkMs } from "../http/token-requests.ts";
 import { bearing, said, sessionOf, submitAs } from "../tokens/holders.fixture.ts";
 import type { Holder } from "../tokens/holders.fixture.ts";
 import { fail, jobsThat, listed, running, succeed, viewOf, w1 } from "./flow-world.fixture.ts";
@@ -22,7 +23,6 @@ afterEach(() => world[Symbol.asyncDispose]());
 
 /** Starts a task on a worker that has no session, and so cannot fall silent. */
 async function parent(spec: object = {}) {
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 4_000 });
   const id = await world.submit([1], {}, spec);
   return { id, pass: await running(world, id) };
@@ -123,6 +123,7 @@ test("a submit that waits lends by itself, and its request is cut when the attem
     .poll(() => listed(world, `/v1/jobs/${id}/tasks`, ""))
     .toMatchObject([{ asleep: true }]);
   await fail(world, id);
+  await world.pass(checkMs);
   await cut;
 });
 

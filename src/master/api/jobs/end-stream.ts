@@ -9,6 +9,7 @@
 import type { FastifyReply } from "fastify";
 import type { Job } from "../../../core/state.ts";
 import { asError } from "../../../lib/as-error.ts";
+import type { CancelTimer } from "../../../lib/clock.ts";
 import { SkeinError, toProblem } from "../../../protocol/errors.ts";
 import type { NamedWait, WaitLine } from "../../../protocol/job-lines.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -56,7 +57,7 @@ export class EndStream {
   #draining: BodyStream | undefined;
   #text = "";
   #reader: Reader | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #cancelTimer: CancelTimer | undefined;
   #isOver = false;
 
   constructor(context: ApiContext) {
@@ -112,7 +113,7 @@ export class EndStream {
     });
     // There is no reader if the request has timed out.
     if (ms === 0 || !this.#reader) this.stop();
-    else if (!this.#isOver) this.#timer ??= setTimeout(this.stop, ms);
+    else if (!this.#isOver) this.#cancelTimer ??= this.#context.clock.after(ms, this.stop);
     this.#flush();
     return answering;
   }
@@ -120,7 +121,7 @@ export class EndStream {
   /** Waits for no more ends. */
   readonly stop = (): void => {
     this.#isOver = true;
-    clearTimeout(this.#timer);
+    this.#cancelTimer?.();
     if (this.#listening.size === 0 && this.#queued.size === 0) return;
     for (const stop of this.#listening.values()) stop();
     queueMicrotask(this.#flush);

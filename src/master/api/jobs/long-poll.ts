@@ -24,7 +24,7 @@ export function awaitEnd(
 ): () => void {
   const { response } = wait;
   const stop = () => {
-    clearTimeout(timer);
+    cancelTimer();
     for (const unlisten of listening) unlisten();
     leave();
     response.off("close", gone);
@@ -34,7 +34,7 @@ export function awaitEnd(
     done(how);
   };
   const gone = () => finish("gone");
-  const timer = setTimeout(() => finish("over"), wait.ms);
+  const cancelTimer = context.clock.after(wait.ms, () => finish("over"));
   const listener = {
     onEnd: () => finish("ended"),
     // The job may have ended in the missed batches. The next read finds out.

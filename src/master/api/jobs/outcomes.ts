@@ -6,6 +6,7 @@
 // A failure has "error":{…} instead of "value", and a stored value has "stored":{hash,size,encoding}.
 
 import type { FastifyRequest } from "fastify";
+import { onInterval } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { taskState } from "../../../protocol/model.ts";
 import { decodeOutcomes, outcomeItem, storedHashes } from "../../../protocol/outcome-block.ts";
@@ -51,12 +52,12 @@ export async function handleOutcomes(
     const { master } = context;
     const release = context.watch.hold(job);
     const feed = new OutcomeFeed({ master, job, after, follow, onWait: () => body.begin() });
-    const pulse = setInterval(() => beat(body, format), pulseMs);
+    const stopPulse = onInterval(context.clock, pulseMs, () => beat(body, format));
     body.onStop(() => feed.stop());
     try {
       await copy(feed, format, body);
     } finally {
-      clearInterval(pulse);
+      stopPulse();
       feed.stop();
       release();
     }

@@ -13,7 +13,6 @@ let world: ApiWorld;
 
 beforeAll(async () => {
   world = await ApiWorld.open({}, "m1", store);
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 1_000 }, manifestOf(["order"]));
 });
 afterAll(() => world[Symbol.asyncDispose]());

@@ -12,7 +12,6 @@ let world: ApiWorld;
 beforeEach(async () => {
   store = new MemoryStore();
   world = await ApiWorld.open({}, "m1", store);
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 8_000 });
 });
 afterEach(() => world[Symbol.asyncDispose]());
@@ -90,6 +89,7 @@ test("more tasks than one slice holds are all retried, though the leader is lost
     {},
     { ...asking, ...nowhere },
   );
+  await world.pass(1);
   await expect.poll(async () => (await viewOf(world, job)).asks?.tasks).toBe(count);
   const { loop } = world.master;
   const request = loop.request.bind(loop);
@@ -101,6 +101,7 @@ test("more tasks than one slice holds are all retried, though the leader is lost
   };
   const retry = () => world.post(`/v1/jobs/${job}/retry`, {}, keyed("a"));
   expect((await retry()).json).toMatchObject({ code: "not_leading" });
+  await world.pass(1);
   await expect.poll(async () => (await viewOf(world, job)).asks?.tasks).toBe(count);
   for (const _ of [1, 2]) expect((await retry()).status).toBe(201);
   expect(firsts.map((first) => first / limits.sliceTasksMax)).toEqual([0, 1, 0, 1, 2]);

@@ -266,10 +266,13 @@ describe("a submit that waits", () => {
   });
 
   test("is answered with the job as it is when the wait is over", async () => {
-    const { status, json } = await world.post("/v1/jobs?wait=1", {
-      spec: commandSpec,
-      inputs: [1],
-    });
+    const { status, json } = await world.expire(
+      1,
+      world.post("/v1/jobs?wait=1", {
+        spec: commandSpec,
+        inputs: [1],
+      }),
+    );
     expect([status, json["state"]]).toEqual([201, "waiting"]);
   });
 
@@ -289,6 +292,8 @@ describe("a submit that waits", () => {
     let answer: unknown;
     const said = answering.then(({ json }) => (answer = json));
     void world.work(worker, job);
+    await settled();
+    await world.pass(500);
     await expect.poll(() => world.master.hub.size).toBe(0);
     await world.get("/livez");
     expect(answer).toBeUndefined();

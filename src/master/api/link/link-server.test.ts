@@ -9,7 +9,7 @@ import { limits } from "../../../protocol/limits.ts";
 import { linkMessage, linkPath, type ResponseHead } from "../../../protocol/routes/link.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
 import { running, succeed } from "../jobs/flow-world.fixture.ts";
-import { bearing, endName, holder, skipAhead, stall } from "../tokens/holders.fixture.ts";
+import { bearing, endName, holder, stall } from "../tokens/holders.fixture.ts";
 import { stranger, upgrade, waiting, type Holder } from "../tokens/holders.fixture.ts";
 import { openRequestsMax } from "./link-server.ts";
 
@@ -20,7 +20,6 @@ let web: Holder;
 beforeEach(async () => {
   store = new MemoryStore();
   world = await ApiWorld.open({}, "m1", store);
-  world.master.sessions.stop();
   // As the real archive's filter does, this spares a new id the lookup.
   vi.spyOn(world.archive, "mayHave").mockReturnValue(false);
   await world.register("w1", { cpu: 4_000 }, manifestOf(["order"]));
@@ -207,7 +206,7 @@ test("revoking a token cuts its link, and drops the requests that have not begun
 test("a token that expires gets no further request through", async () => {
   const { send } = await open(await holder(world, "producer", "short", { forMs: 60_000 }));
   expect((await send(order("a"))).status).toBe(200);
-  skipAhead(120_000);
+  world.clock.skipWall(120_000);
   expect((await send(order("b"))).status).toBe(401);
 });
 
@@ -253,10 +252,7 @@ test("a master that stops responds to the requests that it has begun, and begins
   const append = stall(world, "append");
   const begun = send(order("a"));
   await read();
-  // The grace period gets a timer that never fires, so only the last response can close the link.
-  vi.useFakeTimers({ toFake: ["setTimeout"] });
   const closing = world.api.links.close();
-  vi.useRealTimers();
   expect((await send(order("b"))).json).toMatchObject({ code: "unreachable" });
   append.release();
   await closing;

@@ -9,6 +9,7 @@ import type { WebSocket } from "ws";
 import { z } from "zod";
 import { checkToken } from "../../../core/tokens/token-table.ts";
 import type { Clock } from "../../../lib/clock.ts";
+import { IdleTimer } from "../../../lib/deadline.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { may } from "../../../protocol/access/may.ts";
 import { linkedRoutes, linkMessage } from "../../../protocol/routes/link.ts";
@@ -55,7 +56,7 @@ export class LinkServer implements ServeSocket {
   }
 
   serve(socket: WebSocket, upgrade: IncomingMessage): void {
-    const link = new ServedLink(socket, upgrade, this.#serveRequest);
+    const link = new ServedLink(socket, upgrade, this.#serveRequest, this.#clock);
     this.#links.add(link);
     this.#unwatch ??= this.#master.hub.watch({
       onBatch: (effects) => {
@@ -100,18 +101,26 @@ class ServedLink {
   #lastRejectedId = 0;
   #onDrained: (() => void) | undefined;
   /** Only a request with a valid token restarts it, so an expired token cannot keep a link. */
-  readonly #idle = setTimeout(() => void this.drain(), keepAliveMs).unref();
+  readonly #idle: IdleTimer;
+  readonly #clock: Clock;
   #draining: Promise<void> | undefined;
 
-  constructor(socket: WebSocket, upgrade: IncomingMessage, serveRequest: ServeRequest) {
+  constructor(
+    socket: WebSocket,
+    upgrade: IncomingMessage,
+    serveRequest: ServeRequest,
+    clock: Clock,
+  ) {
     this.socket = socket;
     this.upgrade = upgrade;
     this.#serveRequest = serveRequest;
+    this.#clock = clock;
+    this.#idle = new IdleTimer(clock, keepAliveMs, () => void this.drain());
     socket.on("message", (message: Buffer) => this.#receive(message));
     // `ws` closes the socket after an error, such as a malformed or oversized frame.
     socket.on("error", () => {});
     socket.once("close", () => {
-      clearTimeout(this.#idle);
+      this.#idle.stop();
       this.#onDrained?.();
     });
   }
@@ -119,11 +128,11 @@ class ServedLink {
   drain(): Promise<void> {
     return (this.#draining ??= new Promise((resolve) => {
       const done = () => {
-        clearTimeout(late);
+        cancel();
         this.socket.close(closeCodes.goingAway);
         resolve();
       };
-      const late = setTimeout(done, closeMs);
+      const cancel = this.#clock.after(closeMs, done);
       if (this.#open.size === 0) done();
       else this.#onDrained = done;
     }));

@@ -88,7 +88,7 @@ async function respond(
   try {
     if (turn.refusal) throw turn.refusal;
     const handled = handle(options, request, linked, turn);
-    const body = JSON.stringify(await withinTime(handled, request, answerMs));
+    const body = JSON.stringify(await withinTime(context.clock, handled, request, answerMs));
     const headers = context.reads.headers();
     headers["content-type"] = "application/json";
     return { status: 200, headers, body, isAdmitted: true };

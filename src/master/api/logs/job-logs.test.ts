@@ -1,10 +1,10 @@
 import { crc32 } from "node:zlib";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { systemClock } from "../../../lib/clock.ts";
 import type { JobLogsView } from "../../../protocol/views.ts";
 import { encodePiece, pieceFlags } from "../../../protocol/log-push.ts";
 import { encodeLogRecord } from "../../../protocol/log-record.ts";
 import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { againMs } from "./job-logs.ts";
 
 let world: ApiWorld;
 /** A second master, used only for its logs. */
@@ -63,10 +63,7 @@ test("the log of a job that has just ended waits for output that is on its way",
   const { keptLogs } = world.master;
   const lines = keptLogs.lines.bind(keptLogs);
   vi.spyOn(keptLogs, "lines").mockImplementationOnce((ask) => lines({ ...ask, grep: "not yet" }));
-  // However slow this machine is, the job has only just ended.
-  const ended = Date.parse(String((await world.get(`/v1/jobs/${job}`)).json["ended"]));
-  using _now = vi.spyOn(systemClock, "wall").mockReturnValue(ended);
-  expect(textsOf(await look())).toEqual(["hello"]);
+  expect(textsOf(await world.expire(againMs, look()))).toEqual(["hello"]);
 });
 
 describe("a follower, by cursor,", () => {

@@ -15,7 +15,7 @@ const lateMs = 2_000;
 const namedMax = 3;
 
 /** How often an empty log is read again while its output is on the way. */
-const againMs = 50;
+export const againMs = 50;
 
 export async function handleJobLogs(
   context: ApiContext,

@@ -6,6 +6,7 @@
 // - A step that runs again may write nothing, so its `reset` is derived: it has emitted in an attempt that did not
 //   finish it, and another attempt has begun.
 
+import { onInterval } from "../../../lib/deadline.ts";
 import type { StreamItem } from "../../../protocol/data/stream-items.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { BodyStream } from "../http/body-stream.ts";
@@ -16,14 +17,14 @@ import { attemptsOfTask, AttemptWatch } from "./streamed-attempts.ts";
 import type { StreamedAttempt, TaskAttempts } from "./streamed-attempts.ts";
 
 /** Nothing announces that a worker has started an attempt, has reconnected or has pushed. */
-const pollMs = { first: 5, max: 250 };
+export const pollMs = { first: 5, max: 250 };
 
 export class StreamSender implements Disposable {
   readonly #context: ApiContext;
   readonly #job: number;
   readonly #body: BodyStream;
   readonly #watch: AttemptWatch;
-  readonly #ticks: NodeJS.Timeout;
+  readonly #stopTicks: () => void;
   /** Everything up to here has been sent. */
   #at: StreamCursor;
   #known: TaskAttempts | undefined;
@@ -37,7 +38,7 @@ export class StreamSender implements Disposable {
     this.#at = after;
     this.#body = body;
     this.#watch = new AttemptWatch(context, job, body.signal);
-    this.#ticks = setInterval(() => this.#tick(), limits.streamTickMs);
+    this.#stopTicks = onInterval(context.clock, limits.streamTickMs, () => this.#tick());
   }
 
   async send(): Promise<void> {
@@ -159,7 +160,7 @@ export class StreamSender implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#ticks);
+    this.#stopTicks();
     this.#watch[Symbol.dispose]();
   }
 }

@@ -52,9 +52,10 @@ export class WorkerLog {
     const gone = () => this.#end("the reader has disconnected");
     response.on("close", gone);
     // A followed attempt that prints nothing sends no first reply, so the wait needs a timeout.
-    const timer = this.#ask.follow ? setTimeout(() => this.#wake(), firstWordMs) : undefined;
+    const { clock } = this.#context;
+    const cancel = this.#ask.follow ? clock.after(firstWordMs, () => this.#wake()) : undefined;
     await this.#news();
-    clearTimeout(timer);
+    cancel?.();
     response.off("close", gone);
     return this.#pieces.length > 0 ? undefined : this.#problem;
   }

@@ -17,7 +17,6 @@ let w1 = 0;
 beforeEach(async () => {
   store = new MemoryStore();
   world = await ApiWorld.open({}, "m1", store);
-  world.master.sessions.stop();
   const manifest = manifestOf(["order", { name: "mail", queue: "mail", priority: 3 }]);
   w1 = await world.register("w1", { cpu: 16_000 }, manifest);
 });
@@ -73,7 +72,7 @@ test("jobs of several names are made in their order, with their definitions' opt
 test("options are spelled as in the SDK, and null means not set", async () => {
   const { jobId: first } = await order("1", { queue: null, at: null, tenant: null });
   const options = {
-    at: new Date(Date.now() + 3_600_000).toISOString(),
+    at: new Date(world.clock.wall() + 3_600_000).toISOString(),
     priority: 7,
     tenant: "acme",
     labels: { customer: "7" },

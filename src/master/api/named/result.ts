@@ -3,6 +3,7 @@
 // and POST /v1/jobs:wait streams their results.
 
 import { jobOfCaller } from "../../../core/ids/caller-ids.ts";
+import { timeoutSignal } from "../../../lib/deadline.ts";
 import type { CallerRef } from "../../../protocol/apps/caller-id.ts";
 import { toPlain } from "../../../protocol/data/decode.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
@@ -158,7 +159,8 @@ async function readStored(
   if (!master.loop.peek(({ payloads }) => payloads.has(hash))) throw gone(job, "was freed");
   const { finder } = master.relay;
   const isKnown = (await finder.size(hash)) !== undefined;
-  const pieces = isKnown && (await finder.open({ hash, size }, AbortSignal.timeout(storedMs)));
+  const pieces =
+    isKnown && (await finder.open({ hash, size }, timeoutSignal(master.clock, storedMs)));
   if (!pieces) {
     // Only the leader knows whether a worker with a copy may return.
     throw (

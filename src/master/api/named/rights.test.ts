@@ -14,7 +14,6 @@ let id: string;
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 8_000, memory: 8_000_000 }, manifestOf(["order"]));
   ana = await holder(world, "submitter", "ana");
   id = await enqueue(await holder(world, "producer", "web"), { id: "7", delay: "1h" });

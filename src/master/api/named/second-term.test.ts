@@ -12,7 +12,6 @@ const setTerm = (to: number) => world.master.loop.peek((state) => void (state.te
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 16_000 }, manifestOf(["order"]));
   const head = await world.journal.head();
   term = head.term;

@@ -31,7 +31,7 @@ let jobs: Record<"done" | "mixed" | "paused" | "large" | "after" | "later", stri
 let then: { batch: number; time: string; answers: Map<string, Json> };
 let ana: Holder;
 
-const pass = (ms: number) => vi.advanceTimersByTime(ms);
+const pass = (ms: number) => world.clock.stall(ms);
 const lastBatch = () => world.master.loop.durableIndex;
 const withAt = (path: string, at: unknown) =>
   `${path}${path.includes("?") ? "&" : "?"}at=${String(at)}`;
@@ -125,8 +125,8 @@ async function changeEverything(): Promise<void> {
 }
 
 beforeAll(async () => {
-  vi.useFakeTimers({ toFake: ["Date", "performance"] });
   world = await ApiWorld.open({}, "m1", store, { keepsHistory: true });
+  // The workers have no sessions, so they would be lost as time passes.
   world.master.sessions.stop();
   ana = await holder(world, "viewer", "ana");
   await becomeBusy();
@@ -138,13 +138,12 @@ beforeAll(async () => {
     answers.set(path, answer.json);
   }
   expect(lastBatch()).toBe(batch);
-  then = { batch, time: new Date().toISOString(), answers };
+  then = { batch, time: new Date(world.clock.wall()).toISOString(), answers };
   await changeEverything();
 });
 
 afterAll(async () => {
   await world[Symbol.asyncDispose]();
-  vi.useRealTimers();
 });
 
 /** Removes the fields that the table names. */
@@ -292,7 +291,14 @@ test("a standby answers for a moment from its own history", async () => {
 
 test("the verdict has the troubles that were open, and says nothing twice", async () => {
   const open = (name: string, about: string, text: string, until: number | null = null) => {
-    const trouble = { name, about, text, level: "warn", hint: null, since: Date.now() } as const;
+    const trouble = {
+      name,
+      about,
+      text,
+      level: "warn",
+      hint: null,
+      since: world.clock.wall(),
+    } as const;
     return propose(world.master, { kind: "setTrouble", trouble, until });
   };
   await setQueue("slow", { paused: true });
@@ -300,7 +306,7 @@ test("the verdict has the troubles that were open, and says nothing twice", asyn
   await open("QueuePaused", "slow", 'Queue "slow" is paused, and 1 task waits in it.');
   await open("WorkerFailing", "w3", "Worker w3 failed 31 of 40 attempts.");
   const batch = lastBatch();
-  await open("WorkerFailing", "w3", "Worker w3 failed 90 of 99 attempts.", Date.now());
+  await open("WorkerFailing", "w3", "Worker w3 failed 90 of 99 attempts.", world.clock.wall());
   const verdictAt = async (at: number) =>
     (await world.get(withAt("/v1/status", at))).json["verdict"];
   const paused = 'Queue "slow" is paused, and 2 tasks wait in it.';

@@ -30,8 +30,7 @@ async function sixTasks(): Promise<{ job: string; worker: number }> {
   const job = await world.submit([1, 2, 3, 4, 5, 6]);
   await expect.poll(() => world.assigned(worker, job).length).toBe(4);
   // Wait for as long as the tasks claim to have run, so that none appears to start before the submit.
-  const began = Date.now();
-  await expect.poll(() => Date.now() - began).toBeGreaterThan(40);
+  await world.pass(41);
   await world.report(worker, job, [
     { task: 0, micros: 40_000 },
     { task: 2, micros: 20_000, code: failing.code, value: Buffer.from(failing.text) },
@@ -142,6 +141,8 @@ describe("the overview", () => {
     const worker = await world.register("w1");
     await expect.poll(() => world.assigned(worker, job).length).toBe(2);
     await world.report(worker, job, [{ task: 0 }]);
+    // Readers share an overview for a moment.
+    await world.pass(1_000);
     const seen = async () => overviewSchema.parse((await world.get("/v1/overview")).json);
     await expect.poll(async () => (await seen()).running.length).toBe(1);
     const { level, running, workers, tasks } = await seen();

@@ -1,13 +1,12 @@
 // What the metrics say about schedules, and about the tokens that schedules and services need.
 
-import { systemClock } from "../../../lib/clock.ts";
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { endingOwners, stoppedSchedules } from "../../health/troubles/of-owners.ts";
 
 export function addScheduleMetrics(
   registry: Registry,
-  { loop, planner }: Pick<Master, "loop" | "planner">,
+  { loop, planner, clock }: Pick<Master, "loop" | "planner" | "clock">,
 ): void {
   registry.gauge(
     {
@@ -18,7 +17,7 @@ export function addScheduleMetrics(
     () =>
       loop.peek((state) => {
         const counts = { ok: 0, paused: 0, failing: 0, refused: 0 };
-        const stopped = stoppedSchedules(state, systemClock.wall());
+        const stopped = stoppedSchedules(state, clock.wall());
         for (const { name, paused, failures } of state.schedules.values()) {
           if (stopped.has(name)) counts.refused++;
           else if (paused !== null) counts.paused++;
@@ -42,7 +41,7 @@ export function addScheduleMetrics(
       labels: ["owner"],
     },
     () => {
-      const wall = systemClock.wall();
+      const wall = clock.wall();
       return loop
         .peek((state) => endingOwners(state, wall))
         .map(({ name, untilWall }): GaugeSample => [Math.max(0, untilWall - wall) / 1_000, name]);

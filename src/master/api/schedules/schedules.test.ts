@@ -108,16 +108,14 @@ test("the list comes in pages, by name", async () => {
 });
 
 test("ending a person's tokens stops their schedules until somebody else sets them", async () => {
-  // A run that starts before the tokens end must not hold back the later ones.
-  const often = { ...daily, everyMs: 1_000, overlap: "allow" };
+  const often = { ...daily, everyMs: 1_000 };
   await put(often, "s", await holder(world, "submitter", "ana"));
   expect((await endName(world, "ana")).json).toMatchObject({ schedules: ["s"] });
   const why = "Its owner, ana, no longer has a token that can submit jobs.";
   expect(said(await run())).toBe(`409 ${why}`);
   const status = async () => (await world.get("/v1/status")).text;
-  await expect
-    .poll(status, { timeout: 60_000 })
-    .toContain(`Schedule s could not start its last run. ${why}`);
+  await world.pass(2_000);
+  expect(await status()).toContain(`Schedule s could not start its last run. ${why}`);
   await put(daily, "s", await holder(world, "operator", "olga"));
   expect((await run()).json).toMatchObject({ by: "olga" });
   expect(await status()).not.toContain("Schedule s");

@@ -27,11 +27,6 @@ async function scaledDown() {
   return Object.assign(world, { job: job.id, task, free: 1 - task });
 }
 
-/** The workers have no sessions, so they would become suspect after a few seconds. */
-function keepWorkersActive(world: ApiWorld): void {
-  world.master.sessions.stop();
-}
-
 test("the routes that change jobs refuse the job of a version, and name `skein service`", async () => {
   await using world = await scaledDown();
   const path = `/v1/jobs/${world.job}`;
@@ -88,7 +83,6 @@ test("nobody waits for the client of a version's job", async () => {
 
 test("replicas and free tasks do not count as jobs, tasks or queues in status, overview and metrics", async () => {
   await using world = await scaledDown();
-  keepWorkersActive(world);
   await new FakeGateway(world).catchUp();
   expect((await world.get("/v1/status")).json).toMatchObject({
     verdict: "Healthy: 1 worker, 0 tasks running, 1 service.",
@@ -113,7 +107,6 @@ test("replicas and free tasks do not count as jobs, tasks or queues in status, o
 
 test("a replica without room is the problem of its service, and not a stuck task", async () => {
   await using world = await scaledDown();
-  keepWorkersActive(world);
   await new FakeGateway(world).catchUp();
   await patch(world, "web", { replicas: { min: 40, max: 40 } });
   await becomeReady(world);
@@ -149,9 +142,12 @@ test("a service that has failed needs attention", async () => {
 
 test("status and why say when the leader hears from no gateway", async () => {
   await using world = await scaledDown();
+  // The workers have no sessions, so they would be lost as time passes.
+  world.master.sessions.stop();
   const sentence = "No gateway is connected to the leader, so calls may not reach any service.";
   const why = async () => (await world.get("/v1/services/web/why")).json;
-  await vi.waitFor(async () => expect((await why())["reasons"]).toContain(sentence), 10_000);
+  await world.pass(limits.gatewaySilentMs);
+  expect((await why())["reasons"]).toContain(sentence);
   expect((await why())["change"]).toMatchObject([{ command: "skein gateway" }]);
   expect((await world.get("/v1/status")).json["verdict"]).toContain(sentence);
   await new FakeGateway(world).beat();

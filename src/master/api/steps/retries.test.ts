@@ -11,8 +11,9 @@ import { jobSchema, type JobView } from "../../../protocol/views.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import { keepNeededChildren } from "../../storage/disk/child-retention.ts";
 import { expireByQueue } from "../../storage/disk/queue-retention.ts";
-import { ApiWorld, settled } from "../api-world.fixture.ts";
+import { ApiWorld } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
+import { firstPauseMs } from "../jobs/retrying/stopping.ts";
 import { passOf } from "../tokens/holders.fixture.ts";
 
 let world: ApiWorld;
@@ -21,7 +22,6 @@ const newWorker = { [stepsLabel.name]: stepsLabel.value };
 
 async function open(labels: Record<string, string> = newWorker): Promise<void> {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 64_000, memory: 1e9 }, manifestOf(["order", "pay"]), labels);
 }
 beforeEach(() => open());
@@ -113,10 +113,11 @@ test("a retry waits for the cancelled attempt, and gets the value that it record
   const pass = await running(world, id);
   await cancel(id);
   const retrying = retry(id);
-  await settled(50);
+  await world.clock.timerSet(firstPauseMs);
   const body = { after: 0, request: 1, add: [value("charge")], version: 2 };
   await world.post("/v1/attempt/steps", body, pass);
   await release(id);
+  await world.pass(firstPauseMs);
   expect(await recordsOf((await retrying).id)).toBe("value charge");
 });
 
@@ -187,11 +188,12 @@ describe("the child of a retried parent", () => {
     await record(child, 0, value("charge"));
     await fail(world, parent);
     const retrying = retry(parent);
-    await settled(50);
+    await world.clock.timerSet(firstPauseMs);
     const body = { after: 1, request: ++requests, add: [value("late")], version: 2 };
     const { number } = await viewOf(world, child);
     await world.post("/v1/attempt/steps", body, passOf({ job: number, task: 0, attempt: 1 }));
     await release(child);
+    await world.pass(firstPauseMs);
     expect(await recordsOf(await invoke((await retrying).id, ["a"]))).toBe(
       "value charge, value late",
     );
@@ -272,7 +274,7 @@ describe("the child of a retried parent", () => {
       pausedReason: "",
     };
     await propose(world.master, { kind: "setQueue", ...queue, settings: keep });
-    const later = Date.now() + 2 * limits.keepMsMin;
+    const later = world.clock.wall() + 2 * limits.keepMsMin;
     expect(await expireByQueue(world.master, later)).toBe(1);
     expect(await viewOf(world, await invoke(next, []))).toMatchObject({ retryOf: manual });
   });
@@ -281,9 +283,9 @@ describe("the child of a retried parent", () => {
     const { child } = await failedFamily();
     const { number } = await viewOf(world, child);
     const kept = world.master.loop.peek((state) => state.kept);
-    const endedWall = Date.now() - limits.archiveMs + 3_600_000;
+    const endedWall = world.clock.wall() - limits.archiveMs + 3_600_000;
     for (const job of [number, 99]) kept.set(job, { endedWall, uses: [] });
-    await keepNeededChildren(world.master, Date.now());
+    await keepNeededChildren(world.master, world.clock.wall());
     expect([...kept].map(([job, one]) => [job, one.endedWall > endedWall])).toEqual([
       [99, false],
       [number, true],

@@ -8,7 +8,7 @@ import { endReasons } from "../../../protocol/model.ts";
 import type { StepAsk } from "../../../protocol/model/steps.ts";
 import { ApiWorld } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf, w1 } from "../jobs/flow-world.fixture.ts";
-import { skipAhead, type Holder } from "../tokens/holders.fixture.ts";
+import type { Holder } from "../tokens/holders.fixture.ts";
 
 const named = "/v1/tasks/order/jobs/7";
 let world: ApiWorld;
@@ -18,7 +18,6 @@ let requests = 0;
 
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 4_000 }, manifestOf(["order"]));
   await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "7" }] });
   id = String((await world.get(named)).json["id"]);
@@ -142,7 +141,7 @@ test("an event in a gap is not called late if it was the last record, but one fo
   expect(await send("paid")).toBe("accepted");
   await succeed(world, id);
   expect(await send("paid")).toBe("archive_gone");
-  skipAhead(1_000);
+  world.clock.skipWall(1_000);
   await world.post("/v1/enqueue", { jobs: [{ task: "order", id: "8" }] });
   const later = "/v1/tasks/order/jobs/8";
   await succeed(world, String((await world.get(later)).json["id"]));
@@ -234,7 +233,7 @@ const timed = (ask: StepAsk, afterMs: number, runMs: number): StepAsk => ({
 
 test("a record that has waited out an outage keeps its step's duration and place", async () => {
   await add(0, timed(value("a"), 0, 0));
-  skipAhead(60_000);
+  world.clock.skipWall(60_000);
   const error = { name: "E", message: "no", stack: "at x", cause: { name: "C", message: "why" } };
   const thrown = { name: "b", value: JSON.stringify(error) };
   await add(1, timed({ type: "exhausted", ...thrown }, 10, 20), { type: "error", ...thrown });
@@ -245,7 +244,7 @@ test("a record that has waited out an outage keeps its step's duration and place
 });
 
 test("the run time of a suspended attempt places its steps if all of its records were late", async () => {
-  skipAhead(60_000);
+  world.clock.skipWall(60_000);
   await add(0, timed(value("a"), 0, 20), waitForPay);
   const said = Buffer.from(JSON.stringify({ seen: 2, name: "suspended", message: "it waited" }));
   await world.report(w1, id, [{ code: endReasons.suspended.code, value: said, micros: 60e6 }]);

@@ -4,7 +4,7 @@ import type { CacheAnswer } from "../../../protocol/compute/cache-routes.ts";
 import { computeLabel, endReasons } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { ApiWorld, commandSpec, workerInfo } from "../api-world.fixture.ts";
-import { holder, skipAhead, submitAs, type Holder } from "../tokens/holders.fixture.ts";
+import { holder, submitAs, type Holder } from "../tokens/holders.fixture.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 
 let world: ApiWorld;
@@ -67,7 +67,7 @@ test("a miss names the job that had other code", async () => {
 test("a hit does not make a result younger", async () => {
   await ended();
   const hit = await begin();
-  skipAhead(2 * hour);
+  world.clock.skipWall(2 * hour);
   await hit.end();
   expect((await ended()).why).toContain("older than --cache-age");
 });

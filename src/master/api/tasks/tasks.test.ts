@@ -79,6 +79,7 @@ describe("tasks", () => {
     await world.report(worker, job, [
       { task: 0, code: failing.code, logBytes: 12, value: Buffer.from(failing.text) },
     ]);
+    await world.pass(retry.backoffMs);
     await expect.poll(() => world.assigned(worker, job).length).toBe(1);
     const path = `/v1/jobs/${job}/tasks/0`;
     const running = await world.get(path);
@@ -164,6 +165,7 @@ describe("tasks", () => {
     await world.report(worker, job, [
       { task: 0, code: failing.code, value: Buffer.from(failing.text) },
     ]);
+    await world.pass(retry.backoffMs);
     await expect.poll(() => world.assigned(worker, job).length).toBe(1);
     const reason = "its process exited (killed)";
     const how = {

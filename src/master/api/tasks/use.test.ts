@@ -11,7 +11,6 @@ let world: ApiWorld;
 let worker: number;
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   worker = await world.register(
     "w1",
     { cpu: 8_000, memory: 16_384_000, seats: 99_000 },

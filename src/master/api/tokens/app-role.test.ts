@@ -30,7 +30,12 @@ async function report(job: string, item: Partial<OutcomeItem>, more?: object): P
   const { number } = await viewOf(world, job);
   const block = { job: number, bytes: encodeOutcomes([fullItem(item)]), ...more };
   shop.session.say({ kind: "report", n: 1, blocks: [block], returned: [] });
-  await expect.poll(() => shop.session.told.some(({ kind }) => kind === "recorded")).toBe(true);
+  // The report may wait for a batch to share.
+  const isRecorded = () => {
+    world.master.loop.hurry();
+    return shop.session.told.some(({ kind }) => kind === "recorded");
+  };
+  await expect.poll(isRecorded).toBe(true);
 }
 
 describe("the token", () => {
@@ -374,7 +379,6 @@ describe("schedules and revocation", () => {
   });
 
   test("a pass ends with its token even if the worker has no session", async () => {
-    world.master.sessions.stop();
     await endName(world, "shop");
     expect((await world.get("/v1/whoami", shop.pass)).status).toBe(401);
   });

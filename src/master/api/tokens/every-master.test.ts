@@ -2,40 +2,35 @@
 
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { MemoryStore } from "../../../journal/memory.ts";
-import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { encodeOutcomes } from "../../../protocol/outcome-block.ts";
 import { ApiWorld, fullItem, settled, token } from "../api-world.fixture.ts";
-import { browserOf, endName, holder, sessionOf, skipAhead, stall } from "./holders.fixture.ts";
+import { browserOf, endName, holder, sessionOf, stall } from "./holders.fixture.ts";
 import { stranger, upgrade, type Holder } from "./holders.fixture.ts";
 
-/** The auth checks' waits for the journal. They time out only when a test says so. */
-const waits = new Set<() => void>();
-const clock: Clock = {
-  ...systemClock,
-  after(ms, fire) {
-    if (ms !== limits.tokenCheckMs) return systemClock.after(ms, fire);
-    waits.add(fire);
-    return () => void waits.delete(fire);
-  },
-};
+/** The auth checks' waits for the journal. */
+const waits = () => leader.clock.pending(limits.tokenCheckMs);
 
 async function timeOut(count: number): Promise<void> {
-  await expect.poll(() => waits.size).toBe(count);
-  for (const fire of waits) fire();
+  await expect.poll(waits).toBe(count);
+  await leader.pass(limits.tokenCheckMs);
 }
 
 let leader: ApiWorld;
 let standby: ApiWorld;
 beforeEach(async () => {
-  waits.clear();
   const store = new MemoryStore();
-  leader = await ApiWorld.open({ clock }, "m1", store);
-  standby = await ApiWorld.open({ clock }, "m2", store);
+  leader = await ApiWorld.open({}, "m1", store);
+  standby = await ApiWorld.open({}, "m2", store);
 });
 afterEach(async () => {
   for (const world of [standby, leader]) await world[Symbol.asyncDispose]();
 });
+
+async function expireTokens(): Promise<void> {
+  leader.clock.skipWall(3_600_000);
+  await leader.pass(1_000);
+}
 
 const statusAt = async (world: ApiWorld, who?: Holder) =>
   (await world.get("/v1/version", who)).status;
@@ -45,7 +40,7 @@ describe("the first use of a token", () => {
     const reads = stall(standby, "readAfter");
     const w1 = await holder(leader, "worker", "w1");
     const answers = Promise.all([statusAt(standby, w1), upgrade(standby, "/v1/session", w1)]);
-    await expect.poll(() => waits.size).toBe(3);
+    await expect.poll(waits).toBe(3);
     reads.release();
     expect(await answers).toMatchObject([200, { status: 101 }]);
   });
@@ -55,7 +50,7 @@ describe("the first use of a token", () => {
     const early = standby.get("/v1/version", stranger());
     await expect.poll(() => heads.calls).toBe(1);
     const later = Array.from({ length: 30 }, () => statusAt(standby, stranger()));
-    await expect.poll(() => waits.size).toBe(32);
+    await expect.poll(waits).toBe(32);
     heads.release();
     expect(new Set(await Promise.all(later))).toEqual(new Set([401]));
     expect(heads.calls).toBe(2);
@@ -122,7 +117,7 @@ describe("the end of a token", () => {
       }
       const his = await hold(standby, `/v1/jobs/${job}?wait=300000`, bob);
       if (by === "an admin") await endName(leader, "ana");
-      else skipAhead(3_600_000);
+      else await expireTokens();
       expect(new Set(await Promise.all(hers))).toEqual(new Set(["cut"]));
       expect((await standby.get("/v1/jobs", ana)).json).toMatchObject({ status: 401, ended: true });
       await leader.post(`/v1/jobs/${job}/cancel`);
@@ -134,7 +129,7 @@ describe("the end of a token", () => {
     const w1 = await holder(leader, "worker", "w1", { forMs: 3_600_000 });
     const sessions = [await sessionOf(leader, w1, "w1"), await sessionOf(standby, w1, "w1")];
     await sessionOf(leader, await holder(leader, "worker", "w2"), "w2");
-    if (by === "its date") skipAhead(3_600_000);
+    if (by === "its date") await expireTokens();
     else {
       for (const session of sessions) session.fallSilent();
       await endName(leader, "w1");

@@ -102,7 +102,6 @@ export function stateOf({ master }: ApiWorld): unknown {
     index: 0,
     time: 0,
     wall: 0,
-    troubles: undefined,
   });
 }
 

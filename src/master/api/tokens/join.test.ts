@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { certificateFor, newKey, pinOf } from "../../../lib/tls/certificate.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { ApiWorld, token } from "../api-world.fixture.ts";
-import { endName, holder, invitation, said, sessionOf, skipAhead } from "./holders.fixture.ts";
+import { endName, holder, invitation, said, sessionOf } from "./holders.fixture.ts";
 import { stateOf, stranger, submitAs, type Holder } from "./holders.fixture.ts";
 
 const key = newKey();
@@ -37,7 +37,7 @@ describe("a join", () => {
 
   test("that is late learns when the invitation ended", async () => {
     const invited = await invitation(world, "worker");
-    skipAhead(limits.invitationMs);
+    world.clock.skipWall(limits.invitationMs);
     const late = await join(invited);
     expect(said(late)).toMatch(/^401 This invitation expired at \d\d:\d\d/);
     expect(late.json["hint"]).toContain("`skein invite` on one of the cluster's machines.");
@@ -47,7 +47,7 @@ describe("a join", () => {
     const [invited, ana] = [await invitation(world, "submitter", "ana"), stranger()];
     const [first, twin] = await Promise.all([join(invited, ana), join(invited, ana)]);
     const before = stateOf(world);
-    skipAhead(limits.invitationMs);
+    world.clock.skipWall(limits.invitationMs);
     expect([first.status, twin.json, (await join(invited, ana)).json]).toEqual([
       200,
       first.json,
@@ -99,7 +99,7 @@ describe("a master's join", () => {
   test.each(["expired", "ended"])("is not repeated once the invitation has %s", async (how) => {
     const [invited, own] = [await invitation(world, "master", "b"), stranger()];
     expect((await join(invited, own)).status).toBe(200);
-    if (how === "expired") skipAhead(limits.invitationMs);
+    if (how === "expired") world.clock.skipWall(limits.invitationMs);
     else await endName(world, "b");
     expect((await join(invited, own)).json).toMatchObject({ status: 401, ended: true });
   });

@@ -178,7 +178,7 @@ describe("a worker", () => {
     await world.work(await world.register("w2"), job);
     expect(await stored(w2, 1)).toBe(0);
     world.retire(job);
-    world.archive.add(world.archive.added + 1, Date.now(), [{ kind: "retired", job: 1 }]);
+    world.archive.add(world.archive.added + 1, world.clock.wall(), [{ kind: "retired", job: 1 }]);
     expect([await stored(w1, 1), await stored(w1, 2), await stored(w2, 2)]).toEqual([1, 0, 1]);
   });
 });

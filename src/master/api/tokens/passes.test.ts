@@ -5,10 +5,12 @@ import { servicesLevel } from "../../../core/masters/feature-level.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
+import { checkMs } from "../http/token-requests.ts";
 import { bearing, endName, holder, invitation, passOf, replicaOf } from "./holders.fixture.ts";
-import { said, skipAhead, stall, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
+import { said, stall, submitAs, upgrade, type Holder } from "./holders.fixture.ts";
 
 let leader: ApiWorld;
 let standby: ApiWorld;
@@ -17,7 +19,6 @@ beforeEach(async () => {
   const store = new MemoryStore();
   leader = await ApiWorld.open({}, "m1", store);
   standby = await ApiWorld.open({}, "m2", store);
-  leader.master.sessions.stop();
   worker = await leader.register("w1", { cpu: 4_000, memory: 4_096_000 });
 });
 afterEach(async () => {
@@ -49,11 +50,16 @@ test("the pass of a service that the cluster's own token deployed is still only 
 });
 
 test("a pass may do what a submitter may, except change services, schedules and hooks, replay, and touch tokens", async () => {
+  // The workers have no sessions, so they would be lost as time passes.
+  leader.master.sessions.stop();
   const ana = await holder(leader, "submitter", "ana");
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
     const [method = "", path = ""] = route.split(" ");
-    return (await leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who)).status === 403;
+    const answer = leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who);
+    // These routes may wait in vain for the worker to list its blobs.
+    const waits = /^\/v1\/(data|payloads)/.test(path);
+    return (await (waits ? leader.expire(limits.heldMs, answer) : answer)).status === 403;
   };
   const beyond = [
     "PATCH /v1/services/:service",
@@ -126,8 +132,10 @@ test("a pass ends with its attempt, and every master cuts its streams", async ()
   });
   await expect.poll(() => opened.size).toBe(2);
   await leader.report(worker, id, [{ code: endReasons.crashed.code }]);
+  await leader.pass(checkMs);
   await Promise.all(streams);
   expect((await standby.get("/v1/whoami", pass)).json).toMatchObject({ status: 401, ended: true });
+  await leader.pass(1_000);
   await expect.poll(() => statusOf(passOf({ ...attempt, attempt: 2 }))).toBe(200);
   expect(await statusOf(pass)).toBe(401);
 });
@@ -145,6 +153,6 @@ test("a pass works only while its person has a token that may submit", async () 
   expect(await statusOf(pass)).toBe(401);
   await holder(leader, "submitter", "ana", { forMs: 600_000 });
   expect(await statusOf(pass)).toBe(200);
-  skipAhead(600_000);
+  leader.clock.skipWall(600_000);
   expect(await statusOf(pass)).toBe(401);
 });

@@ -3,6 +3,7 @@
 
 import { hash } from "node:crypto";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { limits } from "../../../protocol/limits.ts";
 import { socketsOf } from "../serve.ts";
 import { firstBeat } from "../../controllers/services/services.fixture.ts";
 import { ApiWorld, commandSpec, token } from "../api-world.fixture.ts";
@@ -188,9 +189,10 @@ beforeAll(async () => {
     "ended worker": await holder(world, "worker", "w3"),
     expired: await holder(world, "admin", "old", { forMs: 1 }),
   };
+  await world.pass(1);
   for (const name of ["eve", "w3"]) await endName(world, name);
   await holder(world, "viewer", "target");
-  // This worker has no session, so its silence would change the state between two requests.
+  // The workers have no sessions, so they would be lost as time passes.
   world.master.sessions.stop();
   await world.register("w1", { gpu: 1_000 }, manifestOf(["0"]));
   const job = await submitAs(world, owner, { open: true, inputs: [] });
@@ -243,13 +245,13 @@ test.each(Object.entries(table))(
     if (route === "POST /v1/what-if") conflicts.push(410);
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
     const holders = Object.entries(callers).filter(([one]) => allowed.includes(one));
-    const admit = async ([who, caller]: [string, Holder]) => {
+    // These routes may wait in vain for the worker to list its blobs.
+    const waits = /\/(payloads|copies|info)$/.test(route);
+    for (const [who, caller] of holders) {
       await keepAsOwner(route);
-      expect(admitted, who).toContain(await statusOf(route, caller));
-    };
-    // Each of these reads waits for seconds, because the worker never lists its blobs.
-    if (/^GET .*\/(copies|info)$/.test(route)) await Promise.all(holders.map(admit));
-    else for (const one of holders) await admit(one);
+      const status = statusOf(route, caller);
+      expect(admitted, who).toContain(await (waits ? world.expire(limits.heldMs, status) : status));
+    }
   },
 );
 

@@ -22,6 +22,7 @@ export interface RelayOptions extends Omit<RelayParts, "client"> {
   /** The master's own folder. */
   readonly dir: string;
   readonly workersDir: string | undefined;
+  readonly clock: Clock;
   readonly retentionClock: Pick<Clock, "wall">;
 }
 
@@ -49,7 +50,7 @@ export class Relay {
   constructor(options: RelayOptions) {
     this.#options = options;
     const parts = { ...options, client: () => (this.#client ??= openClient()) };
-    this.leftovers = new OfflineBlobs({ ...options, clock: systemClock });
+    this.leftovers = new OfflineBlobs(options);
     this.finder = new PayloadLocator(parts, this.leftovers);
     this.uploads = new Uploads(parts);
     setMaxListeners(0, this.#stop.signal);
@@ -131,9 +132,9 @@ export class Relay {
 
   /** This master may have been away when an earlier leader took the last copy of a blob. */
   #askOtherMasters(): void {
-    const { blobs, copies, loop } = this.#options;
+    const { blobs, copies, loop, clock } = this.#options;
     if (loop.peek(({ copiesWanted }) => copiesWanted === 0)) return;
-    const now = systemClock.now();
+    const now = clock.now();
     if (now - this.#asked.at > askMastersMs) this.#asked = { at: now, hashes: new Set() };
     for (const hash of blobs.summary().missingHashes) {
       if (!this.#asked.hashes.has(hash)) void copies.size(hash);

@@ -36,7 +36,7 @@ interface Waiting {
   readonly done: Done;
 }
 
-const lookMs = 5;
+export const lookMs = 5;
 
 export class ReadGate {
   readonly #ports: ReadGatePorts;

@@ -1,7 +1,7 @@
 // Samples the lag of the event loop, as the delay of a timer. An idle loop cannot lag, so it is sampled less often.
 
 import { performance } from "node:perf_hooks";
-import { systemClock, type CancelTimer, type Clock } from "../../../lib/clock.ts";
+import type { CancelTimer, Clock } from "../../../lib/clock.ts";
 import { Deadline, restTickMs } from "../../../lib/deadline.ts";
 
 export const lagSampleMs = 100;
@@ -11,7 +11,7 @@ const punctualMs = 20;
 
 export function sampleLoopLag(
   onSample: (lagMs: number) => void,
-  clock: Clock = systemClock,
+  clock: Clock,
   busyMs = () => performance.eventLoopUtilization().active,
 ): CancelTimer {
   let last = { at: clock.now(), busyMs: busyMs() };

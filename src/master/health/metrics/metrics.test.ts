@@ -60,6 +60,7 @@ describe("a master's metrics", () => {
     expect(await read('skein_queue_tasks_by_phase{queue="slow",phase="ready"}')).toBe(2);
     expect(await read('skein_queue_tasks_by_phase{queue="default",phase="delayed"}')).toBe(1);
     const waited = await read('skein_oldest_pending_seconds{queue="slow"}');
+    await world.pass(1_000);
     expect(await read('skein_oldest_pending_seconds{queue="slow"}')).toBeGreaterThan(waited ?? 0);
     expect(await read('skein_oldest_pending_seconds{queue="default"}')).toBe(0);
     const worker = await world.register("w1", { cpu: 2_000 });

@@ -10,6 +10,7 @@
 import type { Effect } from "../../../core/effect.ts";
 import type { State } from "../../../core/state.ts";
 import type { AppendResult } from "../../../journal/journal.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { endReason } from "../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../protocol/outcome-block.ts";
@@ -111,6 +112,7 @@ export class Metrics {
     },
     shortBounds,
   );
+  readonly #clock: Clock;
   readonly #stopSampling: () => void;
   readonly slowAppends = new LatencyWatch(pastLimits.journalSlowMs);
   readonly slowLoop = new LatencyWatch(pastLimits.eventLoopLagMs);
@@ -118,14 +120,16 @@ export class Metrics {
   #isAppending = false;
   #snapshotIndex = 0;
   /** When this master saw the newest snapshot in the journal, or when it started. */
-  snapshotSeenAt = performance.now();
+  snapshotSeenAt: number;
 
-  constructor() {
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.snapshotSeenAt = clock.now();
     const row = this.#lag.at();
     this.#stopSampling = sampleLoopLag((lagMs) => {
       row.observe(lagMs / 1_000);
       this.slowLoop.waited(lagMs);
-    });
+    }, clock);
   }
 
   stop(): void {
@@ -136,10 +140,10 @@ export class Metrics {
   timed(append: LoopPorts["append"]): LoopPorts["append"] {
     const took = this.#append.at();
     return (expected, batch, done) => {
-      const since = (this.#appendAt = performance.now());
+      const since = (this.#appendAt = this.#clock.now());
       this.#isAppending = true;
       append(expected, batch, (result: AppendResult) => {
-        const ms = performance.now() - since;
+        const ms = this.#clock.now() - since;
         took.observe(ms / 1_000);
         this.slowAppends.waited(ms);
         this.#isAppending = false;
@@ -151,7 +155,7 @@ export class Metrics {
 
   /** Call this once a second. */
   lookAtSpeed(): void {
-    const now = performance.now();
+    const now = this.#clock.now();
     this.slowAppends.look(now, this.#isAppending ? now - this.#appendAt : 0);
     this.slowLoop.look(now);
   }
@@ -162,7 +166,7 @@ export class Metrics {
     this.#batches.add(1);
     if (state.snapshotIndex !== this.#snapshotIndex) {
       this.#snapshotIndex = state.snapshotIndex;
-      this.snapshotSeenAt = performance.now();
+      this.snapshotSeenAt = this.#clock.now();
     }
     if (!leads) return;
     let assigned = 0;
@@ -177,7 +181,7 @@ export class Metrics {
       }
     }
     if (assigned === 0) return;
-    this.#dispatch.at().observe((performance.now() - this.#appendAt) / 1_000, assigned);
+    this.#dispatch.at().observe((this.#clock.now() - this.#appendAt) / 1_000, assigned);
   }
 
   answered(route: string, method: string, code: number, seconds: number): void {

@@ -9,7 +9,6 @@ let job: string;
 let pass: Holder;
 beforeEach(async () => {
   world = await ApiWorld.open();
-  world.master.sessions.stop();
   await world.register("w1", { cpu: 4_000, memory: 4_096_000 });
   owner = await holder(world, "submitter", "ci");
   job = await submitAs(world, owner);

@@ -4,7 +4,6 @@
 
 import { regularWorkers } from "../../../core/on-worker.ts";
 import type { State } from "../../../core/state.ts";
-import { systemClock } from "../../../lib/clock.ts";
 import { shortId } from "../../../protocol/text.ts";
 import { adviceOnEngine, freshLeader } from "../../masters/leading/known-leader.ts";
 import { archiveLimit } from "../../storage/disk/archive-limit.ts";
@@ -76,7 +75,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     failures: found.failures.slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
     queues: found.queues.slice(0, eachMax),
-    floods: floodProblems(state, systemClock.wall()).slice(0, eachMax),
+    floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
     retention: found.retention,
     tokens: found.tokens.slice(0, eachMax),
     asking: ofAsking(state),
@@ -107,7 +106,7 @@ function findWatched(master: Master, state: State, time: number) {
   const { evidence } = master.troubles;
   const ailing = master.sessions.conditions.ailing(state);
   const isScaled = master.pools.isAnyHeard(state);
-  const named = stillFailing(state, master.archive.failingTasks, systemClock.wall());
+  const named = stillFailing(state, master.archive.failingTasks, master.clock.wall());
   const excuseOf = (id: string) => evidence.excuseOf(id);
   return {
     self: ofOwnProcess(master, state),
@@ -117,10 +116,10 @@ function findWatched(master: Master, state: State, time: number) {
     workers: ofWorkers(state, time, isScaled),
     ailing: ofAiling(state, ailing),
     services: serviceProblems(master, state, time),
-    schedules: ofSchedules(state, systemClock.wall()),
+    schedules: ofSchedules(state, master.clock.wall()),
     outbox: master.outbox ? ofOutbox(master.outbox.facts) : [],
-    hooks: ofHooks(state, master.token, systemClock.wall()),
-    tokens: ofTokens(state, systemClock.wall()),
+    hooks: ofHooks(state, master.token, master.clock.wall()),
+    tokens: ofTokens(state, master.clock.wall()),
     retention: ofRetention(state, {
       extent: master.archive.extent,
       limit: archiveLimit(master),
@@ -134,7 +133,7 @@ function findWatched(master: Master, state: State, time: number) {
     data: unreadableBlobs(master),
     held: master.troubles.held.problems(state),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
-    failures: ofFailures(state, evidence.attempts.failing(state), systemClock.now(), named),
+    failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
     queues: ofQueues(state, evidence.pauses),
   };
 }
@@ -145,7 +144,7 @@ function ofOwnProcess(master: Master, { index }: State): Problem[] {
   return ofSelf({
     id: identity.id,
     leads: loop.leads,
-    now: systemClock.now(),
+    now: master.clock.now(),
     index,
     folderTrouble: folder?.trouble,
     archive,

@@ -17,7 +17,7 @@ const ci = (days: number) => holder(world, "submitter", "ci", { forMs: days * da
 const metrics = async () => (await world.get("/metrics")).text;
 
 function troublesIn(days: number): string[] {
-  const wall = Date.now() + days * day;
+  const wall = world.clock.wall() + days * day;
   return world.master.loop
     .peek((state) => [...ofSchedules(state, wall), ...ofTokens(state, wall)])
     .flatMap(({ troubles = [] }) => troubles)
@@ -58,7 +58,8 @@ test("a schedule whose run was refused is bad until its owner has a new token", 
   await set(await ci(90), 1_000);
   await endName(world, "ci");
   const skipped = () => world.master.loop.peek((state) => state.schedules.get("nightly")?.skipped);
-  await expect.poll(skipped, { timeout: 60_000 }).toMatchObject({ kind: "refused" });
+  await world.pass(2_000);
+  expect(skipped()).toMatchObject({ kind: "refused" });
   expect((await world.get("/v1/overview")).json["attention"]).toContainEqual(
     expect.objectContaining({ level: "bad", hint: "skein token create ci" }),
   );

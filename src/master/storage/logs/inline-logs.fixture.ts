@@ -1,17 +1,19 @@
 // A log store that uses real segments but no thread.
 
-import { systemClock } from "../../../lib/clock.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import { givenLines, jobLines } from "./job-lines.ts";
 import type { LogStore } from "./log-store.ts";
 import { LogSegments } from "./log-segments.ts";
 
 export class InlineLogs implements LogStore {
   readonly #dir: string;
+  readonly #clock: Clock;
   #opened: LogSegments | undefined;
   waitingBytes = 0;
 
-  constructor(dir: string) {
+  constructor(dir: string, clock: Clock) {
     this.#dir = dir;
+    this.#clock = clock;
   }
 
   get segments(): LogSegments {
@@ -19,7 +21,7 @@ export class InlineLogs implements LogStore {
   }
 
   add: LogStore["add"] = async (body) => ({
-    pieces: this.segments.add(body, systemClock.wall()),
+    pieces: this.segments.add(body, this.#clock.wall()),
   });
   read: LogStore["read"] = async (ask) => this.segments.read(ask);
   extent: LogStore["extent"] = async (ask) => this.segments.extent(ask);

@@ -1,6 +1,7 @@
 // Reads stored logs for the API, from this master and from the others (docs/internals/logs.md).
 
 import { unlessAborted } from "../../../lib/abort.ts";
+import type { Clock } from "../../../lib/clock.ts";
 import type { Log } from "../../../lib/log.ts";
 import { getFromPeer, peerLogPaths, type PeerAccess } from "../../masters/peers/peer-http.ts";
 import type { LogAddress, LogBytes, LogExtent, DamagedRange, LogRead } from "./log-calls.ts";
@@ -16,6 +17,7 @@ export interface KeptLogsOptions extends PeerAccess {
   /** The addresses of the other masters. */
   readonly others: () => readonly string[];
   readonly log: Log;
+  readonly clock: Clock;
 }
 
 /** A healthy master starts responding within this time. */
@@ -141,13 +143,13 @@ export class KeptLogs {
   }
 
   async #get(address: string, path: string, ask: object) {
-    const { token, dialer } = this.#o;
+    const { token, dialer, clock } = this.#o;
     const full = `${path}?ask=${encodeURIComponent(JSON.stringify(ask))}`;
     // A dead machine does not even refuse the connection, so the time to connect counts too.
     const late = new AbortController();
-    const timer = setTimeout(() => late.abort(new Error("the request timed out")), beginMs);
+    const cancel = clock.after(beginMs, () => late.abort(new Error("the request timed out")));
     const sent = getFromPeer(address, full, { token, dialer, signal: late.signal });
-    const answer = await unlessAborted(sent, late.signal).finally(() => clearTimeout(timer));
+    const answer = await unlessAborted(sent, late.signal).finally(cancel);
     if (answer.status === 200) return answer;
     answer.body.on("error", () => {}); // The rest of the body is not needed.
     answer.body.destroy();

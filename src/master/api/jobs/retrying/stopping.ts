@@ -10,7 +10,7 @@ export class StillStopping extends Error {
   }
 }
 
-const firstPauseMs = 20;
+export const firstPauseMs = 20;
 const pauseMsMax = 1_000;
 
 /** Repeats `retry` while it throws `StillStopping`. It holds no lock in between, so enqueues are not delayed. */
