@@ -41,7 +41,8 @@ export function generateMutants(file: string): Mutant[] {
       const changed = line.replace(find, replace);
       if (changed === line) continue;
       const patch = unique(text, lines, i, changed);
-      if (patch) made.push({ name: `${file}:${i + 1}  ${name}`, patches: [{ file, ...patch }] });
+      if (patch)
+        made.push({ name: `${file}:${i + 1}  ${name}`, patches: [{ file, ...patch }], seed: 1 });
     }
   }
   return made;

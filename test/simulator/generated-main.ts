@@ -7,6 +7,7 @@ import { parseArgs } from "node:util";
 import { generateMutants } from "./generate.ts";
 import { noticedByUnits } from "./mutant-units.ts";
 import { huntMutant } from "./mutate.ts";
+import { seedRange } from "./situations.ts";
 
 const { values, positionals } = parseArgs({
   options: {
@@ -29,7 +30,10 @@ for (const file of positionals) {
     if (values.only.length > 0 && !values.only.some((text) => mutant.name.includes(text))) continue;
     made++;
     try {
-      const verdict = await huntMutant(mutant, seeds, limitMs);
+      const verdict = await huntMutant(mutant, seedRange(mutant.seed, seeds), {
+        limitMs,
+        hangMs: limitMs / 2,
+      });
       if (verdict.caught) caught++;
       else if (values.units.length > 0 && (await noticedByUnits(mutant, values.units))) noticed++;
       else console.log(`survives ${verdict.seeds} seeds: ${mutant.name}`);

@@ -8,6 +8,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/deciding/loop/candidacy.ts",
     "    this.#tries++;\n",
     "    this.#tries++;\n    this.#ports.won(decodeBatch(batch.bytes, batch.index));\n",
+    1,
   ),
   one(
     "a master leads by an election of its earlier life",
@@ -98,6 +99,7 @@ export const masterMutants: readonly Mutant[] = [
     "src/master/storage/snapshots/trim-limit.ts",
     "return Math.min(upTo, snapshot, watermark);",
     "return Math.min(upTo, Math.max(snapshot, watermark));",
+    1,
   ),
   one(
     "a standby answers a strong read",
@@ -217,5 +219,12 @@ export const masterMutants: readonly Mutant[] = [
     "  master.repair.loaded();\n",
     "",
     4,
+  ),
+  one(
+    "the end of a trouble forgets when it began",
+    "src/core/troubles/set-trouble.ts",
+    "const since = open?.since ?? trouble.since;",
+    "const since = until ?? trouble.since;",
+    4_000_002,
   ),
 ];

@@ -1,35 +1,38 @@
-// tsx test/simulator/mutants-main.ts [seeds] [part of a name]: which bugs are caught, and how soon.
+// npm run mutants -- [--record] [PART OF A NAME]…
+//
+// Runs each mutant's recorded seed. `--record` searches for a seed to replace each stale one, and writes it to the
+// mutant's definition.
 
-import { appMutants } from "./apps/mutants.ts";
-import { dataMutants, placeMutants } from "./data/mutants.ts";
-import { hostedMutants } from "./hosted/mutants.ts";
-import { masterMutants } from "./master-mutants.ts";
-import { mutants } from "./mutants.ts";
-import { huntMutant } from "./mutate.ts";
-import { objectMutants } from "./objects/mutants.ts";
-import { serviceMutants } from "./services/mutants.ts";
-import { sharingMutants } from "./sharing/mutants.ts";
-import { workMutants } from "./work/mutants.ts";
+import { readFileSync, writeFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { asError } from "../../src/lib/as-error.ts";
+import { allMutants, type ListedMutant } from "./mutant-list.ts";
+import { checkMutant, findSeed, withSeed } from "./mutant-seeds.ts";
+import { workedMs } from "./worked.ts";
 
-const seeds = Number(process.argv[2] ?? 200);
-const part = process.argv[3] ?? "";
-const all = [
-  ...mutants,
-  ...masterMutants,
-  ...dataMutants,
-  ...placeMutants,
-  ...serviceMutants,
-  ...workMutants,
-  ...sharingMutants,
-  ...appMutants,
-  ...hostedMutants,
-  ...objectMutants,
-];
-for (const mutant of all) {
-  if (!mutant.name.includes(part)) continue;
-  const began = performance.now();
-  const { caught, seeds: run } = await huntMutant(mutant, seeds, 120_000);
-  const seconds = ((performance.now() - began) / 1000).toFixed(1);
-  const text = caught ? `seed ${caught.seed}: ${caught.message.slice(0, 110)}` : "NOT CAUGHT";
-  console.log(`${mutant.name} (${run} seeds, ${seconds} s): ${text}`);
+const { values, positionals: parts } = parseArgs({
+  options: { record: { type: "boolean" } },
+  allowPositionals: true,
+});
+const selected = allMutants.filter(
+  ({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)),
+);
+if (selected.length === 0) throw new Error(`No mutant's name contains "${parts.join('" or "')}".`);
+
+for (const mutant of selected) {
+  const began = workedMs();
+  const outcome = await (values.record ? record : checkMutant)(mutant).catch((error: unknown) => {
+    process.exitCode = 1;
+    return `FAILED. ${asError(error).message}`;
+  });
+  const seconds = ((workedMs() - began) / 1_000).toFixed(1);
+  console.log(`${mutant.name} (${mutant.workload}, ${seconds} CPU s): ${outcome}`);
+}
+
+async function record(mutant: ListedMutant): Promise<string> {
+  const seed = await findSeed(mutant);
+  if (seed === mutant.seed) return `kept seed ${seed}`;
+  const file = new URL(`../../${mutant.definedIn}`, import.meta.url);
+  writeFileSync(file, withSeed(readFileSync(file, "utf8"), mutant, seed));
+  return `recorded seed ${seed} in ${mutant.definedIn}`;
 }

@@ -11,8 +11,11 @@ export interface Patch {
 export interface Mutant {
   readonly name: string;
   readonly patches: readonly Patch[];
-  /** A seed that catches the mutant, tried before the others. `npm run mutants` prints one. */
-  readonly seed?: number;
+  /**
+   * A seed that catches the mutant. Give a new mutant the first seed of its workload, and then run
+   * `npm run mutants -- --record NAME`.
+   */
+  readonly seed: number;
 }
 
 export const one = (
@@ -20,11 +23,11 @@ export const one = (
   file: string,
   find: string,
   replace: string,
-  seed?: number,
+  seed: number,
 ): Mutant => ({
   name,
   patches: [{ file, find, replace }],
-  ...(seed === undefined ? {} : { seed }),
+  seed,
 });
 
 export const mutants: readonly Mutant[] = [
@@ -54,6 +57,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/jobs/report.ts",
     'if (isHolding(job, task, attempt, worker.number)) return "release";',
     'if (isHolding(job, task, attempt, worker.number)) return "nothing";',
+    1,
   ),
   one(
     "an old attempt is taken for the current one",
@@ -74,6 +78,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/snapshot.ts",
     '  fill(state.userKeys, loose["userKeys"]);\n',
     "",
+    1,
   ),
   one(
     "a key is not remembered",
@@ -108,12 +113,14 @@ export const mutants: readonly Mutant[] = [
     "src/core/jobs/report.ts",
     "until: turn.time + (item.afterMs ?? delay)",
     "until: (reason.charged ? turn.wall % 10_000_000 : turn.time) + delay",
+    1,
   ),
   one(
     "a lost worker's tasks keep its number",
     "src/core/tasks.ts",
     "  run.worker[task] = 0;\n",
     "",
+    1,
   ),
   one(
     "an older success wins although the task is fenced",

@@ -1,22 +1,12 @@
-// Builds the simulator with a mutant's patches and runs seeds until one fails. It uses a worker thread,
+// Builds a test harness with a mutant's patches and runs seeds until one fails. It uses a worker thread,
 // because a mutant may loop forever.
 
 import { build as bundleWith, type Plugin } from "esbuild";
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import { firstAppSeed, firstReuseSeed, firstUndoSeed } from "./apps/knobs.ts";
-import { firstDataSeed, firstPlaceSeed } from "./data/knobs.ts";
 import type { Mutant } from "./mutants.ts";
-import { firstHostedSeed } from "./hosted/knobs.ts";
-import { firstObjectSeed } from "./objects/knobs.ts";
 import { patched, staleText } from "./patch.ts";
-import { firstServiceSeed } from "./services/knobs.ts";
-import { firstSharingSeed } from "./sharing/sharing.ts";
-import { firstStreamSeed } from "./stream.ts";
-import { firstBuildSeed } from "./work/builds.ts";
-import { firstWorkSeed } from "./work/knobs.ts";
-import { firstMemorySeed } from "./work/memory.ts";
 import { workedMs } from "./worked.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
@@ -28,33 +18,35 @@ export interface Verdict {
   readonly seeds: number;
 }
 
+/** Each defines `failureOf`, which runs a seed and returns its first violation. */
+const harnesses = {
+  simulator: `
+    import { runAnySeed } from "./test/simulator/run.ts";
+    const failureOf = async (seed) => (await runAnySeed(seed)).failure?.message;`,
+  steps: `
+    import { checkSeed } from "./test/steps/differential.ts";
+    const failureOf = async (seed) => (await checkSeed(seed)).differences[0];`,
+};
+
+/** The limits are CPU time, because every seed is slow on a busy machine. */
+interface HuntOptions {
+  readonly harness?: keyof typeof harnesses;
+  /** The limit for all seeds together. */
+  readonly limitMs?: number;
+  /** A seed that takes this long counts as a hang, which also catches the mutant. */
+  readonly hangMs?: number;
+}
+
 const lookMs = 500;
 
-/**
- * Runs seeds until one fails. `limitMs` covers all of them, and a seed that takes half of it counts as a
- * hang, which also catches the mutant. The limit is CPU time, because every seed is slow on a busy machine.
- */
-export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number): Promise<Verdict> {
-  const code = await bundleMutant(mutant, entry);
-  const first =
-    [
-      firstHostedSeed,
-      firstObjectSeed,
-      firstUndoSeed,
-      firstReuseSeed,
-      firstAppSeed,
-      firstSharingSeed,
-      firstMemorySeed,
-      firstBuildSeed,
-      firstWorkSeed,
-      firstServiceSeed,
-      firstPlaceSeed,
-      firstDataSeed,
-      firstStreamSeed,
-    ].find((one) => one <= (mutant.seed ?? 1)) ?? 1;
+/** Runs seeds until one fails. */
+export async function huntMutant(
+  mutant: Mutant,
+  numbers: readonly number[],
+  { harness = "simulator", limitMs = Infinity, hangMs = 60_000 }: HuntOptions,
+): Promise<Verdict> {
+  const code = await bundleMutant(mutant, harnesses[harness] + entry);
   // The code is evaluated, because a data: URL would appear as the file name in every stack frame.
-  const numbers = Array.from({ length: seeds }, (_, i) => first + i);
-  if (mutant.seed !== undefined) numbers.unshift(mutant.seed);
   const worker = new Worker(code, { eval: true, workerData: { numbers, limitMs } });
   return new Promise((resolve, reject) => {
     let last = 0;
@@ -65,8 +57,8 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
       resolve({ name: mutant.name, ...verdict });
     };
     const timer = setInterval(() => {
-      if (workedMs() - began < limitMs / 2) return;
-      const message = `no end within ${limitMs / 2} ms`;
+      if (workedMs() - began < hangMs) return;
+      const message = `no end within ${hangMs} ms`;
       end({ caught: { seed: numbers[last] ?? 0, message }, seeds: last });
     }, lookMs);
     worker.on("message", (said: number | Omit<Verdict, "name">) => {
@@ -80,7 +72,6 @@ export async function huntMutant(mutant: Mutant, seeds: number, limitMs: number)
 
 const entry = `
 import { parentPort, workerData } from "node:worker_threads";
-import { runAnySeed } from "./test/simulator/run.ts";
 import { workedMs } from "./test/simulator/worked.ts";
 const until = workedMs() + workerData.limitMs;
 let caught;
@@ -88,8 +79,8 @@ let seeds = 0;
 (async () => {
   for (const seed of workerData.numbers) {
     if (caught || workedMs() > until) break;
-    const { failure } = await runAnySeed(seed);
-    if (failure) caught = { seed, message: failure.message.split("\\n")[0] };
+    const failure = await failureOf(seed);
+    if (failure !== undefined) caught = { seed, message: failure.split("\\n")[0] };
     parentPort.postMessage(++seeds);
   }
   parentPort.postMessage({ caught, seeds });
@@ -97,7 +88,7 @@ let seeds = 0;
 `;
 
 /** Returns CommonJS. The imports of `contents` are relative to the repository's root. */
-export async function bundleMutant(mutant: Mutant, contents: string): Promise<string> {
+async function bundleMutant(mutant: Mutant, contents: string): Promise<string> {
   const result = await bundleWith({
     stdin: { contents, resolveDir: root, loader: "ts" },
     bundle: true,

@@ -1,0 +1,3 @@
+import { testMutants } from "./mutant-parts.ts";
+
+testMutants(1);
