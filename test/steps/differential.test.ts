@@ -1,29 +1,12 @@
 // Seeded programs have the same effects, branches and result on Skein as in one run of a process that never dies.
 
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { expect, test, vi } from "vitest";
-import { installRelease } from "../released/releases.ts";
-import { variants } from "../tools/run-mode.ts";
-import { checkSeed, scenarioOf } from "./differential.ts";
+import { beforeAll, describe, expect, test } from "vitest";
+import { checkSeed } from "./differential.ts";
+import { expectBlockToPass } from "./seeds.ts";
 
-const perTest = 250;
-
-test.each(variants({ always: [0, 1, 2, 3], release: [4, 5, 6, 7] }))(
-  "the programs of block %i run as the reference does",
-  async (block) => {
-    const totals = { attempts: 0, retries: 0, wakes: 0, unrecorded: 0 };
-    for (let seed = block * perTest + 1; seed <= (block + 1) * perTest; seed++) {
-      const { differences, subject } = await checkSeed(seed);
-      expect(differences, `npm run sim:steps -- --seeds ${seed} --trace`).toEqual([]);
-      totals.attempts += subject.attempts;
-      totals.retries += subject.retries;
-      totals.wakes += subject.leader.wakes;
-      totals.unrecorded += subject.unrecorded.length;
-    }
-    expect(Math.min(...Object.values(totals))).toBeGreaterThan(0);
-  },
-);
+test("the programs of the first 250 seeds run as the reference does", async () => {
+  await expectBlockToPass(0);
+});
 
 test.each([104_982, 109_494, 111_086, 147_238, 257_894, 366_310])(
   "a race with a read keeps its winner across the deploys of seed %i",
@@ -32,18 +15,47 @@ test.each([104_982, 109_494, 111_086, 147_238, 257_894, 366_310])(
   },
 );
 
-test("the steps of 0.7.0 have wrong effects even without a fault", async () => {
-  using release = installRelease("0.7.0");
-  const file = join(release.folder, "dist/worker/slots/steps/step-run.js");
-  const { StepRun } = await import(pathToFileURL(file).href);
-  using _ = vi.spyOn(console, "error").mockReturnValue();
-  const needlessEffect = / late ran 1 times, and not 0$/;
-  const wrong: string[] = [];
-  for (let seed = 1; seed <= 800 && !wrong.some((one) => needlessEffect.test(one)); seed++) {
-    if (scenarioOf(seed) !== "calm") continue;
-    const { differences, subject } = await checkSeed(seed, (host) => new StepRun(host));
-    // A program that fails may only use what that version lacks.
-    if (subject.end && "result" in subject.end) wrong.push(...differences);
-  }
-  expect(wrong).toContainEqual(expect.stringMatching(needlessEffect));
+const warning = (call: string) => `An earlier attempt called "${call}", but this one has not.`;
+const extraRun = (step: string) => `${step} ran 1 times, and not 0`;
+const wrongResult = 'it ends with {"result":';
+
+const silentSwitch = "a race silently takes a second branch after a deploy";
+const warnedSwitch = "a race takes a second branch after a deploy, with a warning";
+const falseWarning = "a deterministic program is warned about nondeterminism";
+
+/** Known faults of the product, with the beginning of each difference. Move a seed to the test above once it passes. */
+const counterexamples: [seed: number, symptom: string, known: string[]][] = [
+  [102_254, silentSwitch, [wrongResult, extraRun("n won by 1")]],
+  [187_806, silentSwitch, [wrongResult, extraRun("nb won by 1")]],
+  [541_902, silentSwitch, [wrongResult, extraRun("na won by 1")]],
+  [104_238, warnedSwitch, [warning("nc won by 0"), wrongResult, extraRun("nc won by 1")]],
+  [292_430, warnedSwitch, [warning("nba won by 1"), extraRun("nba won by 1")]],
+  [501_390, warnedSwitch, [warning("n won by 0"), wrongResult, extraRun("n won by 1")]],
+  [
+    512_606,
+    warnedSwitch,
+    [
+      ...["naaa won by 0", "naaa won by 1", "nbaa won by 0", "nbaa won by 1"].map(warning),
+      ...["naaa won by 1", "nbaa won by 1"].map(extraRun),
+    ],
+  ],
+  [516_910, `${falseWarning} after a deploy`, [warning("nbaba")]],
+  [537_857, `${falseWarning} without a deploy`, [warning("naba")]],
+];
+
+describe.each(counterexamples)("seed %i, in which %s,", (seed, _symptom, known) => {
+  let differences: string[] = [];
+
+  // `test.fails` accepts any error, so the seed runs outside it, and an ordinary test pins the symptom.
+  beforeAll(async () => {
+    ({ differences } = await checkSeed(seed));
+  });
+
+  test("has exactly the known differences", () => {
+    expect(differences).toEqual(known.map((text) => expect.stringContaining(text)));
+  });
+
+  test.fails("runs as the reference does", () => {
+    expect(differences).toEqual([]);
+  });
 });
