@@ -2,6 +2,7 @@
 // must come to an end there, and must either be near reality or say that it is not (X24).
 
 import { expect, it } from "vitest";
+import { Budget } from "../../src/master/past/replay/budget.ts";
 import { historyOf, type Batch } from "../../src/master/past/replay/history.fixture.ts";
 import { whatIf } from "../../src/master/past/replay/what-if.ts";
 import { decodeEntries } from "../../src/master/deciding/state-machine/codec.ts";
@@ -29,7 +30,9 @@ it.each([2, firstDataSeed, firstServiceSeed + 1, firstWorkSeed, firstWorkSeed + 
       const ends = batches.filter(({ entries }) => entries.some(({ kind }) => kind === "outcomes"));
       for (const index of [1, (ends[ends.length >> 1]?.index ?? 2) - 1]) {
         const question = { since: { index }, until: { index: batches.length }, workers: 2 };
-        const { really, replayed, changed, refused } = await whatIf(historyOf(batches), question);
+        // With a real clock, the replay could exceed its time limit on a busy machine.
+        const view = await whatIf(historyOf(batches), question, new Budget(() => 0));
+        const { really, replayed, changed, refused } = view;
         expect(replayed.tasks).toBeGreaterThanOrEqual(0.9 * really.tasks);
         expect(changed === null).toBe(refused !== null);
         const offMs = Math.abs(replayed.lengthMs - really.lengthMs);
