@@ -19,7 +19,6 @@ import { firstWorkSeed } from "./work/knobs.ts";
 import { applyLimits, type Knobs } from "./knobs.ts";
 import { Random } from "./random.ts";
 import { World } from "./world.ts";
-import { isRelease } from "../tools/run-mode.ts";
 
 interface Noted {
   readonly batches: StoredBatch[];
@@ -92,7 +91,7 @@ function chooser(seed: string): (batch: StoredBatch) => boolean {
   return (batch) => {
     const known = seen.size;
     for (const kind of kindsIn(batch)) seen.add(kind);
-    return seen.size > known || random.chance(isRelease ? 0.05 : 0.01);
+    return seen.size > known || random.chance(0.05);
   };
 }
 

@@ -1,24 +1,28 @@
-// Shared by the seed test files, which are split so that vitest runs them in parallel. They cover the first
-// 32 seeds. `.ci/run release` runs more, and `npm run sim -- --minutes 10` as many as fit.
+// Shared by the test files that run lists of seeds.
 
 import { expect, it } from "vitest";
-import { failureText, runSeed } from "./run.ts";
-import { repeats } from "../tools/run-mode.ts";
+import { failureText, runAnySeed } from "./run.ts";
+import { seedRange } from "./situations.ts";
 
 const seedsEach = 8;
-const groups = repeats({ always: 2, release: 9 });
+const groups = 9;
 const seedsPerFile = seedsEach * groups;
 
+/** Defines one file's share of the first 144 seeds. They are split so that no file takes long. */
 export function seedGroups(file: number): void {
   for (let group = 0; group < groups; group++) {
     const first = 1 + file * seedsPerFile + group * seedsEach;
-    const last = first + seedsEach - 1;
-    it(`finds nothing wrong in seeds ${first} to ${last}`, () => {
-      for (let seed = first; seed <= last; seed++) {
-        const result = runSeed(seed);
-        if (result.failure) throw new Error(failureText(result));
-        expect(result.batches).toBeGreaterThan(0);
-      }
+    it(`finds nothing wrong in seeds ${first} to ${first + seedsEach - 1}`, async () => {
+      await expectSeedsToPass(seedRange(first, seedsEach));
     });
+  }
+}
+
+/** A failure ends with the command that repeats its seed. */
+export async function expectSeedsToPass(seeds: readonly number[]): Promise<void> {
+  for (const seed of seeds) {
+    const result = await runAnySeed(seed);
+    if (result.failure) throw new Error(failureText(result));
+    expect(result.batches, `npm run sim -- --seed ${seed} --trace`).toBeGreaterThan(0);
   }
 }

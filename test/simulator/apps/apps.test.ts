@@ -1,7 +1,6 @@
 // A few seeds with an app.
 
 import { describe, expect, it } from "vitest";
-import { failureText, runAnySeed } from "../run.ts";
 import { countSituations, seedRange, unmet } from "../situations.ts";
 import { firstAppSeed, firstReuseSeed, firstUndoSeed } from "./knobs.ts";
 
@@ -33,13 +32,4 @@ describe("the simulator with an app", () => {
       expect(unmet(totals)).toEqual([]);
     },
   );
-
-  it.each([
-    [6_004_163, "a deposed leader called a live job missing"],
-    [6_007_040, "a deleted job ended as suspended"],
-    [6_007_049, "a deleted child outlasted its parent and fired a hook"],
-  ])("finds nothing wrong in seed %i, in which %s", async (seed) => {
-    const result = await runAnySeed(seed);
-    expect(result.failure && failureText(result)).toBeFalsy();
-  });
 });

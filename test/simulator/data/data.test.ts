@@ -18,10 +18,6 @@ describe("the simulator with blobs", () => {
     expect([...totals].filter(([, count]) => count === 0)).toEqual([]);
   });
 
-  it("does not bounce a long task and a less urgent short one that wait on the same worker", () => {
-    expect(runSeed(1_000_098).failure).toBeUndefined();
-  });
-
   it("repeats a seed exactly", () => {
     expect(runSeed(firstDataSeed).traceHash).toBe(runSeed(firstDataSeed).traceHash);
   });

@@ -8,7 +8,10 @@ import { HostedChecker } from "./checker.ts";
 import { drawLimits } from "./knobs.ts";
 import { HostProcess } from "./process.ts";
 
-/** Each takes up to a minute to fail, and a run must settle within five. */
+/**
+ * A worker runs one suspect at a time, with a delay after each loss (H7). So each job that crashes its application
+ * takes up to a minute to become poison, and more of them could outlast the five minutes in which a run must settle.
+ */
 const crashersMax = 4;
 
 export class SimHosts {

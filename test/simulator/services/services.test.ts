@@ -1,4 +1,4 @@
-// Seeds with services. `.ci/run release` runs more of them.
+// Seeds with services.
 
 import { describe, expect, it } from "vitest";
 import { failureText, runSeed } from "../run.ts";

@@ -1,4 +1,4 @@
-// A few seeds with flows, rates, gangs and schedules. `npm run test:long` runs more of them, and their mutants.
+// A few seeds with flows, rates, gangs and schedules. long-work.test.ts runs more of them.
 
 import { describe, expect, it } from "vitest";
 import { failureText, runSeed } from "../run.ts";

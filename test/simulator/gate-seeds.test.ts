@@ -1,0 +1,27 @@
+// The seeds that run before every merge: the first few of each workload, and those that once found a fault.
+
+import { describe, it } from "vitest";
+import { expectSeedsToPass } from "./seeds.ts";
+import { seedRange } from "./situations.ts";
+import { firstSeeds, workloads } from "./workloads.ts";
+
+const regressions = [
+  [140_600, "a rebuilding master reported a lost batch as durable"],
+  [540_111, "memory was corrupted while no other master could dispute the digest"],
+  [1_000_098, "a long task and a less urgent short one displaced each other on one worker"],
+  [5_040_023, "a task killed its worker forever while the other worker was reserved"],
+  [6_004_163, "a deposed leader called a live job missing"],
+  [6_007_040, "a deleted job ended as suspended"],
+  [6_007_049, "a deleted child outlasted its parent and fired a hook"],
+  [6_500_016, "a task whose success overtook its cancellation got no undo"],
+] as const;
+
+describe("the simulator", () => {
+  it.each(workloads)("finds nothing wrong in the first seeds of %s", async (workload) => {
+    await expectSeedsToPass(seedRange(firstSeeds[workload], 3));
+  });
+
+  it.each(regressions)("finds nothing wrong in seed %i, in which %s", async (seed) => {
+    await expectSeedsToPass([seed]);
+  });
+});
