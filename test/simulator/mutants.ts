@@ -180,7 +180,7 @@ export const mutants: readonly Mutant[] = [
     "src/worker/agent/orders.ts",
     "      if (job.slotKey !== slotKey) break;\n",
     "",
-    500_001,
+    500_002,
   ),
   one(
     "a cancel hits the attempts of another job on the lane",

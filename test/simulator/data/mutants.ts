@@ -8,7 +8,7 @@ export const dataMutants: readonly Mutant[] = [
     "src/master/data/blobs/blob-term.ts",
     "if (holder.isStale(hash, seen)) return;",
     "",
-    1_000_030,
+    1_000_006,
   ),
   one(
     "a worker deletes a blob that an unrecorded result names",
@@ -54,7 +54,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/master/controllers/scaling/pool-members.ts",
     "isDue && lastCopies === 0",
     "isDue",
-    1_500_003,
+    1_500_008,
   ),
   one(
     "a pool does not wait for the count of last copies",

@@ -8,7 +8,7 @@ export const workMutants: readonly Mutant[] = [
     "src/core/flows/children.ts",
     "job?.stopping === null && isCurrent(job, task, attempt, workerOf(job.tasks, task));",
     "job?.stopping === null && !isEnded(job.tasks, task);",
-    3_000_012,
+    3_000_004,
   ),
   one(
     "a parent that runs again does not find its children that have succeeded",
