@@ -29,8 +29,11 @@ export const appsLevel = 7;
 /** The level of version 0.8.0. */
 export const stepsLevel = 8;
 
+/** The level of version 0.9.0. */
+export const ninthLevel = 9;
+
 /** The levels that this version can read and write. */
-export const featureLevels = [1, stepsLevel] as const;
+export const featureLevels = [1, ninthLevel] as const;
 
 /** The release that introduced each level. The state records only a master's levels, but messages name its version. */
 const releases: Record<number, string> & Record<(typeof featureLevels)[1], string> = {
@@ -42,6 +45,7 @@ const releases: Record<number, string> & Record<(typeof featureLevels)[1], strin
   [pastLevel]: "0.6.0",
   [appsLevel]: "0.7.0",
   [stepsLevel]: "0.8.0",
+  [ninthLevel]: "0.9.0",
 };
 
 /**
