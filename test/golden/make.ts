@@ -14,6 +14,7 @@ import type { EncodedBatch } from "../../src/journal/journal.ts";
 import { encodeEntries, entriesFormat } from "../../src/master/deciding/state-machine/codec.ts";
 import { createDigestCheck, foldBatch } from "../../src/master/deciding/state-machine/replay.ts";
 import { digestOf } from "../simulator/check-state.ts";
+import { releases } from "../released/releases.ts";
 import { runScript } from "../scenarios/run-script.ts";
 import { packBatches, replay, unpackBatches, untold } from "./golden.ts";
 import { tellOfHosted } from "./hosted-story.ts";
@@ -29,6 +30,12 @@ const manifest = JSON.parse(
 ) as { readonly version: string };
 const journalFile = new URL(`${manifest.version}.journal`, folder);
 
+if (releases.some((release) => release === manifest.version)) {
+  console.error(
+    `${manifest.version} is released, so its journal is final. Raise the version first.`,
+  );
+  process.exit(1);
+}
 if (existsSync(journalFile) && !process.argv.includes("--again")) {
   console.error(`${manifest.version}.journal is there already; see the top of this file`);
   process.exit(1);

@@ -30,17 +30,20 @@ compress(trimmedPackage(packed), fileOf(release, "package.tar"));
 compress(readFileSync(data), fileOf(release, "data.tar"));
 for (const file of more) {
   const to = fileOf(release, basename(file));
-  if (file.endsWith(".sql")) compress(readFileSync(file), to);
+  if (/\.(sql|tar)$/.test(file)) compress(readFileSync(file), to);
   else writeFileSync(to, readFileSync(file));
 }
 writeFileSync(fileOf(release, "answers.json"), linesOf(await record(release)));
 
-/** Keeps the code and the public types. The bundles, the dashboard and the documents would more than double its size. */
+/**
+ * Keeps the modules, the CommonJS entry points and the public types. The other bundles, the dashboard and the
+ * documents would more than double its size.
+ */
 function trimmedPackage(from: string): Buffer {
   const folder = mkdtempSync(join(tmpdir(), "skein-package-"));
   execFileSync("tar", ["xf", from, "--strip-components=1", "-C", folder]);
   const all = readdirSync(folder, { recursive: true, encoding: "utf8" });
-  const code = all.filter((path) => /^dist\/(?!dashboard\/).*\.js$/.test(path));
+  const code = all.filter((path) => /^dist\/(commonjs\/.+|(?!dashboard\/).*\.js)$/.test(path));
   const types = publicTypesOf(folder).map((path) => join("dist", path));
   const files = ["package.json", ...code.toSorted(), ...types.toSorted()];
   const tar = execFileSync("tar", ["cf", "-", "-C", folder, ...files], { maxBuffer: Infinity });

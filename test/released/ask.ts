@@ -36,8 +36,10 @@ export async function askAll(place: Place, lastBatch: number): Promise<Record<st
   const quiet = jobs.filter(
     ({ id, state }) => state !== "running" && old.some(({ job }) => job === id),
   );
-  answers["jobs"] = quiet;
-  for (const { id, state, app } of quiet) {
+  // The jobs of a backlog are alike, so the newest and the oldest represent them.
+  const sample = quiet.filter((_, at) => at < 10 || at >= quiet.length - 10);
+  answers["jobs"] = sample;
+  for (const { id, state, app } of sample) {
     const job = `/v1/jobs/${String(id)}`;
     answers[job] = await ask(job);
     answers[`${job}/tasks`] = (await ask<Items>(`${job}/tasks?limit=20`)).items;
@@ -53,7 +55,9 @@ export async function askAll(place: Place, lastBatch: number): Promise<Record<st
     }
   }
   const away = ["state", "connected", "used", "assigned", "running", "fault", "lastHour"];
-  answers["workers"] = without((await ask<Items>("/v1/workers")).items, ...away);
+  // A hosted worker, which has places, is forgotten a minute after it was lost.
+  const workers = (await ask<Items>("/v1/workers")).items.filter(({ places }) => !places);
+  answers["workers"] = without(workers, ...away);
   answers["queues"] = without(
     (await ask<Items>("/v1/queues")).items,
     "assigned",

@@ -10,6 +10,7 @@ import { ProcessCluster } from "../processes/process-cluster.ts";
 import { askAll, recordedFor } from "./ask.ts";
 import { batchesOf, releases, unpackData, type Release } from "./releases.ts";
 import { expectShopToContinue, startShopWorker } from "./shop.ts";
+import { expectAppToContinue, storedToken } from "./travel.ts";
 
 /** What each data directory holds besides its recorded responses, and how its unfinished work ends. */
 const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
@@ -19,6 +20,7 @@ const stories: Record<Release, (cluster: ProcessCluster) => Promise<void>> = {
     await startShopWorker(cluster);
     await expectShopToContinue(cluster);
   },
+  "0.8.0": (cluster) => expectAppToContinue("app.cjs", cluster, storedToken(cluster)),
 };
 
 test.for(releases)(

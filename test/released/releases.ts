@@ -15,7 +15,7 @@ import { dirname, join, relative } from "node:path";
 import { brotliDecompressSync } from "node:zlib";
 import { openJournal, type StoredBatch } from "skein/journal";
 
-export const releases = ["0.1.0", "0.6.0", "0.7.0"] as const;
+export const releases = ["0.1.0", "0.6.0", "0.7.0", "0.8.0"] as const;
 export type Release = (typeof releases)[number];
 
 export interface Installed extends Disposable {
@@ -37,7 +37,7 @@ export function storedFile(release: Release, name: string): Buffer {
   return brotliDecompressSync(readFileSync(fileOf(release, `${name}.br`)));
 }
 
-function unpack(tar: Buffer, folder: string): void {
+export function unpack(tar: Buffer, folder: string): void {
   execFileSync("tar", ["xf", "-", "--no-same-owner", "-C", folder], { input: tar });
 }
 

@@ -41,6 +41,7 @@ const known: Record<Release, readonly string[]> = {
   // A `run` of that release may insist on the members that `TaskContext` gained after 0.1.0.
   "0.6.0": ["write TaskOptions"],
   "0.7.0": [],
+  "0.8.0": [],
 };
 
 /** The arguments of the generic types, unless they are one object. */
@@ -50,6 +51,7 @@ const typeArguments: Readonly<Record<string, string>> = {
   PastView: '"job"',
   AnyView: '"job"',
   AnyItem: '"jobs"',
+  WorkerListener: '"failed"',
   CannotBeSent: '"why"',
 };
 
@@ -74,7 +76,7 @@ test.for(releases)("a type of %s can be read and written as it was", async (rele
   const imports = paths.flatMap((path) =>
     ["then", "now", "thenFull", "nowFull"].map(
       (age) =>
-        `import type * as ${age}_${dirname(path)} from "./${age}/${path.replace(".d.ts", ".js")}";`,
+        `import type * as ${age}_${identifierOf(path)} from "./${age}/${path.replace(".d.ts", ".js")}";`,
     ),
   );
   const text = [...checks.map(({ line }) => line), ...imports].join("\n");
@@ -127,12 +129,14 @@ function declarationsOf(folder: string): ReadonlyMap<string, string> {
 
 /**
  * Removes what makes two copies of a package differ, and the lists of names that every version may extend.
- * `StepValue` is a conditional type too, so it is compared only by itself.
+ * `StepValue` is a conditional type too, so it is compared only by itself. The programs cover the one with which
+ * `worker.handle` reads a task's name.
  */
 function comparable(text: string): string {
   return text
     .replaceAll(/const (\w+): unique symbol/g, 'const $1: "$1"')
     .replaceAll("#private;", "")
+    .replace(/\[One in T as .*\]: One;/, "handled: T;")
     .replaceAll("StepValue<Awaited<Value>>", "{ stepValue: Value }")
     .replaceAll(
       /export declare class (?!StoredFile|FileSlice|SkeinError)(\w+)/g,
@@ -142,8 +146,12 @@ function comparable(text: string): string {
     .replace(/type ErrorCode = .*;/, "type ErrorCode = string;");
 }
 
+function identifierOf(entryPoint: string): string {
+  return dirname(entryPoint).replaceAll("/", "_");
+}
+
 function checksOf(path: string, files: ReadonlyMap<string, string>) {
-  const entry = dirname(path);
+  const entry = identifierOf(path);
   const lists = files.get(path)?.matchAll(/^export (type )?\{(.*?)\}/gms) ?? [];
   return [...lists].flatMap(([, isType, names = ""]) =>
     (names.match(/\w+/g) ?? []).flatMap((name) => {

@@ -10,7 +10,7 @@ const root = fileURLToPath(new URL("../..", import.meta.url));
 /** Returns the files in a document's TypeScript and JavaScript blocks. Each file starts with a comment that names it. */
 export function programsIn(document: string): ReadonlyMap<string, string> {
   const blocks = [...document.matchAll(/```[jt]s\n(.*?)```/gs)].map(([, block = ""]) => block);
-  const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.[jt]s)\n/m).slice(1));
+  const pieces = blocks.flatMap((block) => block.split(/^\/\/ (\S+\.c?[jt]s)\n/m).slice(1));
   const names = pieces.filter((_, i) => i % 2 === 0);
   return new Map(names.map((name, i) => [name, pieces[i * 2 + 1] ?? ""]));
 }

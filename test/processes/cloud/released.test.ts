@@ -1,4 +1,4 @@
-// What 0.7.0 stored in PostgreSQL, and the SQL that its programs send. test/released has the rest of that release.
+// What the releases stored in PostgreSQL, and the SQL that their programs send. test/released has the rest.
 
 import { join } from "node:path";
 import pg from "pg";
@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { Closer } from "../../../src/lib/closer.ts";
 import { installRelease, storedFile } from "../../released/releases.ts";
 import { expectShopToContinue, startShopWorker } from "../../released/shop.ts";
+import { expectAppToContinue } from "../../released/travel.ts";
 import { hasPostgres, Postgres } from "../../tools/postgres.ts";
 import { ProcessCluster } from "../process-cluster.ts";
 
@@ -129,5 +130,27 @@ describe.skipIf(!hasPostgres())("0.7.0 on PostgreSQL (needs PostgreSQL)", () => 
       expect(await greetingOf("granted")).toBe("new hello role");
       await expect(asRole(`select from ${schema}.outbox`)).rejects.toThrow("permission denied");
     });
+  });
+});
+
+describe.skipIf(!hasPostgres())("0.8.0 on PostgreSQL (needs PostgreSQL)", () => {
+  test("a master on an empty disk continues the suspended flows, and reads the outbox", async () => {
+    await using server = await Postgres.start();
+    await server.restore(storedFile("0.8.0", "postgres.sql").toString());
+    await server.query(`select skein.enqueue('greet', '"outbox"', id => 'row')`);
+    const journal = server.journalUrl({ schema: "skein" });
+    await using cluster = await ProcessCluster.start({ workers: 0, journal });
+    await using skein = await cluster.connect();
+    await expect.poll(() => skein.job("greet", "row").view()).toMatchObject({ queue: "mail" });
+
+    // The dump has only the hash of the app's token.
+    await skein.client.revokeTokens("travel");
+    const { token } = await skein.client.createToken({
+      name: "travel",
+      role: "app",
+      queues: ["*"],
+    });
+    await expectAppToContinue("app.cjs", cluster, token);
+    expect(await skein.job("greet", "row").result({ timeout: "1m" })).toBe("new hello outbox");
   });
 });
