@@ -54,6 +54,8 @@ const byHand = [
   /^bench\/[\w-]+\.ts$/,
   /^bench\/[\w-]+\/main\.ts$/,
   /^test\/golden\/make\.ts$/,
+  // Tests copy the applications of a release into a project.
+  /^test\/released\/[\d.]+\//,
   /\.config\.ts$/,
   // The shop imports these by an alias in its tsconfig.json, as many applications do.
   /^examples\/shop\/src\/lib\/(db|invoice|provider)\.ts$/,
