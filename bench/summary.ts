@@ -3,8 +3,8 @@
  * The manual shows only the newest version that was measured. A row returns once it is measured with that version.
  */
 import { existsSync, readFileSync } from "node:fs";
+import { releases } from "../test/released/releases.ts";
 import { withSection } from "./document.ts";
-import { lastRelease } from "./machine.ts";
 import { figure, type Row } from "./rows.ts";
 import type { Saved } from "./suite.ts";
 
@@ -29,9 +29,9 @@ type Suite = (typeof suites)[number];
 
 export function withFigures(page: string): string {
   const all = suites.flatMap(read);
-  const version = all
-    .map((row) => row.version)
-    .reduce((a, b) => (a.localeCompare(b, "en", { numeric: true }) < 0 ? b : a));
+  const version = all.map((row) => row.version).reduce((a, b) => (isOlder(a, b) ? b : a));
+  // The results may be older than the last release, and were then compared with an earlier one.
+  const baseline = releases.findLast((release) => isOlder(release, version)) ?? releases[0];
   const newest = all.filter((row) => row.version === version);
   const results = resultsOf(newest);
   const distinct = (texts: string[]) => [...new Set(texts)].toSorted().join("; ");
@@ -40,14 +40,14 @@ export function withFigures(page: string): string {
   const workers = ["--app", "hosted"];
   const sections = {
     version: `All figures are of version ${version}, measured on ${days}. Machine: ${machines}.`,
-    day: dayTable(results, "SQLite", [...workers, lastRelease, "BullMQ"]),
+    day: dayTable(results, "SQLite", [...workers, baseline, "BullMQ"]),
     "postgres-day": dayTable(results, "PostgreSQL", [...workers, "BullMQ", "pg-boss", "DBOS"]),
     apps: table(["Skein", "BullMQ"], appLines(results)),
     hosted: table(["Skein", "BullMQ"], hostedLines(results)),
     postgres: table(["Skein", "graphile-worker", "pg-boss", "DBOS"], postgresLines(results)),
-    waiting: table(["Skein", lastRelease], waitingLines(results)),
-    tasks: table(["Skein", lastRelease], taskLines(results)),
-    failover: table(["Skein", lastRelease], failoverLines(results)),
+    waiting: table(["Skein", baseline], waitingLines(results, baseline)),
+    tasks: table(["Skein", baseline], taskLines(results)),
+    failover: table(["Skein", baseline], failoverLines(results, baseline)),
     pages: table(["first load", "later loads"], pageLines(results)),
     capacity: table(["one leader"], capacityLines(results)),
   };
@@ -66,6 +66,8 @@ export function withSpeed(readme: string): string {
   const columns = ["Skein on SQLite", "BullMQ on Redis"];
   return withSection(readme, "speed", table(columns, lines, "on one machine with 2 cores"));
 }
+
+const isOlder = (a: string, b: string) => a.localeCompare(b, "en", { numeric: true }) < 0;
 
 const stream = /^64 callers, fire-and-forget ÷/;
 
@@ -134,11 +136,11 @@ function postgresLines({ rates, value }: Results): Line[] {
   ];
 }
 
-function waitingLines({ matching }: Results): Line[] {
+function waitingLines({ matching }: Results, baseline: string): Line[] {
   return matching("waiting", /at rest$|snapshot$|startup($|,)|empty cluster/).map((row) => [
     row.what,
     textOf(row),
-    row.cells?.[lastRelease],
+    row.cells?.[baseline],
   ]);
 }
 
@@ -152,10 +154,10 @@ function taskLines({ rates, value }: Results): Line[] {
   ];
 }
 
-function failoverLines({ matching, value }: Results): Line[] {
+function failoverLines({ matching, value }: Results, baseline: string): Line[] {
   const cells = matching("first-version", /leader is killed/)[0]?.cells;
   return [
-    ["two masters, until the next result, p50", cells?.["Skein"], cells?.[lastRelease]],
+    ["two masters, until the next result, p50", cells?.["Skein"], cells?.[baseline]],
     ["three masters under load, until a new task starts, p99", value("goals", /start, p99, SQL/)],
     ["the same on etcd", value("goals", /start, p99, etcd/)],
     ["three masters under load, slowest submit, p99", value("goals", /submit, p99, SQL/)],
