@@ -1,0 +1,20 @@
+// The mixes of versions that steps.test.ts leaves out.
+
+import { test } from "vitest";
+import { version as today } from "../../src/lib/version.ts";
+import { expectFlowToFinish, type Mix } from "./mixed-steps.ts";
+
+const mixes: Mix[] = [
+  { old: "0.7.0", master: today, first: today, second: "0.7.0" },
+  { old: "0.7.0", master: "0.7.0", first: "0.7.0", second: today },
+  ...(["0.7.0", "0.8.0"] as const).flatMap((old) => [
+    { old, master: today, first: old, second: old },
+    { old, master: today, first: old, second: today },
+    { old, master: old, first: today, second: today },
+  ]),
+];
+
+test.for(mixes)(
+  "under a master of $master, a flow that a worker of $first suspends is finished by one of $second",
+  (mix) => expectFlowToFinish(mix),
+);
