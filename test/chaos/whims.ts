@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { skipBecause } from "../tools/run-mode.ts";
+import { skipBecause } from "../tools/skips.ts";
 
 const source = fileURLToPath(new URL("./whims.c", import.meta.url));
 const cache = fileURLToPath(new URL("../../.cache/whims", import.meta.url));

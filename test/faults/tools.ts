@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { hasEnded } from "../processes/tools.ts";
 import { cli, descendantsOf, describeProcess, until } from "../processes/process-cluster.ts";
 import type { ProcessCluster } from "../processes/process-cluster.ts";
-import { skipBecause } from "../tools/run-mode.ts";
+import { skipBecause } from "../tools/skips.ts";
 
 /** A child process, by default the CLI, with its output so far. */
 export class Said {

@@ -12,7 +12,7 @@ import type { Said } from "../faults/tools.ts";
 import { mayNetwork, Network, type Host } from "../tools/hosts.ts";
 import { certify, launchOn, resolveOn, type Certified } from "./browser-host.ts";
 import { eventually, invite } from "./fleet.ts";
-import { forbidsSkips } from "../tools/run-mode.ts";
+import { forbidsSkips } from "../tools/skips.ts";
 
 const hasCertutil = forbidsSkips || !spawnSync("certutil", ["-H"]).error;
 const mayRun = mayNetwork && chromiumFound !== undefined && hasCertutil;

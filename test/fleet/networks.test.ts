@@ -5,7 +5,7 @@ import { mayNetwork, Network } from "../tools/hosts.ts";
 import { behindNat, changeAddress, delayWire, mayDelay, onlyIpv6 } from "../tools/wires.ts";
 import { eventually, invite, joinAsWorker, listenOn } from "./fleet.ts";
 import { doctor, expectTransfer, HeldTask, listenPatiently, noWorkers } from "./network-tools.ts";
-import { forbidsSkips } from "../tools/run-mode.ts";
+import { forbidsSkips } from "../tools/skips.ts";
 
 const faketime = spawnSync("faketime", ["now", "printenv", "LD_PRELOAD"], { encoding: "utf8" });
 const mayFakeTime = faketime.status === 0 || forbidsSkips;

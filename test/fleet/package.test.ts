@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
 import { registryEnv } from "../tools/frameworks.ts";
 import { Desk, listeningCluster } from "./desk.ts";
-import { skipBecause } from "../tools/run-mode.ts";
+import { skipBecause } from "../tools/skips.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 

@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { at, skein } from "../faults/tools.ts";
 import { cli, ProcessCluster } from "./process-cluster.ts";
-import { forbidsSkips } from "../tools/run-mode.ts";
+import { forbidsSkips } from "../tools/skips.ts";
 
 const root = join(import.meta.dirname, "../..");
 const deploy = join(root, "deploy/systemd");

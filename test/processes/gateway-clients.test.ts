@@ -13,7 +13,7 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { findLightChromium } from "../tools/find-chromium.ts";
 import { startGatewayProcess } from "./gateway-process.ts";
 import { ProcessCluster } from "./process-cluster.ts";
-import { skipBecause } from "../tools/run-mode.ts";
+import { skipBecause } from "../tools/skips.ts";
 
 const run = (program: string, ...args: string[]) =>
   promisify(execFile)(program, args, { env: { ...process.env, no_proxy: "*" } });

@@ -15,12 +15,26 @@ const patterns = {
 
   /** The gate: the programs, types and data of each release. */
   releases: [
-    "test/released/{data,interface,program,steps,types,undos}.test.ts",
+    "test/released/{data,hosted,interface,packed-jobs,program,steps,types}.test.ts",
     "test/processes/cloud/released.test.ts",
   ],
 
   /** The gate: components that start a process, need a real timer, or cost too much for `npm test`. */
   components: [
+    // These use real timers.
+    "src/cli/{connection/http-transport,data/transfer}.test.ts",
+    "src/{client/client,gateway/proxy,lib/port/shared-port,master/api/cluster/peer-files}.test.ts",
+    "src/sdk/{skein,services/calling}.test.ts",
+    "src/worker/{payloads/results,sessions/http-pool,slots/gang/frames,slots/gang/mesh}.test.ts",
+    "test/{kept-values,links,multiplexing,named-waits,submit-groups,task-stream}.test.ts",
+    // These are expensive.
+    "src/core/{footprint,flows/ends,packing/pack}.test.ts",
+    "src/master/storage/{archive/sqlite/eraser,snapshots/snapshot-keeper}.test.ts",
+    "src/payloads/transfer/fetch-blob.test.ts",
+    // These start a process.
+    "src/sdk/bundling/bundle.test.ts",
+    "src/testing/{cluster,replays,run-task}.test.ts",
+    "src/worker/slots/{app-slot,command-slot,slot-exactly-once}.test.ts",
     "src/cli/{compiled,commands/ui,completion/completion,golden/golden,inputs/inputs,systemd/systemd}.test.ts",
     "src/files/save.test.ts",
     "src/journal/{sqlite,sqlite/files}.test.ts",

@@ -2,7 +2,7 @@
 
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 /** The hint to print when tests are skipped because Chromium is missing. */
 export const howToGetChromium = "put `chromium` on PATH; on Debian: apt-get install chromium";

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { programsIn, sectionOf } from "./document-programs.ts";
 import type { Terminal } from "./terminal.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 const root = join(import.meta.dirname, "..", "..");
 

@@ -20,7 +20,7 @@ import { createClient, type Client, type Transport } from "../../src/client/inde
 import { Said } from "../faults/tools.ts";
 import { startRelay } from "./host-transport.ts";
 import { Machine, mayBoot, tsx } from "./machine.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 type Env = Readonly<Record<string, string>>;
 

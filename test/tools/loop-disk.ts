@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { until } from "../processes/tools.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 /** EXT4_IOC_SHUTDOWN with NOLOGFLUSH stops all writes, including those to the file system's own log. */
 const shutDown =

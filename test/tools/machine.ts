@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Said } from "../faults/tools.ts";
 import { descendantsOf, hasEnded, until } from "../processes/tools.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 export interface MachineOptions {
   /** The host name. The default is "box". */

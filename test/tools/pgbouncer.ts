@@ -6,7 +6,7 @@ import { delimiter, join } from "node:path";
 import { endProcess, hasEnded, until } from "../processes/tools.ts";
 import { freePorts } from "./etcd.ts";
 import { nobody, postgresPassword, type Postgres } from "./postgres.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 function findProgram(): string | undefined {
   return [...(process.env["PATH"] ?? "").split(delimiter), "/usr/sbin"]

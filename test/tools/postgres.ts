@@ -7,7 +7,7 @@ import { delimiter, dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { descendantsOf, endProcess, hasEnded, until } from "../processes/tools.ts";
 import { freePorts } from "./etcd.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 const run = promisify(execFile);
 /** PostgreSQL and PgBouncer refuse to run as root. */

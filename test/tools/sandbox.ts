@@ -1,7 +1,7 @@
 // Finds out whether tests can use bubblewrap here.
 
 import { spawnSync } from "node:child_process";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 const probe = ["--dev-bind", "/", "/", "--unshare-pid", "--proc", "/proc", "true"];
 export const maySandbox: boolean =

@@ -5,7 +5,7 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { mayNetwork, shellOn, type Host, type Network } from "./hosts.ts";
-import { skipBecause } from "./run-mode.ts";
+import { skipBecause } from "./skips.ts";
 
 export interface Nat {
   /** The other hosts see this host's address. */

@@ -9,7 +9,7 @@ import { workerFile } from "../../sdk/locate.ts";
 import { fakeIo } from "../fakes.fixture.ts";
 import { runCli } from "../program.ts";
 import { lasting, logoutWarning } from "./installation.ts";
-import { skipBecause } from "../../../test/tools/run-mode.ts";
+import { skipBecause } from "../../../test/tools/skips.ts";
 
 const secret = `skn_${"s".repeat(43)}`;
 const hasSystemd =

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { maySandbox } from "../../tools/sandbox.ts";
 import { linkSkein, registryEnv } from "../../tools/frameworks.ts";
 import { registryToken, startRegistry } from "../../tools/npm-registry.ts";
-import { skipBecause } from "../../tools/run-mode.ts";
+import { skipBecause } from "../../tools/skips.ts";
 import { Terminal } from "../../tools/terminal.ts";
 import { endProcess } from "../tools.ts";
 
