@@ -1,35 +1,27 @@
 // Creates a journal that starts at a later index, for restoring a backup. Earlier indexes count as trimmed.
+//
+// It uses a thread, because @photostructure/sqlite keeps a closed connection open until its statements are garbage
+// collected or its thread exits. Until then, the connection would keep its lock and the WAL.
 
-import type { EncodedBatch } from "../journal.ts";
-import { closeJournalDatabase, openJournalDatabase, pragma } from "./connection.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { JournalHalt } from "../halt.ts";
+import type { EncodedBatch } from "../journal.ts";
+import { callMs, closeThread, startJournalThread } from "./threads.ts";
 
 /** Throws if the file already holds batches. */
-export function beginSqliteJournal(path: string, first: EncodedBatch): void {
-  const { journalId, index, term, batchId, hash, bytes } = first;
+export async function beginSqliteJournal(path: string, first: EncodedBatch): Promise<void> {
+  const { journalId } = first;
   const ask = { path, journalId, bytesMax: undefined, unsafeSynchronous: undefined };
-  const connection = openJournalDatabase(ask);
-  const { db } = connection;
+  const thread = startJournalThread("journal", systemClock);
   try {
-    if (Number(pragma(db, "SELECT count(*) FROM batch")) > 0) {
-      throw new JournalHalt("preflight", {
-        what: `cannot create a journal at ${path}`,
-        why: "one already exists",
-        todo: "Choose another directory; nothing was changed",
-      });
-    }
-    db.exec("BEGIN IMMEDIATE");
-    db.prepare("INSERT INTO batch (idx, term, id, hash, bytes) VALUES (?, ?, ?, ?, ?)").run(
-      index,
-      term,
-      Buffer.from(batchId, "hex"),
-      Buffer.from(hash, "hex"),
-      bytes,
-    );
-    db.prepare("UPDATE meta SET value = ? WHERE key = 'trimmed'").run(index - 1);
-    db.exec("COMMIT");
-    db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    await thread.callWithin(callMs, "open", ask);
+    if (await thread.callWithin(callMs, "begin", first)) return;
+    throw new JournalHalt("preflight", {
+      what: `cannot create a journal at ${path}`,
+      why: "one already exists",
+      todo: "Choose another directory; nothing was changed",
+    });
   } finally {
-    closeJournalDatabase(connection);
+    await closeThread(thread);
   }
 }

@@ -1,7 +1,7 @@
 // The calls from the SQLite engine to its two threads, and how their errors cross back.
 
 import { haltFromText, JournalHalt, type HaltKind } from "../halt.ts";
-import type { AppendResult, Head } from "../journal.ts";
+import type { AppendResult, EncodedBatch, Head } from "../journal.ts";
 import { EngineUnavailable } from "../unavailable.ts";
 
 export interface OpenAsk {
@@ -39,6 +39,7 @@ export interface CopiedLog {
 
 export interface JournalCalls {
   open(ask: OpenAsk): Opened;
+  begin(first: EncodedBatch): boolean;
   append(bytes: Uint8Array, hash: string): AppendResult;
   /** Appends the batches that are posted to this mailbox, until it is closed (mailbox.ts). */
   serveMailbox(memory: SharedArrayBuffer): AppendResult;

@@ -34,6 +34,7 @@ const handlers: JournalCalls = {
     const { journalId, pageBytes, settings } = connection;
     return { journalId, pageBytes, settings };
   },
+  begin: (first) => opened().begin(first),
   append,
   serveMailbox: (memory) => new Mailbox(memory).serve(append),
   head: () => opened().head(),

@@ -59,6 +59,24 @@ export class SqliteStore {
     this.#selectTrimmed = db.prepare("SELECT value FROM meta WHERE key = 'trimmed'");
   }
 
+  /** Stores a first batch at any index. Returns false if the journal already holds batches. */
+  begin({ index, term, batchId, hash, bytes }: EncodedBatch): boolean {
+    const db = this.#db;
+    if (Number(pragma(db, "SELECT count(*) FROM batch")) > 0) return false;
+    db.exec("BEGIN IMMEDIATE");
+    db.prepare("INSERT INTO batch (idx, term, id, hash, bytes) VALUES (?, ?, ?, ?, ?)").run(
+      index,
+      term,
+      Buffer.from(batchId, "hex"),
+      Buffer.from(hash, "hex"),
+      bytes,
+    );
+    db.prepare("UPDATE meta SET value = ? WHERE key = 'trimmed'").run(index - 1);
+    db.exec("COMMIT");
+    db.exec("PRAGMA wal_checkpoint(TRUNCATE)");
+    return true;
+  }
+
   append(batch: EncodedBatch): AppendResult {
     const { bytes, index, term, hash } = batch;
     try {

@@ -29,7 +29,7 @@ import { EngineUnavailable } from "../unavailable.ts";
 import { Writer } from "./writer.ts";
 
 /** How long most calls may take. */
-const callMs = 60_000;
+export const callMs = 60_000;
 /** Effectively no limit, for trimming, verifying or copying a large journal. */
 const longMs = 2 ** 31 - 1;
 const limitsMs: Partial<Record<Method, number>> = {
@@ -43,7 +43,7 @@ const againMs = 200;
 /** How long the warning about deleted files remains after the recovery. */
 const toldMs = 600_000;
 
-type Method = Exclude<keyof JournalCalls, "append" | "serveMailbox">;
+type Method = Exclude<keyof JournalCalls, "begin" | "append" | "serveMailbox">;
 type Thread = ThreadCaller<JournalCalls, JournalFailure>;
 
 interface Threads {
@@ -257,7 +257,7 @@ async function openThreads(ask: OpenAsk, clock: Clock): Promise<Threads> {
   }
 }
 
-function startJournalThread(name: string, clock: Clock): Thread {
+export function startJournalThread(name: string, clock: Clock): Thread {
   // The path must also resolve from conformance/child.ts, whose bundle includes this file (lib/thread.ts).
   const thread = startThread(new URL("../sqlite/journal-thread.ts", import.meta.url), { name });
   return new ThreadCaller(thread, {
@@ -275,12 +275,14 @@ function startJournalThread(name: string, clock: Clock): Thread {
 }
 
 async function closeThreads({ writer, reader }: Pick<Threads, "writer" | "reader">): Promise<void> {
-  for (const thread of [reader, writer]) {
-    await thread.callWithin(callMs, "close").catch(() => {
-      // The thread is dead or stuck. Terminating it is safe, because acknowledged batches are on disk.
-    });
-    await thread[Symbol.asyncDispose]();
-  }
+  for (const thread of [reader, writer]) await closeThread(thread);
+}
+
+export async function closeThread(thread: Thread | Writer): Promise<void> {
+  await thread.callWithin(callMs, "close").catch(() => {
+    // The thread is dead or stuck. Terminating it is safe, because acknowledged batches are on disk.
+  });
+  await thread[Symbol.asyncDispose]();
 }
 
 /** The path of the WAL index, which holds SQLite's locks. SQLite resolves symlinks first. */

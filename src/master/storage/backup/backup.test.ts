@@ -94,13 +94,12 @@ test("no master starts on a restore that was killed, and the next restore starts
   const restoring = restore({ file, dataDir, id: "m1", onStep });
   await expect(restore({ file, dataDir, id: "m1" })).rejects.toThrow("Another restore");
   await restoring;
+  expect(readdirSync(dataDir)).toEqual(["journal.db", "masters"]);
   expect(images).toHaveLength(2);
   for (const image of images) {
     await expect(start(image)).rejects.toThrow("has not finished");
     await restore({ file, dataDir: image, id: "m1" });
-    // The WAL is part of the journal, and SQLite does not always remove it on closing.
-    const names = readdirSync(image).filter((name) => !/-(wal|shm)$/.test(name));
-    expect(names).toEqual(["journal.db", "masters"]);
+    expect(readdirSync(image)).toEqual(readdirSync(dataDir));
   }
   await expect(restore({ file, dataDir, id: "m1" })).rejects.toThrow("is not empty");
 });

@@ -137,7 +137,7 @@ async function restoreTo(options: RestoreOptions, own: string): Promise<Restored
     pausedSchedules = pauseAll(state, restoredReason);
     pausedHooks = pauseHooks(state, restoredReason);
     await keepSnapshot(renamed(state, journalId), join(own, "snapshots"));
-    beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
+    await beginSqliteJournal(join(dataDir, "journal.db"), firstBatch(last, journalId));
   } finally {
     await archive[Symbol.asyncDispose]();
   }

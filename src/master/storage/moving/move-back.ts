@@ -68,7 +68,7 @@ export async function moveBack(options: MoveBackOptions): Promise<MovedBack> {
     return closeEtcd(etcd, { ...options, url, ids, draft, isFenced: members > 1 });
   });
   if (!(await begins(draft, end))) throw movedToSqlite(end);
-  // SQLite may still hold a file that this process has closed, so the journal gets a copy.
+  // The journal gets a copy, because a rerun after a crash needs the draft.
   copyFileSync(draft, `${path}.new`);
   syncFileSync(`${path}.new`);
   removeDatabase(path);
@@ -109,7 +109,7 @@ async function closeEtcd(etcd: EtcdClient, closing: Closing): Promise<Closed> {
   const first = await prepareLastBatch({ dataDir, url, ids, log, check });
   // The election has fenced the close of an earlier try, so that try's file is no longer needed.
   removeDatabase(draft);
-  beginSqliteJournal(draft, first);
+  await beginSqliteJournal(draft, first);
   syncFolderSync(dataDir);
   for (const dir of dirs) writeKnownMasters(dir, closing.isFenced ? [] : others);
   onStep?.("prepared");
