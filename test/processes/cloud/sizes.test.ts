@@ -4,20 +4,10 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect } from "skein";
-import {
-  afterAll,
-  beforeAll,
-  describe,
-  expect,
-  onTestFailed,
-  onTestFinished,
-  test,
-  vi,
-} from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFailed, onTestFinished, test } from "vitest";
 import { run } from "../../../src/cli/fakes.fixture.ts";
 import { silentLog as log } from "../../../src/lib/log.ts";
 import { version } from "../../../src/lib/version.ts";
-import { EarlyTrims } from "../../../src/master/storage/disk/early-trims.ts";
 import { limits } from "../../../src/protocol/limits.ts";
 import type { StatusView } from "../../../src/protocol/views.ts";
 import { startWorker } from "../../../src/worker/worker.ts";
@@ -118,13 +108,6 @@ async function isCheckpointLate(cluster: CheckpointCluster): Promise<boolean> {
   return Number(bytes) > limits.databaseBytesMax / 10;
 }
 
-/** Returns a function that says whether a master is taking the snapshots for an early trim (J7). */
-function watchEarlyTrims(): () => boolean {
-  const measured = vi.spyOn(EarlyTrims.prototype, "measured");
-  onTestFinished(() => measured.mockRestore());
-  return () => measured.mock.settledResults.some(({ type }) => type === "incomplete");
-}
-
 /** The sizes in the database as percentages of its quota, and what the archive holds. */
 function sizesLine({ database, archive, store, jobs, journal }: StatusView): string {
   const { bytes, committedBytes, journalBytes, objectBytes, leavingBytes } = database ?? {};
@@ -140,7 +123,7 @@ function sizesLine({ database, archive, store, jobs, journal }: StatusView): str
 
 /**
  * Enqueues the groups without a refusal, and returns the peak usage. A day's work arrives in seconds here, so the
- * load waits for a late checkpoint or a trim in progress. At full scale, the next one would not be due for hours.
+ * load waits for a checkpoint that is late. At full scale, the next one would not be due for hours.
  */
 async function runSteadily(
   { cluster, master }: { readonly cluster: CheckpointCluster; readonly master: Started },
@@ -149,7 +132,6 @@ async function runSteadily(
   pauseMs = 50,
 ) {
   let peak = { share: 0, line: "" };
-  const isTrimming = watchEarlyTrims();
   const trail: string[] = [];
   onTestFailed(() => void process.stderr.write(`${trail.slice(-150).join("\n")}\n`));
   for (let sent = 0; sent < groups; sent++) {
@@ -162,7 +144,7 @@ async function runSteadily(
       const line = `group ${sent}: ${sizesLine(status)}`;
       if (line !== trail.at(-1)) trail.push(line);
       if (shareOf(status) > peak.share) peak = { share: shareOf(status), line };
-      if (status.jobs.unfinished > jobs.length || isTrimming()) return false;
+      if (status.jobs.unfinished > jobs.length) return false;
       return !status.database || !(await isCheckpointLate(cluster));
     };
     await expect.poll(hasCaughtUp, { interval: 20 }).toBe(true);

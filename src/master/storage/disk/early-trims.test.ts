@@ -51,3 +51,17 @@ test("a standby that starts on a full journal takes one snapshot, and retries a 
   await trims.measured(etcd(95));
   expect(seen.snapshots).toBe(1);
 });
+
+test("growth during the snapshots counts toward the next trim, once", async () => {
+  const { seen, trims } = setUp();
+  const taking = trims.measured(etcd(26));
+  await trims.measured(etcd(46));
+  await taking;
+  const counts = [];
+  // The trim frees only what the journal held before the snapshots.
+  for (const used of [20, 24, 26, 2, 26]) {
+    await trims.measured(etcd(used));
+    counts.push(seen.snapshots);
+  }
+  expect(counts).toEqual([2, 2, 4, 4, 4]);
+});

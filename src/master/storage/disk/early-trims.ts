@@ -20,6 +20,9 @@ export class EarlyTrims {
   readonly #ports: EarlyTrimPorts;
   /** The journal's smallest size since the last early snapshots. After a start, all of it counts as growth. */
   #leastBytes = 0;
+  #latestBytes = 0;
+  /** The growth while those snapshots were taken. Their trim does not free it, so it counts toward the next one. */
+  #carriedBytes = 0;
   #dueAt = -Infinity;
 
   constructor(ports: EarlyTrimPorts) {
@@ -30,8 +33,10 @@ export class EarlyTrims {
   async measured({ bytes, bytesMax, diskFree }: JournalUsage): Promise<void> {
     const { clock, log, leads, snapshots } = this.#ports;
     this.#leastBytes = Math.min(this.#leastBytes, bytes);
+    this.#latestBytes = bytes;
+    const grownBytes = this.#carriedBytes + bytes - this.#leastBytes;
     const capacity = Math.min(bytesMax, bytes + diskFree);
-    const hasGrown = bytes - this.#leastBytes >= Math.max(capacity * growth.share, growth.bytesMin);
+    const hasGrown = grownBytes >= Math.max(capacity * growth.share, growth.bytesMin);
     if (!hasGrown || clock.now() < this.#dueAt) return;
     this.#dueAt = Infinity;
     try {
@@ -39,7 +44,8 @@ export class EarlyTrims {
       await snapshots.take();
       // A trim stops at the leader's older snapshot (A5).
       if (leads()) await snapshots.take();
-      this.#leastBytes = bytes;
+      this.#carriedBytes = Math.max(0, this.#latestBytes - bytes);
+      this.#leastBytes = this.#latestBytes;
       this.#dueAt = clock.now();
     } catch (error) {
       log.warn("failed to take a snapshot to free space in the journal", { error });
