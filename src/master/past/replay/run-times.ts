@@ -185,14 +185,19 @@ export class RunTimes {
     this.#addWork(worker, Math.min(ms, time - this.#since));
     this.totals.attempts++;
     if (code !== endReasons.succeeded.code) this.totals.failures++;
-    if (trace || startedTime < this.#since) return;
+    if (trace) return;
     if (!attempt) return void Object.assign(run, { ms: codeMs, overheadMs: 0 });
-    this.totals.slotMs += slotMs;
-    this.totals.codeMs += codeMs;
+    const earlierMs = Math.max(0, this.#since - startedTime);
+    if (earlierMs === 0) {
+      this.totals.slotMs += slotMs;
+      this.totals.codeMs += codeMs;
+    }
     if (!inBulk) return;
-    run.ms = codeMs;
+    // An attempt that began before the span shares only its time in the span. It may have waited in a line earlier.
+    run.ms = earlierMs > 0 ? Math.min(slotMs, earlierMs + codeMs) : codeMs;
+    run.overheadMs = run.ms - codeMs;
     open.ahead.push(run);
-    open.aheadOverheadMs += run.overheadMs;
+    open.aheadOverheadMs += slotMs - run.ms;
   }
 
   /** When a worker is lost, the other members of a gang fail, too. Those failures are not their own (R7). */
@@ -214,8 +219,10 @@ export class RunTimes {
     for (const attempt of this.#slots.all()) this.#interrupt(attempt, time);
     for (const { ahead, aheadOverheadMs } of this.#open.values()) {
       const overheadMs = aheadOverheadMs / ahead.length;
-      for (const run of ahead)
-        Object.assign(run, { overheadMs, ms: Math.max(0, run.ms + overheadMs) });
+      for (const run of ahead) {
+        run.overheadMs += overheadMs;
+        run.ms = Math.max(0, run.ms + overheadMs);
+      }
     }
     setAverages(this.#load);
     for (const [job, { ranMs, traces }] of this.#open) {
