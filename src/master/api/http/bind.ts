@@ -284,7 +284,10 @@ function tooLate(method: string, ms: number): SkeinError {
   const seconds = Math.ceil(ms / 1_000);
   const details = { retryAfter: 1 };
   return method === "GET" || method === "HEAD"
-    ? new SkeinError("stalled", `The journal has not responded for ${seconds} s.`, details)
+    ? new SkeinError("stalled", `The master did not finish this read within ${seconds} s.`, {
+        ...details,
+        hint: "Retry, and check the master's load, its disk and the journal.",
+      })
     : new SkeinError(
         "outcome_unknown",
         `The outcome is still unknown after ${seconds} s.`,

@@ -155,12 +155,16 @@ export async function fittingJobs(
   // The note is about all parts, and the dry run has given it.
   if (limit !== undefined && !dryRun) return { ...range, note: undefined };
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
-  const versions = await listJobs(context, { filter, limit: 1 }, states, [...own, inServices]);
+  const versions = await listJobs(
+    context,
+    { filter, limit: 1 },
+    { states, terms: [...own, inServices] },
+  );
   const ofOthers = [byName, inServices].map((term) => ({ ...term, not: true }));
   const others =
     own.length === 0 || scope
       ? 0
-      : (await listJobs(context, { filter, limit: 1 }, states, ofOthers)).total;
+      : (await listJobs(context, { filter, limit: 1 }, { states, terms: ofOthers })).total;
   return { ...range, note: joined(leftAlone(versions), leftToOwners(others)) };
 }
 

@@ -23,7 +23,7 @@ import { endStates, isEndState, jobPhases, jobStates } from "../../../protocol/m
 import { stepLabel } from "../../../protocol/model/steps.ts";
 import type { EndState, JobPhase, JobState, PhaseCounts } from "../../../protocol/model.ts";
 import type { JobView } from "../../../protocol/views.ts";
-import type { JobsQuery } from "../../storage/archive/archive.ts";
+import type { JobsPage, JobsQuery } from "../../storage/archive/archive.ts";
 import { isTrait, traitsOf } from "../../storage/archive/job-traits.ts";
 import { readState } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -39,10 +39,11 @@ export async function handleJobs(
   context: ApiContext,
   call: Call<"jobs">,
 ): Promise<ListPage<JobView>> {
-  const { master, clock } = context;
+  const { master, clock, searches } = context;
   const { query } = call;
   const limit = query.values ? Math.min(query.limit, limits.valuesPageJobsMax) : query.limit;
-  const page = await listJobs(context, { ...query, limit });
+  const read: ReadJobs = (asked) => searches.run(() => master.archive.jobs(asked));
+  const page = await listJobs(context, { ...query, limit }, { read });
   const found = query.preview ? await withPreviews(master.archive, page.items) : page.items;
   const items = query.values ? await withValues(master, found) : found;
   if (items.length === found.length) return { ...page, items };
@@ -50,11 +51,24 @@ export async function handleJobs(
   return { ...page, items, nextCursor };
 }
 
+type ReadJobs = (query: JobsQuery) => Promise<JobsPage>;
+
+interface ListOptions {
+  /** These states and terms narrow the query's filter. */
+  readonly states?: readonly JobState[];
+  readonly terms?: readonly Term[];
+  /** Reads the archive. The default is never refused, because bulk changes depend on it. */
+  readonly read?: ReadJobs;
+}
+
 export async function listJobs(
   context: ApiContext,
   query: ListQuery,
-  onlyStates: readonly JobState[] = jobStates,
-  onlyTerms: readonly Term[] = [],
+  {
+    states: onlyStates = jobStates,
+    terms: onlyTerms = [],
+    read = (asked) => context.master.archive.jobs(asked),
+  }: ListOptions = {},
 ): Promise<ListPage<JobView>> {
   const listing = readJobsListing(query, context.clock.wall());
   const { limit, place } = listing;
@@ -67,7 +81,7 @@ export async function listJobs(
     ...(place !== undefined && { beyond: Number(place) }),
     terms,
   } as const;
-  const found = await findJobs(context, asked, states);
+  const found = await findJobs(context, read, asked, states);
   const items = found.items.slice(0, limit);
   const last = items.at(-1);
   const more = found.items.length > limit && last !== undefined;
@@ -198,19 +212,20 @@ type StatelessQuery = Omit<JobsQuery, "states">;
 
 async function findJobs(
   context: ApiContext,
+  read: ReadJobs,
   asked: StatelessQuery,
   states: readonly JobState[],
 ): Promise<JobMatches> {
   const live = liveStates.filter((state) => states.includes(state));
   const { terms, states: final } = ofArchive(asked.terms, states);
   const stored = { ...asked, terms };
-  if (live.length === 0) return archivedJobs(context, stored, final);
+  if (live.length === 0) return archivedJobs(context, read, stored, final);
   if (live.length === liveStates.length && terms.length === asked.terms.length) {
-    return archivedJobs(context, asked, [...final, "unfinished"]);
+    return archivedJobs(context, read, asked, [...final, "unfinished"]);
   }
   const unfinished = await liveJobs(context, asked, live);
   if (final.length === 0) return unfinished;
-  const ended = await archivedJobs(context, stored, final);
+  const ended = await archivedJobs(context, read, stored, final);
   const sign = asked.order === "newest" ? -1 : 1;
   const both = [...unfinished.items, ...ended.items].sort((a, b) => (a.number - b.number) * sign);
   return { items: both.slice(0, asked.limit), total: unfinished.total + ended.total };
@@ -229,10 +244,11 @@ export function ofArchive(terms: readonly Term[], states: readonly JobState[]) {
 /** Lists jobs from the archive. A job that is still in the state gets its current view. */
 async function archivedJobs(
   { master }: ApiContext,
+  read: ReadJobs,
   asked: StatelessQuery,
   states: readonly (EndState | "unfinished")[],
 ): Promise<JobMatches> {
-  const { items: rows, total } = await master.archive.jobs(
+  const { items: rows, total } = await read(
     states.length === endStates.length + 1 ? asked : { ...asked, states },
   );
   const live = await readState(master, (state) =>

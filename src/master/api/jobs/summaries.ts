@@ -36,7 +36,7 @@ export async function handleJobCounts(
   const counts = await readState(master, (state) =>
     liveCounts(state, terms, isKnown ? ["open", "running"] : liveStates),
   );
-  const stored = await master.archive.jobCounts(ended.terms);
+  const stored = await context.searches.run(() => master.archive.jobCounts(ended.terms));
   const isFew = isKnown && stored.unfinished <= lookUpMax;
   const phases = query.phases && (await phaseCounts(context, { terms, states }, isFew));
   if (isKnown) counts.waiting = Math.max(0, stored.unfinished - counts.open - counts.running);
@@ -104,7 +104,9 @@ export async function handleJobErrors(
   const filter = await readFilter(context, query.filter);
   const { terms, states } = ofArchive(filter.terms, filter.states);
   if (!states.includes("failed")) return { groups: [], total: 0, looked: 0, partial: null };
-  const { groups, total, looked } = await archive.jobErrors(terms, lookMax);
+  const { groups, total, looked } = await context.searches.run(() =>
+    archive.jobErrors(terms, lookMax),
+  );
   const grouped = groups.reduce((sum, group) => sum + group.count, 0);
   const partial = [
     looked < total &&
