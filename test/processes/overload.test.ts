@@ -5,6 +5,7 @@ import { spawn } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { SkeinError } from "skein";
 import { expect, test } from "vitest";
 import { pastLimits } from "../../src/protocol/limits/past.ts";
 import { work } from "./ledger-tasks.ts";
@@ -15,7 +16,9 @@ import { wrongOrLost } from "./outcomes.ts";
 import { endProcess, hasEnded, ProcessCluster, until } from "./process-cluster.ts";
 
 const loopsPerCore = 4;
-const readersMax = 512;
+/** Job lists load the archive's thread. The other readers request the metrics, which load the event loop. */
+const listReaders = 512;
+const readersMax = listReaders + 512;
 /** The overload normally ends much sooner. This bound also ends the busy loops of a test that was killed. */
 const overloadMsMax = 90_000;
 /** How often the leader's event loop must stall before the new clients connect. */
@@ -35,24 +38,28 @@ test("an overloaded cluster serves new clients, loses and doubles nothing, and r
   };
   await until(() => load.runs > 0);
 
-  // The metrics cost time only on the event loop. A flood of job lists can instead pile up at the archive's thread,
-  // whose queue has no bound, and fail with `stalled`. This test does not cover that known weakness.
+  await using lister = await cluster.connect();
+  let lists = 0;
+  const list = () => lister.client.jobs().then(() => lists++, unlessShed);
   const read = () => metricsOf(leader, cluster.token);
   const stalls = async () => stallsIn(await read());
   const atStart = await stalls();
-  await using overload = new Overload(read);
+  await using overload = new Overload();
+  overload.addReaders(listReaders, list);
   // The number of readers that saturates the leader depends on the machine.
   for (let seen = atStart; seen < atStart + stallsMin;) {
     expect(overload.isActive, "the leader is saturated before the busy loops end").toBe(true);
     await sleep(500);
     const before = seen;
     seen = await stalls();
-    if (seen === before) overload.addReaders(32);
+    if (seen === before) overload.addReaders(32, read);
   }
   const beforeClients = await stalls();
+  const listsBeforeClients = lists;
   await Promise.all(Array.from({ length: newClients }, (_none, n) => submitAsNewClient(n)));
   expect(await stalls(), "that master has stayed saturated").toBeGreaterThan(beforeClients);
-  expect(overload.isActive, "the new clients are served during the overload").toBe(true);
+  await until(() => lists > listsBeforeClients);
+  expect(overload.isActive, "new clients and lists are served during the overload").toBe(true);
   await overload[Symbol.asyncDispose]();
 
   await load.stop();
@@ -73,6 +80,11 @@ test("an overloaded cluster serves new clients, loses and doubles nothing, and r
   expect(cluster.errors).toEqual([]);
 });
 
+/** There are more readers than a master admits, so one may be refused on every try. A timeout is still a failure. */
+function unlessShed(error: unknown): void {
+  if (!(error instanceof SkeinError && error.code === "overloaded")) throw error;
+}
+
 async function metricsOf({ url }: MasterProcess, token: string): Promise<string> {
   const headers = { authorization: `Bearer ${token}`, "accept-encoding": "identity" };
   const response = await fetch(`${url}/metrics`, { headers });
@@ -91,7 +103,7 @@ function stallsIn(metrics: string): number {
   return samplesUpTo("+Inf") - samplesUpTo(pastLimits.eventLoopLagMs / 1_000);
 }
 
-/** Busy loops that starve every process, and readers that lengthen each iteration of one master's event loop. */
+/** Busy loops that starve every process, and readers that keep the masters busy. */
 class Overload implements AsyncDisposable {
   readonly failures: string[] = [];
   readonly #loops = Array.from({ length: loopsPerCore * availableParallelism() }, () =>
@@ -100,23 +112,20 @@ class Overload implements AsyncDisposable {
     }),
   );
   readonly #readers: Promise<unknown>[] = [];
-  readonly #request: () => Promise<unknown>;
-
-  constructor(request: () => Promise<unknown>) {
-    this.#request = request;
-  }
 
   get isActive(): boolean {
     return !this.#loops.some(hasEnded);
   }
 
-  addReaders(count: number): void {
+  addReaders(count: number, request: () => Promise<unknown>): void {
     for (let n = 0; n < count && this.#readers.length < readersMax; n++)
-      this.#readers.push(this.#read().catch((error: unknown) => this.failures.push(String(error))));
+      this.#readers.push(
+        this.#read(request).catch((error: unknown) => this.failures.push(String(error))),
+      );
   }
 
-  async #read(): Promise<void> {
-    while (this.isActive) await this.#request();
+  async #read(request: () => Promise<unknown>): Promise<void> {
+    while (this.isActive) await request();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
