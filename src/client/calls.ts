@@ -40,7 +40,7 @@ import {
   type Transport,
   type TransportResponse,
 } from "./transport.ts";
-import { LivenessMonitor, type LivenessWatch } from "./liveness.ts";
+import { LivenessMonitor, ProbeMissed, type LivenessWatch } from "./liveness.ts";
 import { backoffMs, clientRetries, failsOver, isRetryable } from "./retry.ts";
 import { onAbort, pause, abortReason, type OutageTolerance } from "./wait.ts";
 
@@ -307,7 +307,7 @@ export class Caller {
     const lost = () => {
       this.#silent = { master, at: performance.now() };
       this.#masters.leave(master);
-      own.abort(new Error("it has stopped responding"));
+      own.abort(new ProbeMissed("it has stopped responding"));
     };
     return { signal: own.signal, watch: liveness.watch(master, lost), lost, unlink };
   }

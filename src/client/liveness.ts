@@ -22,6 +22,9 @@ export interface LivenessWatch {
   readonly end: () => void;
 }
 
+/** Aborts a call whose master has missed a probe. That master may be dead, or only overloaded. */
+export class ProbeMissed extends Error {}
+
 export class LivenessMonitor {
   /** The probe. It rejects or times out if the master is dead. */
   readonly #ask: (master: string, signal: AbortSignal) => Promise<unknown>;

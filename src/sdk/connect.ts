@@ -2,6 +2,7 @@
 
 import { skeinSlot, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { createClient, type Transport } from "../client/index.ts";
+import { ProbeMissed } from "../client/liveness.ts";
 import { isSilence } from "../client/transport.ts";
 import { SubmitGroups } from "../client/submit-groups.ts";
 import { parseToken, passUrlName } from "../protocol/access/token.ts";
@@ -90,7 +91,8 @@ export async function connect(options: ConnectOptions = {}): Promise<Skein> {
     // Report a wrong address or token now rather than at the first submit.
     await client.version({ signal, retryMs: firstMs }).catch((error: unknown) => {
       const mayPass =
-        error instanceof SkeinError && (error.details.waits || isSilence(error.cause));
+        error instanceof SkeinError &&
+        (error.details.waits || isSilence(error.cause) || error.cause instanceof ProbeMissed);
       if (mayPass) return client.version({ signal });
       throw error;
     });
