@@ -10,6 +10,7 @@ import { afterAll, expect, onTestFinished, test } from "vitest";
 import { syncCounter } from "../../src/journal/conformance/sync-count.ts";
 import { runnableFile } from "../../src/lib/thread.ts";
 import { setWhims, whimsEnv, whimsLibrary } from "../chaos/whims.ts";
+import { skipBecause } from "../tools/skips.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "skein-sudden-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -40,7 +41,8 @@ test.skipIf(whimsLibrary() === undefined)(
   },
 );
 
-const counter = syncCounter(folder, ["preload"]);
+const counter =
+  syncCounter(folder, ["preload"]) ?? skipBecause("cc cannot build the fsync counter");
 test.skipIf(!counter)("a failed fsync stops the journal (J5; skipped without cc)", async () => {
   if (!counter) return;
   await startCalm("counts.db", counter.wrap("", []).env);

@@ -19,6 +19,9 @@ export interface Cost {
   readonly waitSeconds: number;
 }
 
+/** A new unit test needs no row. It counts as an average one until the table is refreshed. */
+const unmeasured: Cost = { cpuSeconds: 0.5, waitSeconds: 0 };
+
 export type Costs = ReadonlyMap<string, Cost>;
 
 /** Reads the table, or a log in the same format. A later row overrides an earlier one. */
@@ -39,6 +42,6 @@ export function formatCost(file: string, { cpuSeconds, waitSeconds }: Cost): str
 /** Waiting counts too, because a file has a core to itself while it runs. */
 export function coreSeconds(costs: Costs, files: readonly string[]): number {
   return files
-    .flatMap((file) => costs.get(file) ?? [])
+    .map((file) => costs.get(file) ?? unmeasured)
     .reduce((sum, { cpuSeconds, waitSeconds }) => sum + cpuSeconds + waitSeconds, 0);
 }

@@ -1,5 +1,5 @@
-// `npm run costs -- FILE…` runs test files and records their costs. Without files, it records what the last
-// `.ci/run` measured. Use an otherwise idle Linux machine.
+// `npm run costs -- FILE…` runs test files and records their costs. Without files, it records the latest
+// measurements of `.ci/run` in this checkout. Use an otherwise idle Linux machine.
 
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";

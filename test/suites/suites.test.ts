@@ -3,6 +3,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
+import { sourceOf } from "../tidy/source.ts";
 import { caps, coreSeconds, readCosts } from "./costs.ts";
 import { filesOf, gate, globsOf, npmTest, root, sweep } from "./projects.ts";
 import { shardsOf } from "./sequencer.ts";
@@ -47,9 +48,10 @@ describe("docs/reliability.md names a test in the gate for", () => {
   test.each(rows.map((row) => [row.split("|")[1]?.trim(), row]))("%s", (_, row = "") => {
     const named = [...row.matchAll(/`(\S+\.test\.ts)` "([^"]+)"/g)];
     expect(named, 'Name a test as `FILE` "part of its title"').not.toEqual([]);
-    for (const [, file = "", title] of named) {
+    for (const [, file = "", title = ""] of named) {
       expect(gateFiles).toContain(file);
-      expect(read(file)).toContain(title);
+      const matches = sourceOf(file, read(file)).code.filter(({ text }) => text.includes(title));
+      expect(matches, `"${title}" in ${file}`).toHaveLength(1);
     }
   });
 });
