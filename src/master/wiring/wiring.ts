@@ -529,6 +529,7 @@ function wireBlobs(wiring: Wiring): Blobs {
     loop,
     master: ownCopies(wiring),
     store: storeCopies(wiring.stores, wiring.parts),
+    isSilent: (worker) => wiring.parts().sessions.liveness.isSilent(worker),
     probe: portProbe(wiring),
     grant({ id, incarnation }, to, what) {
       const until = clock.wall() + limits.grantMs;

@@ -75,6 +75,10 @@ export class WorkerLiveness {
     return watch !== undefined && this.#ports.clock.now() - watch.heardAt < limits.suspectAfterMs;
   }
 
+  isSilent(worker: number): boolean {
+    return this.#watches.get(worker)?.silent === true;
+  }
+
   heard(worker: number, incarnation: string): void {
     const watch = this.#watches.get(worker);
     if (!watch) return;

@@ -46,7 +46,7 @@ export class WorkerSessions {
   readonly #ports: SessionsPorts;
   readonly #sessions = new Map<WorkerConnection, WorkerSession>();
   readonly #bound = new Map<number, WorkerSession>();
-  readonly #liveness: WorkerLiveness;
+  readonly liveness: WorkerLiveness;
   readonly recalls: Recalls;
   readonly #strangers: WorkersAhead;
   readonly #clones: DuplicateWorkers;
@@ -64,7 +64,7 @@ export class WorkerSessions {
     this.#clones = new DuplicateWorkers(ports);
     this.conditions = new Conditions(ports.clock);
     this.serving = new ServingReplicas(ports, (one) => this.#bound.get(one.worker) === one);
-    this.#liveness = new WorkerLiveness(ports, {
+    this.liveness = new WorkerLiveness(ports, {
       isBound: (worker) => this.#bound.has(worker),
       startedBy: (worker) => this.#hints.startedBy(worker),
       lost: (worker, incarnation, reason) => this.#lost(worker, incarnation, reason),
@@ -76,7 +76,7 @@ export class WorkerSessions {
   }
 
   stop(): void {
-    this.#liveness.stop();
+    this.liveness.stop();
     this.#ports.blobs?.deposed();
     for (const { connection } of [...this.#sessions.values()])
       connection.close("the master is shutting down");
@@ -125,7 +125,7 @@ export class WorkerSessions {
     this.#ports.log.info("became the leader; notifying workers", { term });
     this.#bound.clear();
     this.recalls.clear();
-    this.#liveness.elected(state);
+    this.liveness.elected(state);
     this.#ports.blobs?.elected(term);
     for (const session of this.#sessions.values()) {
       if (session.hello === null) continue;
@@ -137,7 +137,7 @@ export class WorkerSessions {
   /** This master no longer leads. It sends no more orders, and workers register with the next leader. */
   deposed(): void {
     for (const worker of this.#bound.keys()) this.#ports.onWorkerGone(worker);
-    this.#liveness.deposed();
+    this.liveness.deposed();
     this.#ports.blobs?.deposed();
     this.#bound.clear();
     this.recalls.clear();
@@ -179,7 +179,7 @@ export class WorkerSessions {
     const { connection, worker, incarnation } = session;
     const reason = "its token is no longer valid";
     if (this.#bound.get(worker) === session)
-      this.#liveness.lose(worker, incarnation, reason, "goodbye");
+      this.liveness.lose(worker, incarnation, reason, "goodbye");
     this.closed(connection, reason);
     connection.close(reason);
   }
@@ -274,9 +274,9 @@ export class WorkerSessions {
     session.heardAt = this.#ports.clock.now();
     if (session.phase === "registering") {
       const look = (state: State) => numberOf(state, session.hello?.id ?? "", session.incarnation);
-      this.#liveness.heardRegistering(this.#ports.loop.peek(look));
+      this.liveness.heardRegistering(this.#ports.loop.peek(look));
     } else if (session.worker !== 0 && this.#bound.get(session.worker) === session) {
-      this.#liveness.heard(session.worker, session.incarnation);
+      this.liveness.heard(session.worker, session.incarnation);
     }
   }
 
@@ -303,7 +303,7 @@ export class WorkerSessions {
     else if (message.kind === "logChunk") this.#ports.onLogChunk(session.worker, message);
     else if (message.kind === "leaving") this.#leaves(session, message.deadlineMs);
     else if (message.kind === "goodbye")
-      this.#liveness.lose(session.worker, session.incarnation, message.reason, "goodbye");
+      this.liveness.lose(session.worker, session.incarnation, message.reason, "goodbye");
   }
 
   closed(connection: WorkerConnection, reason: string): void {
@@ -316,7 +316,7 @@ export class WorkerSessions {
     if (worker === 0 || this.#bound.get(worker) !== session) return;
     this.#bound.delete(worker);
     this.#ports.onWorkerGone(worker);
-    this.#liveness.confirmExit(worker, session.incarnation, reason);
+    this.liveness.confirmExit(worker, session.incarnation, reason);
   }
 
   #greet(session: WorkerSession, hello: WorkerHello): void {
@@ -359,7 +359,7 @@ export class WorkerSessions {
       other !== undefined &&
       other !== session &&
       !sameLife &&
-      this.#liveness.isHeard(known) &&
+      this.liveness.isHeard(known) &&
       !this.#clones.isMute(other);
     this.#clones.registers(session, other);
     session.phase = "registering";
@@ -414,7 +414,7 @@ export class WorkerSessions {
     this.#hints.forgetWorker(worker);
     this.serving.forget(session);
     this.recalls.forget(worker);
-    this.#liveness.watch(worker, this.#ports.clock.now());
+    this.liveness.watch(worker, this.#ports.clock.now());
   }
 
   #settle(session: WorkerSession, message: WorkerRegister): void {

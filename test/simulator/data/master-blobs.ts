@@ -21,6 +21,7 @@ export function masterBlobs(
     clock: process.clock,
     log: world.log(process.name),
     loop,
+    isSilent: (worker) => life.parts?.sessions.liveness.isSilent(worker) === true,
     grant: () => "grant",
     probe({ id }, done) {
       const fails = data.fails(knobs.probeFails);

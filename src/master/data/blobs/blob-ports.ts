@@ -11,6 +11,8 @@ export interface BlobPorts {
   readonly loop: Pick<Loop, "peek" | "read" | "request" | "time" | "poke">;
   readonly master: OwnCopies;
   readonly store?: StoreCopies | undefined;
+  /** Whether a worker has missed its pings. The state does not show that for one that is cordoned or draining. */
+  isSilent(worker: number): boolean;
   /** Checks that a worker's port answers as that worker. An error says why it does not. */
   probe(port: OfferedPort, done: (found: Endpoint | Error) => void): void;
   /** Lets `to` read from a worker's port, or upload to it. */

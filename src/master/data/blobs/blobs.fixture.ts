@@ -116,6 +116,7 @@ export class World {
             done(true);
           }),
       },
+      isSilent: () => false,
       probe: ({ id }, done) => {
         if (this.ports.get(id) === "silent") return;
         done(this.ports.has(id) ? new Error("it does not answer") : { address: `http://${id}` });

@@ -103,7 +103,7 @@ export class Membership {
       for (const holder of this.#all) {
         const worker = state.workers.get(holder.number);
         holder.isVoid = this.#isVoid(holder, worker);
-        holder.isSilent = worker?.state === "suspect";
+        holder.isSilent = worker?.state === "suspect" || this.#ports.isSilent(holder.number);
         const standing = holder.isVoid ? "off" : standingOf(holder, worker, time);
         hasChanged ||= standing !== holder.standing;
         holder.standing = standing;
