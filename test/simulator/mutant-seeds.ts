@@ -23,11 +23,18 @@ export async function findSeed(mutant: ListedMutant): Promise<number> {
   const { workload } = mutant;
   const seeds =
     workload === "steps" ? seedRange(1, 10_000) : seedRange(firstSeeds[workload], 1_000);
-  const caught = await firstFailure(mutant, [mutant.seed, ...seeds]);
-  if (!caught) throw new Error(`None of ${seeds.length} seeds catches this mutant.`);
-  const fault = await firstFailure({ ...mutant, patches: [] }, [caught.seed]);
-  if (fault) throw new Error(`Seed ${fault.seed} also fails without the mutant: ${fault.message}`);
-  return caught.seed;
+  let candidates = [mutant.seed, ...seeds];
+  for (;;) {
+    const caught = await firstFailure(mutant, candidates);
+    if (!caught) throw new Error(`None of ${seeds.length} seeds catches this mutant.`);
+    const fault = await firstFailure({ ...mutant, patches: [] }, [caught.seed]);
+    if (!fault) return caught.seed;
+    // The search continues, or a known fault would block it until that is fixed.
+    console.warn(
+      `PRODUCT FAULT: seed ${fault.seed} also fails without the mutant: ${fault.message}`,
+    );
+    candidates = candidates.slice(candidates.indexOf(caught.seed) + 1);
+  }
 }
 
 async function firstFailure(mutant: ListedMutant, seeds: readonly number[]) {

@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
     "src/master/deciding/loop/appender.ts",
     "found instanceof Error || found === undefined) this.#again(flight, found);",
     'found === undefined) this.#end(() => events.refused("no_space", "lost"));\n      else if (found instanceof Error) this.#again(flight, found);',
-    3,
+    4,
   ),
   one(
     "a new incarnation of a worker does not end the old one's attempts",
@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/tasks.ts",
     "    stateOf(job.tasks, task) === taskState.assigned &&\n    attemptOf(job.tasks, task) === attempt &&",
     "    stateOf(job.tasks, task) === taskState.assigned &&\n    attempt > 0 &&",
-    38,
+    22,
   ),
   one(
     "a registration is answered with new attempt numbers",
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/arm-timers.ts",
     "  armTasks(state, job);\n",
     "",
-    14,
+    21,
   ),
   one(
     "delays are not armed again after a snapshot",
@@ -127,7 +127,7 @@ export const mutants: readonly Mutant[] = [
     "src/core/jobs/report.ts",
     "job.spec.fenced || job.flow",
     "job.flow",
-    25,
+    39,
   ),
   {
     name: "heartbeats expire while the master stands still",
@@ -194,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     "src/worker/reports/reports.ts",
     "if (kept.report.n > n) break;",
     "if (kept.report.n > n + 1) break;",
-    24,
+    8,
   ),
   one(
     "cancel orders are not told to the worker",

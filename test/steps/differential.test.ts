@@ -28,6 +28,7 @@ const counterexamples: [seed: number, symptom: string, known: string[]][] = [
   [102_254, silentSwitch, [wrongResult, extraRun("n won by 1")]],
   [187_806, silentSwitch, [wrongResult, extraRun("nb won by 1")]],
   [541_902, silentSwitch, [wrongResult, extraRun("na won by 1")]],
+  [4_230, warnedSwitch, [warning("naa won by 0"), extraRun("naa won by 1")]],
   [104_238, warnedSwitch, [warning("nc won by 0"), wrongResult, extraRun("nc won by 1")]],
   [292_430, warnedSwitch, [warning("nba won by 1"), extraRun("nba won by 1")]],
   [501_390, warnedSwitch, [warning("n won by 0"), wrongResult, extraRun("n won by 1")]],

@@ -24,7 +24,7 @@ export const stepMutants: readonly Mutant[] = [
     "void 0",
     83,
   ),
-  one("a woken task suspends again at once", patience, "this.lateNames.length > 0 || ", "", 7),
+  one("a woken task suspends again at once", patience, "this.lateNames.length > 0 || ", "", 31),
   one(
     "a read that the signal has ended is not waited for",
     patience,
@@ -61,7 +61,7 @@ export const stepMutants: readonly Mutant[] = [
     "false",
     3046,
   ),
-  one("the loser of a race leaves no trace", work, "other.hasRecord ||", "true ||", 4230),
+  one("the loser of a race leaves no trace", work, "other.hasRecord ||", "true ||", 147_238),
   one(
     "a poll overtakes the response to a record",
     run,

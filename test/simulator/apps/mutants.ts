@@ -129,7 +129,7 @@ export const appMutants: readonly Mutant[] = [
     "src/master/deciding/feed.ts",
     '    case "idReused":\n',
     "",
-    6_400_004,
+    6_400_009,
   ),
   one(
     "undo: it starts before the attempt is released",
@@ -158,7 +158,7 @@ export const appMutants: readonly Mutant[] = [
     "src/core/tasks.ts",
     "end.state !== taskState.succeeded && markUndoDue",
     "end.state !== taskState.succeeded && before === taskState.assigned && markUndoDue",
-    6_500_002,
+    6_500_001,
   ),
   one(
     "undo: its task is retried before it has succeeded",

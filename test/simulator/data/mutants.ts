@@ -82,7 +82,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/core/workers/worker.ts",
     "return blobs.holdsLast?.(worker.number) === true;",
     "return false;",
-    1_500_065,
+    1_500_003,
   ),
   one(
     "a standby's copy counts without its word",
@@ -96,7 +96,7 @@ export const placeMutants: readonly Mutant[] = [
     "src/master/data/blobs/repair.ts",
     "if (to === undefined) return true;",
     'if (to === undefined || (to === "master" && !wish.isDrain)) return true;',
-    1_500_066,
+    1_500_156,
   ),
   one(
     "the status does not count the blobs on one machine",
@@ -124,6 +124,6 @@ export const placeMutants: readonly Mutant[] = [
     "src/lib/conservative-clock.ts",
     "this.#isNew = earlier === undefined;",
     "this.#isNew = true;",
-    1_500_052,
+    1_500_046,
   ),
 ];
