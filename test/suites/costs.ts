@@ -6,9 +6,9 @@ import { root } from "./projects.ts";
 
 /**
  * The most core seconds that the files may cost together, on the reference machine. The caps keep `npm test` within
- * 5 minutes and the gate within 25, on two cores of half that speed. To make room, move a file to the sweep.
+ * 5 minutes and the gate within 25, on two cores with 60% of that speed. To make room, move a file to the sweep.
  */
-export const caps = { npmTest: 280, gate: 1_350 };
+export const caps = { npmTest: 360, gate: 1_450 };
 
 export const costsPath: string = join(root, "test/suites/costs.txt");
 

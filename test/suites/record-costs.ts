@@ -4,11 +4,12 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { deflateSync } from "node:zlib";
 import { caps, coreSeconds, costsPath, formatCost, readCosts } from "./costs.ts";
 import { filesOf, gate, npmTest, root, sweep } from "./projects.ts";
 
 /** The result of `calibrate` on the reference machine, an AMD EPYC with Node 20. */
-const referenceMs = 100;
+const referenceMs = 13.7;
 const header = "#  CPU   wait  (seconds on the reference machine, written by `npm run costs`)\n";
 
 const named = process.argv.slice(2);
@@ -45,10 +46,10 @@ function measure(files: readonly string[]): void {
 
 /** Times a fixed workload, in milliseconds. It uses none of Skein's code, so a slower Skein shows as a higher cost. */
 function calibrate(): number {
-  const rounds = Array.from({ length: 9 }, () => {
+  const text = Array.from({ length: 30_000 }, (_, n) => n * n).join();
+  const rounds = Array.from({ length: 100 }, () => {
     const began = performance.now();
-    const keys = Array.from({ length: 200_000 }, (_, n) => `key ${Math.imul(n, 2_654_435_761)}`);
-    structuredClone(new Set(keys.toSorted()));
+    deflateSync(text);
     return performance.now() - began;
   });
   return Math.min(...rounds);
