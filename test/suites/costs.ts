@@ -19,7 +19,7 @@ export interface Cost {
   readonly waitSeconds: number;
 }
 
-/** A new unit test needs no row. It counts as an average one until the table is refreshed. */
+/** A file without a row counts as an average unit test until the table is refreshed. */
 const unmeasured: Cost = { cpuSeconds: 0.5, waitSeconds: 0 };
 
 export type Costs = ReadonlyMap<string, Cost>;

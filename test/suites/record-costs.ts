@@ -9,7 +9,7 @@ import { caps, coreSeconds, costsPath, formatCost, readCosts } from "./costs.ts"
 import { filesOf, gate, npmTest, root, sweep } from "./projects.ts";
 
 /** The result of `calibrate` on the reference machine, an AMD EPYC with Node 20. */
-const referenceMs = 13.7;
+const referenceMs = 12.7;
 const header = "#  CPU   wait  (seconds on the reference machine, written by `npm run costs`)\n";
 
 const named = process.argv.slice(2);
@@ -17,7 +17,8 @@ const log = join(root, named.length > 0 ? "out/costs.log" : "out/ci/costs.log");
 if (named.length > 0) measure(named);
 if (!existsSync(log)) fail("Nothing has been measured. Name test files, or run .ci/run first.");
 
-const speed = referenceMs / calibrate();
+// The calibration varies by about 15% on a shared host, so the speed is rounded to a power of √2.
+const speed = Math.SQRT2 ** Math.round(2 * Math.log2(referenceMs / calibrate()));
 const costs = new Map(readCosts());
 for (const [file, cost] of readCosts(log)) {
   costs.set(file, { ...cost, cpuSeconds: cost.cpuSeconds * speed });

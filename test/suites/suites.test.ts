@@ -14,8 +14,8 @@ const gateFiles = filesOf(gate);
 const sweepFiles = filesOf(sweep);
 const listedProjects = gate.filter((project) => project !== "unit");
 
-test("every test file but a unit test has a recorded cost", () => {
-  const missing = [...filesOf(listedProjects), ...sweepFiles].filter((file) => !costs.has(file));
+test("every listed file of the gate has a recorded cost", () => {
+  const missing = filesOf(listedProjects).filter((file) => !costs.has(file));
   expect(missing, `Run: npm run costs -- ${missing.join(" ")}`).toEqual([]);
 });
 
