@@ -100,12 +100,13 @@ test("an attempt that blocks beyond its timeout is charged once it ends, and one
 
 test("a setup that hangs fails each attempt that waits for it, and the slot stays", async () => {
   await using trial = await hosted({ task: "hangs" });
+  const setupMs = 600_000;
   for (const count of [1, 2]) {
     trial.give(null);
-    await trial.until(() => {
-      trial.clock.pass(60_000);
-      return trial.ends.length === count;
-    });
+    // Until the application reports its setup, the shorter timeout for loading applies.
+    await trial.until(() => trial.clock.pending(setupMs) === 1);
+    trial.clock.pass(setupMs);
+    await trial.until(() => trial.ends.length === count);
   }
   expect([trial.events, trial.exit]).toEqual([["run_timeout 0", "run_timeout 1"], undefined]);
 });
