@@ -5,7 +5,7 @@ import { FakeMaster, problem } from "./fake-master.fixture.ts";
 import { createClient, decodeOutcomes, SkeinError } from "./index.ts";
 import type { Client, ClientOptions } from "./index.ts";
 import { IdempotencyKeys } from "./keys.ts";
-import { collect } from "./transport.ts";
+import { collect, fetchTransport, type Transport } from "./transport.ts";
 
 const masters: FakeMaster[] = [];
 afterEach(async () => {
@@ -92,7 +92,14 @@ describe("a call", () => {
   });
 
   it("says what does not answer, and how long it tried", async () => {
-    const client = createClient({ masters: ["http://127.0.0.1:1"], token: "t", retryMs: 200 });
+    // Each try takes 100 ms. In real time, the first one could use up the time for retries.
+    using now = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+    const transport: Transport = (request) => {
+      now.mockReturnValue(performance.now() + 100);
+      return fetchTransport(request);
+    };
+    const url = "http://127.0.0.1:1";
+    const client = createClient({ masters: [url], token: "t", retryMs: 200, transport });
     await expect(client.status()).rejects.toMatchObject({
       code: "unreachable",
       message: expect.stringMatching(/127\.0\.0\.1:1 did not respond: .* \(\d+ tries, 0\.\d s\)/),
@@ -268,7 +275,6 @@ describe("a stream", () => {
 describe("the fetch transport", () => {
   it("rejects after the silence it is given, before and inside an answer", async () => {
     const { master } = await started();
-    const { fetchTransport } = await import("./transport.ts");
     const request = {
       method: "GET",
       url: `${master.url}/v1/version`,
@@ -281,7 +287,10 @@ describe("the fetch transport", () => {
     master.hooks.push(() => true);
     await expect(fetchTransport(request)).rejects.toThrow("no data received for 100 ms");
     master.hooks.splice(0, 1, (_, response) => response.write("half"));
+    // The first timer is not set, because it would race with the headers. Its handle is only cleared.
+    using timers = vi.spyOn(globalThis, "setTimeout").mockReturnValueOnce(undefined as never);
     const response = await fetchTransport(request);
+    expect(timers).toHaveBeenNthCalledWith(1, expect.any(Function), 100);
     await expect(collect(response.body)).rejects.toThrow("no data received for 100 ms");
   });
 });

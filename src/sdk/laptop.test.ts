@@ -65,10 +65,14 @@ describe("a laptop cluster", () => {
   });
 
   it("is not waited for after an abort", async () => {
-    const cli = await fakeUp(`console.log(process.pid); process.stdin.resume();`);
+    const cli = await fakeUp(`import { writeFileSync } from "node:fs";
+      writeFileSync(new URL("running", import.meta.url), "");
+      console.log(process.pid); process.stdin.resume();`);
     const controller = new AbortController();
-    setTimeout(() => controller.abort(new Error("enough")), 100);
-    await expect(startLaptop({ cli, signal: controller.signal })).rejects.toThrow("enough");
+    const starting = startLaptop({ cli, signal: controller.signal });
+    await expect.poll(() => readdir(folder)).toContain("running");
+    controller.abort(new Error("enough"));
+    await expect(starting).rejects.toThrow("enough");
   });
 
   it("that ignores SIGTERM is killed", { timeout: 15_000 }, async () => {

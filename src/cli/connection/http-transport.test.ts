@@ -1,7 +1,7 @@
-import { createServer, type RequestListener } from "node:http";
+import { ClientRequest, createServer, type RequestListener } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { once } from "node:events";
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import type { TransportRequest } from "../../client/index.ts";
 import { httpTransport } from "./http-transport.ts";
 
@@ -49,7 +49,12 @@ test("a master that falls silent is given up, before its answer and inside it", 
     "no data received for 50 ms",
   );
   const stuck = await serve((_, answer) => void answer.write("begins"));
-  const answer = await httpTransport({ ...stuck, silenceMs: 50 });
+  using timeouts = vi.spyOn(ClientRequest.prototype, "setTimeout");
+  const answer = await httpTransport({ ...stuck, silenceMs: 600_000 });
+  // The timeout is shortened only now, because it would race with the headers.
+  const { socket } = timeouts.mock.contexts[0] as ClientRequest;
+  expect(socket?.timeout).toBe(600_000);
+  socket?.setTimeout(50);
   await expect(answer.text()).rejects.toThrow();
 });
 

@@ -1,7 +1,8 @@
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test, vi } from "vitest";
 import { isAlive, Trial, type TrialOptions } from "./slot-trial.fixture.ts";
+import { HandClock } from "../../lib/hand-clock.fixture.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 
 const shell = (script: string, more: Partial<TrialOptions["command"] & object> = {}) => ({
@@ -17,6 +18,14 @@ function folders(trial: Trial): string[] {
   return readdirSync(join(trial.dataDir, "slots", slot)).filter((name) =>
     /^(a|output-)/.test(name),
   );
+}
+
+const sayReady = `echo "skein_status: $$"`;
+
+/** Waits for `sayReady` and returns the shell's pid. An attempt counts as started before its shell has run. */
+async function untilReady(trial: Trial): Promise<number> {
+  await trial.until(() => trial.started.includes(0) && trial.progress.length > 0);
+  return Number(trial.progress[0]?.message);
 }
 
 describe("a command", () => {
@@ -187,10 +196,18 @@ describe("a command", () => {
 
   test("reports progress by lines on stdout, which stay in its log", async () => {
     await using trial = new Trial({
-      command: shell(`echo "skein_progress: 40"; sleep 0.1; echo "openjd_progress: 60.5%"
-        sleep 0.1; echo "openjd_status: saving"; sleep 0.1; echo not skein_progress: 99`),
+      command: shell(`dir=$(tr -d '"' < "$SKEIN_INPUT")
+        seen() { until [ -e "$dir/seen-$1" ]; do sleep 0.02; done; }
+        echo "skein_progress: 40"; seen 1; echo "openjd_progress: 60.5%"; seen 2
+        echo "openjd_status: saving"; seen 3; sleep 0.1; echo not skein_progress: 99`),
     });
-    await trial.one();
+    const end = trial.one(trial.dataDir);
+    // The slot merges reports that it reads together, so the command waits until each has arrived.
+    for (const count of [1, 2, 3]) {
+      await trial.until(() => trial.progress.length >= count);
+      writeFileSync(join(trial.dataDir, `seen-${count}`), "");
+    }
+    await end;
     expect(trial.progress).toEqual([
       { task: 0, percent: 40, message: undefined },
       { task: 0, percent: 60.5, message: undefined },
@@ -243,7 +260,8 @@ describe("the end of a command", () => {
 
   test("nor does a daemon that has no environment any more, as redis and nginx", async () => {
     await using trial = new Trial({
-      command: shell(`env -i setsid sh -c 'echo $$; exec sleep 1000' & sleep 0.2`),
+      command: shell(`env -i setsid sh -c 'echo $$; : > up; exec sleep 1000' &
+        until [ -e up ]; do sleep 0.02; done`),
     });
     const { value } = await trial.one();
     const pid = Number(value.stdout);
@@ -254,28 +272,32 @@ describe("the end of a command", () => {
 
   test("a cancel is SIGTERM to all of its processes, so that it can tidy up", async () => {
     await using trial = new Trial({
-      command: shell(`trap 'echo tidied; exit 0' TERM; echo ready; while :; do sleep 0.02; done`),
+      command: shell(`trap 'echo tidied; exit 0' TERM; ${sayReady}; while :; do sleep 0.02; done`),
     });
     trial.give(1, 2);
-    await trial.until(() => trial.started.includes(0));
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    const pid = await untilReady(trial);
     trial.cancel(0, 32, 10_000);
     trial.cancel(1, 32, 10_000);
     await trial.until(() => trial.ends.length === 2);
-    expect(await trial.output(0)).toBe("ready\ntidied\n");
+    expect(await trial.output(0)).toBe(`skein_status: ${pid}\ntidied\n`);
     expect(trial.exit).toBe(undefined);
   });
 
   test("one that ignores SIGTERM past its run timeout is killed, its slot lives on", async () => {
+    const clock = new HandClock();
     await using trial = new Trial({
-      command: shell(`trap '' TERM; echo $$; while :; do sleep 0.02; done`),
+      command: shell(`trap '' TERM; ${sayReady}; while :; do sleep 0.02; done`),
       job: { timeouts: { queuedMs: 0, runMs: 150, silenceMs: 0 }, killGraceMs: 100 },
+      executor: { clock },
     });
-    const end = await trial.one();
+    const ending = trial.one();
+    const pid = await untilReady(trial);
+    clock.pass(150);
+    const end = await ending;
     expect(end.reason).toBe("run_timeout");
     expect(end.value).toMatchObject({ signal: "SIGKILL" });
     expect(end.value.message).toMatch(/150 ms/);
-    expect(isAlive(Number(await trial.output(0)))).toBe(false);
+    expect(isAlive(pid)).toBe(false);
     expect(trial.exit).toBe(undefined);
   });
 
@@ -292,19 +314,19 @@ describe("the end of a command", () => {
   });
 
   test("a slot stopped by force takes its command with it", async () => {
-    await using trial = new Trial({ command: shell("echo $$; sleep 1000") });
+    await using trial = new Trial({ command: shell(`${sayReady}; sleep 1000`) });
     trial.give(1);
-    await trial.until(() => trial.started.includes(0));
+    const pid = await untilReady(trial);
     // A busy machine may pause the worker between two signals.
     const kill = process.kill.bind(process);
-    const slowKill = vi.spyOn(process, "kill").mockImplementation((pid, signal) => {
+    const slowKill = vi.spyOn(process, "kill").mockImplementation((target, signal) => {
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 300);
-      return kill(pid, signal);
+      return kill(target, signal);
     });
     trial.slot.stop(true);
     slowKill.mockRestore();
     await trial.until(() => trial.exit !== undefined);
-    const pid = Number(await trial.output(0));
+    expect(await trial.output(0)).toBe(`skein_status: ${pid}\n`);
     expect(pid).toBeGreaterThan(1);
     await trial.until(() => !isAlive(pid));
     expect(trial.events).toEqual(["drained 0", "exit"]);
