@@ -30,7 +30,7 @@ import { Forwarder } from "./http/forwarder.ts";
 import { createRouter } from "./http/guard.ts";
 import type { ApiContext } from "./http/handler.ts";
 import { IdLocks } from "./http/id-locks.ts";
-import { JobSearches } from "./http/job-searches.ts";
+import { Searches } from "./http/searches.ts";
 import { Login, loginPath } from "./http/login.ts";
 import { OpenRequests } from "./http/open-requests.ts";
 import { PackageDownload } from "./http/package-download.ts";
@@ -98,7 +98,7 @@ export function createApi(master: Master, options: ApiOptions = {}): Api {
     open: new OpenRequests(),
     poisoned: new PoisonedBodies(clock),
     idLocks: new IdLocks(),
-    searches: new JobSearches(),
+    searches: new Searches(),
     reads: new Reads(master, clock),
     hasOwnCertificate: options.hasOwnCertificate ?? false,
   };

@@ -47,10 +47,10 @@ export const apiLimits = {
    */
   viewerJobsMax: 32,
   /**
-   * Maximum number of job lists, counts and error summaries that wait for a master's archive. Results wait behind them.
+   * Maximum number of lists, counts, summaries and charts that wait for a master's archive. Results wait behind them.
    * @reached `overloaded`; retry in 1 s.
    */
-  jobSearchesMax: 64,
+  searchesMax: 64,
   /**
    * Maximum length of a list filter. It must fit in a URL, and is evaluated for every row.
    * @reached `bad_request`. Use a shorter filter.

@@ -18,7 +18,7 @@ import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 
 export async function handleAppActivity(
-  { master, clock }: ApiContext,
+  { master, clock, searches }: ApiContext,
   { query: { app, span, limit } }: Call<"appActivity">,
 ): Promise<AppActivityView> {
   const now = clock.wall();
@@ -31,7 +31,7 @@ export async function handleAppActivity(
     const hint = "`skein app list` shows the names.";
     throw new SkeinError("not_found", `There is no app ${app}.`, { hint });
   }
-  const series = await master.archive.taskActivity({ tasks, span, now, limit });
+  const series = await searches.run(() => master.archive.taskActivity({ tasks, span, now, limit }));
   const { from, stepMs, items, attempts, failedAttempts, isCut } = series;
   const failing = tasks.filter((one) => one.failing).length;
   const cut = `More than ${count(limits.activeTasksMax)} tasks were active at the same time, so some figures are too low.`;

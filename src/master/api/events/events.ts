@@ -28,17 +28,15 @@ export async function handleEvents(
 }
 
 async function list(
-  { master, clock }: ApiContext,
+  { master, clock, searches }: ApiContext,
   { query }: Call<"events">,
 ): Promise<RouteResponse<"events">> {
   const scope = { resource: "events", wall: clock.wall(), place: positionPattern } as const;
   const { limit, place, terms, next } = readListing(query, scope);
   const before = place === undefined ? undefined : parsePosition(place);
-  const page = await master.archive.timeline({
-    limit: limit + 1,
-    terms,
-    ...(before && { before }),
-  });
+  const page = await searches.run(() =>
+    master.archive.timeline({ limit: limit + 1, terms, ...(before && { before }) }),
+  );
   const rows = page.rows.slice(0, limit);
   const last = rows.at(-1);
   const more = page.rows.length > limit && last;

@@ -11,7 +11,7 @@ import type { JournalEnd } from "../../access/journal-end.ts";
 import type { Passes } from "../../access/passes.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { IdLocks } from "./id-locks.ts";
-import type { JobSearches } from "./job-searches.ts";
+import type { Searches } from "./searches.ts";
 import type { Login } from "./login.ts";
 import type { OpenRequests } from "./open-requests.ts";
 import type { PoisonedBodies } from "./poisoned-bodies.ts";
@@ -38,7 +38,7 @@ export interface ApiContext {
   readonly open: OpenRequests;
   readonly poisoned: PoisonedBodies;
   readonly idLocks: IdLocks;
-  readonly searches: JobSearches;
+  readonly searches: Searches;
   readonly reads: Reads;
   /** The master runs with --cert. */
   readonly hasOwnCertificate: boolean;

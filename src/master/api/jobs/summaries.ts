@@ -61,7 +61,7 @@ function liveCounts(state: State, terms: readonly Term[], states: readonly JobSt
 
 /** A page repeats this request, so it must not scan millions of waiting jobs to find a few, nor in one turn. */
 async function phaseCounts(
-  { master }: ApiContext,
+  { master, searches }: ApiContext,
   { terms, states }: ReturnType<typeof splitStates>,
   isFew: boolean,
 ): Promise<PhaseCounts> {
@@ -74,7 +74,7 @@ async function phaseCounts(
   };
   if (isFew) {
     const query = { terms, states: ["unfinished"], order: "newest", limit: lookUpMax } as const;
-    const { items } = await master.archive.jobs(query);
+    const { items } = await searches.run(() => master.archive.jobs(query));
     await readState(master, ({ jobs }) => {
       for (const { number } of items) add(jobs.peek(number));
     });
@@ -133,14 +133,16 @@ async function readFilter(context: ApiContext, filter: string | undefined) {
 }
 
 export async function handleQueueActivity(
-  { master, clock }: ApiContext,
+  { master, clock, searches }: ApiContext,
   { query }: Call<"queueActivity">,
 ): Promise<QueueActivityView> {
   const namesOf = (state: State) => jobQueues(state).map(({ name }) => name);
   const named = query.queues?.split(",") ?? (await readState(master, namesOf)).sort();
   const all = [...new Set(named)];
   const queues = all.slice(0, queuesMax);
-  const found = await master.archive.queueActivity({ queues, span: query.span, now: clock.wall() });
+  const found = await searches.run(() =>
+    master.archive.queueActivity({ queues, span: query.span, now: clock.wall() }),
+  );
   // The current step may have no sample yet.
   const items = await readState(master, (state) =>
     found.map((one) => ({

@@ -14,7 +14,9 @@ export async function handleErrors(
 ): Promise<ErrorGroupsView> {
   const job = await findJob(context, call.params.job);
   await checkArchived(context, job);
-  const { groups, looked, complete } = await context.master.archive.errors(job, lookMax);
+  const { groups, looked, complete } = await context.searches.run(() =>
+    context.master.archive.errors(job, lookMax),
+  );
   return {
     groups: groups.map(({ first, ...group }) => {
       const { task, attempt, worker, at } = first;

@@ -45,7 +45,7 @@ export async function handleGrid(context: ApiContext, call: Call<"grid">): Promi
     (row) => viewOfRow(row).tasks,
   );
   if (typeof live !== "number") return live;
-  const codes = await context.master.archive.codes(job, live);
+  const codes = await context.searches.run(() => context.master.archive.codes(job, live));
   return packed(live, cells, (task) => {
     const code = codes[task] ?? noCode;
     return code === noCode ? 0 : pictureStates.indexOf(attemptStateOf(code));

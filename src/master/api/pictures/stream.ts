@@ -42,7 +42,7 @@ export async function handleStream(context: ApiContext, call: Call<"stream">): P
   const to = Math.max(from + 1, query.to ?? (ended || now));
   const slots = await readState(master, (state) => slotsIn(state, amounts));
   const ask = { from, to, barsMax: query.bars, live, now, slots };
-  return new JsonText(await master.archive.stream(job, ask));
+  return new JsonText(await context.searches.run(() => master.archive.stream(job, ask)));
 }
 
 function millis(iso: string | null): number {

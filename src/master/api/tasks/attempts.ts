@@ -75,12 +75,8 @@ async function listAttempts(context: ApiContext, of: Of, query: ListQuery): Prom
   const head = { total: null, partial };
   if (live.more !== undefined) return { ...head, items: live.items, nextCursor: live.more };
   if (left === 0) return { ...head, items: live.items, nextCursor: listing.next("ended") };
-  const ended = await master.archive.endedAttempts({
-    of,
-    terms: listing.terms,
-    limit: left,
-    before: placeOf(listing.place),
-  });
+  const search = { of, terms: listing.terms, limit: left, before: placeOf(listing.place) };
+  const ended = await context.searches.run(() => master.archive.endedAttempts(search));
   const items = [...live.items, ...(await endedViews(context, ended.items))];
   const { next } = ended;
   const place = next && `ended.${next.index}.${next.n}.${next.item}.${next.seq}`;

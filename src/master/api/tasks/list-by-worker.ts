@@ -53,7 +53,7 @@ export async function tasksByWorker(
 }
 
 async function endedTasks(
-  { master }: ApiContext,
+  { master, searches }: ApiContext,
   job: number,
   { terms, limit, place }: Listing,
 ): Promise<EndedInOrder> {
@@ -66,7 +66,8 @@ async function endedTasks(
     })
     .map(({ code }) => code);
   if (codes.length === 0) return { tasks: [], next: undefined, total: 0 };
-  return master.archive.endedInOrder(job, { codes, workers, from: Number(place ?? 0), limit });
+  const query = { codes, workers, from: Number(place ?? 0), limit };
+  return searches.run(() => master.archive.endedInOrder(job, query));
 }
 
 function endedView(job: string, task: EndedRun): TaskView {

@@ -55,7 +55,7 @@ function pageOfJob(
     context,
     number,
     (job, now) => pageInState(liveSight(context.master), now, job, listing),
-    (row) => archivedPage(context, row, listing),
+    (row) => context.searches.run(() => archivedPage(context, row, listing)),
   );
 }
 

@@ -57,7 +57,7 @@ test("a pass may do what a submitter may, except change services, schedules and 
   const isForbidden = async (route: string, who: Holder) => {
     const [method = "", path = ""] = route.split(" ");
     const answer = leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who);
-    // These routes may wait in vain for the worker to list its blobs.
+    // The worker never lists its blobs, so these routes may wait until their timeout.
     const waits = /^\/v1\/(data|payloads)/.test(path);
     return (await (waits ? leader.expire(limits.heldMs, answer) : answer)).status === 403;
   };

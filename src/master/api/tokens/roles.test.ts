@@ -245,7 +245,7 @@ test.each(Object.entries(table))(
     if (route === "POST /v1/what-if") conflicts.push(410);
     const admitted = [101, 200, 201, ...(route.startsWith("GET") ? [400, 404] : conflicts)];
     const holders = Object.entries(callers).filter(([one]) => allowed.includes(one));
-    // These routes may wait in vain for the worker to list its blobs.
+    // The worker never lists its blobs, so these routes may wait until their timeout.
     const waits = /\/(payloads|copies|info)$/.test(route);
     for (const [who, caller] of holders) {
       await keepAsOwner(route);
