@@ -259,7 +259,7 @@ export class Caller {
       }
       const why = error instanceof Error ? messageOf(error) : String(error);
       const message = `${master} did not respond: ${why}`;
-      const details = { cause: error, ...(isSilence(error) && { hint: slowMasterHint }) };
+      const details = { cause: error, ...hintFor(error) };
       return { ok: false, error: new SkeinError("unreachable", message, details) };
     } finally {
       guard.watch?.end();
@@ -383,6 +383,13 @@ function resumes({ path }: CallRequest): boolean {
 function outageText({ code, message, cause }: SkeinError): string {
   if (code !== "unreachable") return message;
   return isSilence(cause) ? "The leader did not respond in time." : "No leader can be reached.";
+}
+
+/** Overrides the default hint, which assumes that no master is running. */
+function hintFor(error: unknown): { hint: string } | undefined {
+  if (isSilence(error)) return { hint: slowMasterHint };
+  if (!(error instanceof ProbeMissed)) return undefined;
+  return { hint: "The master may be overloaded or down. Check its machine, and retry." };
 }
 
 function isLongPoll({ path }: CallRequest): boolean {
