@@ -75,6 +75,14 @@ describe("a laptop cluster", () => {
     await expect(starting).rejects.toThrow("enough");
   });
 
+  it("is not waited for after an abort that precedes its process", async () => {
+    const cli = await fakeUp(`process.stdin.resume();`);
+    const controller = new AbortController();
+    const starting = startLaptop({ cli, signal: controller.signal });
+    controller.abort(new Error("enough"));
+    await expect(starting).rejects.toThrow("enough");
+  });
+
   it("that ignores SIGTERM is killed", { timeout: 15_000 }, async () => {
     const cli = await fakeUp(
       `${ready.replace("{ args }", "{ pid: process.pid, args }")}

@@ -156,6 +156,7 @@ async function readyLine(
   exited: Promise<void>,
   signal: AbortSignal | undefined,
 ): Promise<Ready> {
+  signal?.throwIfAborted();
   if (!child.stdout) throw new Error("its output could not be parsed");
   const limit = AbortSignal.timeout(readyMs);
   const over = signal ? AbortSignal.any([signal, limit]) : limit;
