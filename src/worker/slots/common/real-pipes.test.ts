@@ -1,8 +1,9 @@
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { onceAllRead, RealPipes, type Piped } from "./real-pipes.ts";
 
@@ -91,6 +92,24 @@ test("what is printed is read to its end, however long its reader pauses", async
   });
   expect(bytes).toBe(4);
   pipes.close();
+});
+
+test("output that is still in the pipe survives a stall of the reading process", async () => {
+  const pipes = new RealPipes();
+  onTestFinished(() => pipes.close());
+  // Timers are the next phase of the event loop after this one.
+  await setImmediate();
+  const marker = join(folder, "printed");
+  const args = ["-c", 'echo hi; : > "$0"', marker];
+  const { stdout } = pipes.spawn("/bin/sh", args, { folder, stdin: "ignore" });
+  let text = "";
+  stdout.on("data", (chunk: Buffer) => (text += chunk.toString()));
+  const allRead = new Promise<void>((resolve) => onceAllRead([stdout], resolve));
+  await new Promise((resolve) => process.nextTick(resolve));
+  do Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600);
+  while (!existsSync(marker));
+  await allRead;
+  expect(text).toBe("hi\n");
 });
 
 const paused = new Set<Readable>();

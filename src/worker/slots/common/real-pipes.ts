@@ -125,16 +125,23 @@ const silentMs = 500;
 export function onceAllRead(streams: readonly Readable[], done: () => void): void {
   let open = streams.length;
   for (const stream of streams) {
+    let lastCheck: NodeJS.Immediate | undefined;
     const closed = () => {
       clearTimeout(timer);
+      clearImmediate(lastCheck);
       if (--open === 0) done();
     };
     const giveUp = () => {
       if (stream.isPaused()) timer.refresh();
       else stream.destroy();
     };
-    const timer = setTimeout(giveUp, silentMs);
-    stream.on("data", () => timer.refresh());
+    // After a stall of this process, timers fire before pipes are read.
+    const timer = setTimeout(() => (lastCheck = setImmediate(giveUp)), silentMs);
+    const restart = () => {
+      clearImmediate(lastCheck);
+      timer.refresh();
+    };
+    stream.on("data", restart).on("resume", restart);
     if (stream.closed) closed();
     else stream.once("close", closed);
   }
