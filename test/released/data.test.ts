@@ -32,6 +32,7 @@ test.for(releases)(
       cpus: 4,
       dir: unpackData(release),
     });
+    await cancelScheduledRuns(cluster);
     const now = await askAll(cluster, lastBatch);
     // Fields may be added, but not removed.
     for (const [question, answer] of Object.entries(answers)) {
@@ -62,6 +63,16 @@ test("the journal of 0.6.0 still has what its flow saved", async () => {
   const saves = [...state.jobs.values()].flatMap((job) => savedBy(job, 0) ?? []);
   expect(saves).toMatchObject([{ step: 1, value: '{"first":9}' }]);
 });
+
+/** A schedule may have come due since the release, and its run would change the counts of its queue. */
+async function cancelScheduledRuns(cluster: ProcessCluster): Promise<void> {
+  await using skein = await cluster.connect();
+  const { client } = skein;
+  for (const { name } of (await client.schedules()).items) {
+    await client.pauseSchedule(name, { paused: true });
+    await client.cancelJobs({ filter: `schedule:${name}` });
+  }
+}
 
 const squaresUpTo = (last: number) => Array.from({ length: last }, (_, n) => (n + 1) ** 2);
 
