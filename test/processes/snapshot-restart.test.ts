@@ -109,6 +109,9 @@ test("where the history is gone too, new jobs have their own results, and who as
   await using skein = await cluster.connect();
   const lost: Jobs = new Map();
   await runJobs(cluster, skein, lost, 50);
+  // The archive commits lazily, and has nothing to roll back until then.
+  const { journal } = await skein.client.status();
+  await until(async () => (await skein.client.status()).archive.watermark >= journal.index);
   await loseJournalsEnd(cluster);
   rmSync(join(cluster.dir, "masters", "m1", "history"), { recursive: true });
   await cluster.startMaster();
