@@ -1,4 +1,4 @@
-/** Clusters with small sizes: under a steady load, with a backlog, and over its quota. */
+/** Clusters with small sizes: under a steady load, with a backlog, and over their quota. */
 import { randomBytes, randomUUID } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -179,7 +179,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     const cluster = scaledCluster();
     const master = await cluster.start({ archiveBytes: 64 * mib });
     await using _ = await workerFor(cluster, master);
-    const peak = await runSteadily({ cluster, master }, 120, () => mails(10, () => noise(10_000)));
+    const peak = await runSteadily({ cluster, master }, 150, () => mails(10, () => noise(10_000)));
     expect(peak.share, peak.line).toBeLessThan(1.2);
     await expect
       .poll(() => master.client.status())
@@ -199,10 +199,12 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     const master = await cluster.start();
     const { url, token } = await cluster.start({ id: "m2" });
     await using _ = await workerFor(cluster, master);
-    await runSteadily({ cluster, master }, 200, () => mails(10, () => noise(10_000)), 100);
+    const group = () => mails(10, () => noise(10_000));
+    const peak = await runSteadily({ cluster, master }, 200, group, 100);
+    expect(peak.share, peak.line).toBeLessThan(1.2);
     const headers = { authorization: `Bearer ${token}` };
     const ofStandby = async () => (await fetch(`${url}/v1/status`, { headers })).json();
-    const archive = { since: expect.any(String), fits: { in: "database" } };
+    const archive = { since: expect.any(String), cutBySize: true, fits: { in: "database" } };
     await expect.poll(ofStandby).toMatchObject({ master: { id: "m2" }, archive });
   });
 
@@ -231,7 +233,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
   });
 
-  test("a database far over its quota finishes its jobs with their steps, children and events", async () => {
+  test("a database far over their quota finishes its jobs with their steps, children and events", async () => {
     const cluster = scaledCluster();
     const roomy = await cluster.start({ databaseBytes: 1_000 * mib });
     await (await workerFor(cluster, roomy))[Symbol.asyncDispose]();
@@ -292,7 +294,11 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
       await using _ = await workerFor(cluster, master);
       await runSteadily({ cluster, master }, 500, () => mails(10, () => noise(50_000)), 100);
       const { archive } = await master.client.status();
-      expect(archive).toMatchObject({ since: expect.any(String), fits: { in: "disk" } });
+      expect(archive).toMatchObject({
+        since: expect.any(String),
+        cutBySize: true,
+        fits: { in: "disk" },
+      });
     },
   );
 });
