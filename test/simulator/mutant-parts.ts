@@ -10,6 +10,8 @@ export function testMutants(part: 1 | 2 | 3 | typeof parts): void {
   for (const mutant of allMutants.filter((_, n) => n % parts === part - 1)) {
     it(`a mutant of ${mutant.workload} is caught: ${mutant.name}`, async () => {
       expect(await checkMutant(mutant)).toBeTruthy();
+      // A seed that also fails without the patches proves nothing about them.
+      await expect(checkMutant({ ...mutant, patches: [] })).rejects.toThrow("no longer catches");
     });
   }
 }
