@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { root } from "./projects.ts";
 
 /**
- * The most core seconds that the files may cost together, on the reference machine. The caps keep `npm test` within
- * 5 minutes and the gate within 25, on two cores with 60% of that speed. To make room, move a file to the sweep.
+ * The most core seconds that the files may cost together, on the reference machine. On its two cores, the caps leave
+ * about a quarter of the 5 minutes and the 25 minutes in reserve. To make room, move a file to the sweep.
  */
-export const caps = { npmTest: 360, gate: 1_450 };
+export const caps = { npmTest: 325, gate: 1_450 };
 
 export const costsPath: string = join(root, "test/suites/costs.txt");
 
@@ -19,7 +19,7 @@ export interface Cost {
   readonly waitSeconds: number;
 }
 
-/** A file without a row counts as an average unit test until the table is refreshed. */
+/** A new unit test counts as an average one until the table is refreshed. */
 const unmeasured: Cost = { cpuSeconds: 0.5, waitSeconds: 0 };
 
 export type Costs = ReadonlyMap<string, Cost>;

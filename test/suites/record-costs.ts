@@ -2,7 +2,7 @@
 // measurements of `.ci/run` in this checkout. Use an otherwise idle Linux machine.
 
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { deflateSync } from "node:zlib";
 import { caps, coreSeconds, costsPath, formatCost, readCosts } from "./costs.ts";
@@ -30,6 +30,8 @@ const rows = filesOf([...gate, ...sweep])
     return cost ? [formatCost(file, cost)] : [];
   });
 writeFileSync(costsPath, header + rows.join(""));
+// Recording the log again could overwrite newer measurements.
+rmSync(log);
 
 const total = (projects: typeof gate) => Math.round(coreSeconds(costs, filesOf(projects)));
 console.log(`This machine has ${speed.toFixed(2)} times the speed of the reference machine.`);

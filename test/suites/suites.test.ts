@@ -14,9 +14,13 @@ const gateFiles = filesOf(gate);
 const sweepFiles = filesOf(sweep);
 const listedProjects = gate.filter((project) => project !== "unit");
 
-test("every listed file of the gate has a recorded cost", () => {
-  const missing = filesOf(listedProjects).filter((file) => !costs.has(file));
-  expect(missing, `Run: npm run costs -- ${missing.join(" ")}`).toEqual([]);
+test.each([
+  ["every file other than a unit test", filesOf([...listedProjects, ...sweep]), 0],
+  ["all but ten unit tests", filesOf(["unit"]), 10],
+])("a cost is recorded for %s", (_, files, missingMax) => {
+  const missing = files.filter((file) => !costs.has(file));
+  const remedy = `Run: npm run costs -- ${missing.join(" ")}`;
+  expect(missing.length, remedy).toBeLessThanOrEqual(missingMax);
 });
 
 test.each([
