@@ -10,7 +10,7 @@ import { createProducer, type Producer } from "./index.ts";
 
 const callTimeout = 30_000;
 
-test("a master that responds within a second has its responses reported", async () => {
+test("responses within a second are reported correctly", async () => {
   expect(await deleteThirty(1_000)).toBe(30);
   expect(await enqueueNew(1_000)).toBe(true);
 });

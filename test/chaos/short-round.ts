@@ -15,7 +15,7 @@ export async function expectPromisesHold(options: Omit<RoundOptions, "seconds">)
   const stamped = history.operations.filter((one) => one.kind === "read" && one.index);
   expect(stamped.length).toBeGreaterThan(0);
   console.log(
-    `seed ${options.seed}: ${strikes} blows, ${terms} terms, ${tasks} tasks: nothing broken`,
+    `seed ${options.seed}: ${strikes} faults, ${terms} terms, ${tasks} tasks: no violations`,
   );
 }
 

@@ -84,7 +84,7 @@ test("an exported child runs by name, and another one is refused with the reason
 
 test("the app's output and errors reach those of `skein up`, and the job's log", async () => {
   const job = await enqueue("loud");
-  // The line omits what follows the failure if the leader needs over a second to tell, so that the error is not
+  // The line omits the next action if the leader takes over a second to report it, so that the error is not
   // held back. app-console.test.ts checks that part.
   await up.prints(/^loud \w{8} \| .*Attempt 1 failed.*: Error: out of stock$/m);
   await expect.poll(() => up.text.stdout).toBe('{"msg":"ordered"}\n');

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { encodeBatch, newBatchId, newJournalId } from "../batch.ts";
 import { beginSqliteJournal } from "./begin.ts";
 
-test("a journal that was begun is closed without a garbage collection, also after a refusal", async () => {
+test("a new journal is closed without garbage collection, even after a refusal", async () => {
   const dir = mkdtempSync(join(tmpdir(), "skein-begin-"));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const path = join(dir, "journal.db");
