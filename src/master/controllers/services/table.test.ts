@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { tableSchema } from "../../../protocol/services/gateway-views.ts";
 import { Leader } from "./services.fixture.ts";
@@ -86,6 +86,20 @@ test("the replicas of a silent or lost worker are the last resort, until others 
   expect(web()?.replicas).toMatchObject([{ state: "silent", worker: "w1" }]);
   leader.say(leader.replicas()[0] ?? expect.unreachable(), "ready");
   expect(web()?.replicas).toMatchObject([{ state: "ready", worker: "w2" }]);
+});
+
+// A known fault: the journal records silence only for an active worker.
+describe("the replica of a silent cordoned worker", () => {
+  let listed: unknown;
+  beforeAll(() => {
+    const { leader, worker, states } = serving();
+    leader.ask({ kind: "drain", worker, exit: false, deadlineMs: 0, undo: false });
+    leader.ask({ kind: "workerNews", worker, incarnation: "w1-1", news: "silent" });
+    listed = states();
+    expect(listed).toBeOneOf([["silent"], ["ready"]]);
+  });
+
+  test.fails("is the last resort", () => expect(listed).toEqual(["silent"]));
 });
 
 test("a service that is being removed is not in the table", () => {
