@@ -20,7 +20,7 @@ if (!(mark in childProcess)) {
       // A thread that runs from its source is compiled by esbuild.
       if (program.includes("esbuild")) return start(program, ...rest);
       throw new Error(
-        `A unit test starts ${program}. List its file under "sweep" or "components" in test/suites/projects.ts.`,
+        `A unit test starts ${program}. Move it to test/processes, and run: npm run costs -- FILE`,
       );
     };
     Object.assign(childProcess, { [name]: guarded, [mark]: true });

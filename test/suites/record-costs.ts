@@ -38,8 +38,11 @@ console.log(`This machine has ${speed.toFixed(2)} times the speed of the referen
 console.log(`npm test: ${total(npmTest)} of ${caps.npmTest} core seconds`);
 console.log(`the gate: ${total(gate)} of ${caps.gate}`);
 console.log(`the sweep: ${total(sweep)}`);
+console.log("Review and commit test/suites/costs.txt.");
 
 function measure(files: readonly string[]): void {
+  const unknown = files.find((file) => !existsSync(file));
+  if (unknown) fail(`There is no test file ${unknown}. Give its path from the project's root.`);
   mkdirSync(dirname(log), { recursive: true });
   writeFileSync(log, "");
   const env = { ...process.env, TEST_COST_LOG: log, SKEIN_TEST_NO_SKIPS: "1" };

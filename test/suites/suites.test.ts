@@ -19,7 +19,7 @@ test.each([
   ["all but ten unit tests", filesOf(["unit"]), 10],
 ])("a cost is recorded for %s", (_, files, missingMax) => {
   const missing = files.filter((file) => !costs.has(file));
-  const remedy = `Run: npm run costs -- ${missing.join(" ")}`;
+  const remedy = `Run \`npm run costs -- ${missing.join(" ")}\``;
   expect(missing.length, remedy).toBeLessThanOrEqual(missingMax);
 });
 
