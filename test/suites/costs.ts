@@ -6,7 +6,7 @@ import { root } from "./projects.ts";
 
 /**
  * The most core seconds that the files may cost together, on the reference machine. On its two cores, the caps leave
- * about a quarter of the 5 minutes and the 25 minutes in reserve. To make room, move a file to the sweep.
+ * a tenth to a quarter of the 5 minutes and the 25 minutes in reserve. To make room, move a file to the sweep.
  */
 export const caps = { npmTest: 325, gate: 1_450 };
 

@@ -233,7 +233,7 @@ describe.skipIf(!hasPostgres())("with small sizes (needs PostgreSQL)", () => {
     await expect.poll(() => isAccepted(master, mails(1, typical))).toBe(true);
   });
 
-  test("a database far over their quota finishes its jobs with their steps, children and events", async () => {
+  test("a database far over its quota finishes its jobs with their steps, children and events", async () => {
     const cluster = scaledCluster();
     const roomy = await cluster.start({ databaseBytes: 1_000 * mib });
     await (await workerFor(cluster, roomy))[Symbol.asyncDispose]();
