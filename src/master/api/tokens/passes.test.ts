@@ -5,7 +5,6 @@ import { servicesLevel } from "../../../core/masters/feature-level.ts";
 import { MemoryStore } from "../../../journal/memory.ts";
 import { workerKey } from "../../../payloads/transfer/grants.ts";
 import { makePass } from "../../../payloads/transfer/passes.ts";
-import { limits } from "../../../protocol/limits.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
 import { checkMs } from "../http/token-requests.ts";
@@ -50,16 +49,12 @@ test("the pass of a service that the cluster's own token deployed is still only 
 });
 
 test("a pass may do what a submitter may, except change services, schedules and hooks, replay, and touch tokens", async () => {
-  // The workers have no sessions, so they would be lost as time passes.
-  leader.master.sessions.stop();
   const ana = await holder(leader, "submitter", "ana");
   const { pass } = await replicaOf(leader, "ana");
   const isForbidden = async (route: string, who: Holder) => {
     const [method = "", path = ""] = route.split(" ");
-    const answer = leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who);
-    // The worker never lists its blobs, so these routes may wait until their timeout.
-    const waits = /^\/v1\/(data|payloads)/.test(path);
-    return (await (waits ? leader.expire(limits.heldMs, answer) : answer)).status === 403;
+    const answer = await leader.call(method, path.replace(/\/:[a-z]+/g, "/ana"), who);
+    return answer.status === 403;
   };
   const beyond = [
     "PATCH /v1/services/:service",

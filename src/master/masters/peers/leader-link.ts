@@ -156,7 +156,8 @@ export class LeaderLink {
     call.connection?.send([{ ...hello, addresses: [...addresses] }]);
   }
 
-  #ended(call: Call, { how, reason }: DialEnd): void {
+  /** `delayMs` overrides the backoff before the next dial. */
+  #ended(call: Call, { how, reason }: DialEnd, delayMs?: number): void {
     if (this.#call !== call) return;
     this.#call = null;
     call.cancelDeadline();
@@ -165,11 +166,11 @@ export class LeaderLink {
       this.#ports.log.info("the connection to the leader was lost", { reason });
       this.#failures = 0;
       this.#refusing.clear();
-      return this.#dial();
+      return delayMs === undefined ? this.#dial() : this.#retry(delayMs);
     }
     this.#failures++;
     if (how === "refused") this.#refused(call.address);
-    this.#retry(Math.min(delayMsMax, delayMsMin * 2 ** Math.min(this.#failures - 1, 8)));
+    this.#retry(delayMs ?? Math.min(delayMsMax, delayMsMin * 2 ** Math.min(this.#failures - 1, 8)));
   }
 
   #retry(delayMs: number): void {
@@ -275,8 +276,7 @@ export class LeaderLink {
 
   #turnedAway(call: Call, code: string, message: string): void {
     call.connection?.close(message);
-    this.#ended(call, { how: "failed", reason: message });
-    this.#retry(refusedDelayMs);
+    this.#ended(call, { how: "failed", reason: message }, refusedDelayMs);
     if (this.#refusedWords === message) return;
     this.#refusedWords = message;
     this.#ports.onRefused(code, message);

@@ -294,6 +294,16 @@ test("a master that is too old for the feature level is refused, and is no stand
   expect(standby.refusals).toEqual([expect.stringMatching(/b runs 1.0.0.* Upgrade it to 2.0.0/)]);
 });
 
+test("a standby that is refused after its welcome backs off before it dials again", () => {
+  leader.elect(1, standby);
+  net.clock.pass(100);
+  net.links[0]?.down.send([{ kind: "refuse", code: "bad_request", message: "Invalid frame." }]);
+  net.clock.pass(4_000);
+  expect([net.dials, liveIds()]).toEqual([1, []]);
+  net.clock.pass(2_000);
+  expect([net.dials, liveIds()]).toEqual([2, ["b"]]);
+});
+
 test("two masters of one id are told so, and the second is not let in", () => {
   const twin = new Fellow(net, "a", {}, "a2");
   twin.leads = twin.term = 1;
