@@ -148,6 +148,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     orphans: _orphans,
     rested: _rested,
     undosReady: _undosReady,
+    failedUndos: _failedUndos,
     unique: _unique,
     readers: _readers,
     deleting,

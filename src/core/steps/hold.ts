@@ -9,7 +9,7 @@ import { countPhase } from "../jobs/phases.ts";
 import { noteUnderway } from "../jobs/underway.ts";
 import type { Job, State } from "../state.ts";
 import { sumSteps } from "../sums.ts";
-import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
+import { bytesOfSteps, nothing, stepsOf, undosIn } from "./steps.ts";
 import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
 
@@ -62,6 +62,8 @@ export function setUndo(state: State, job: Job, task: number, undo: UndoStatus |
     steps.undo = undo;
     state.undosReady.delete(steps);
   });
+  if (undosIn(job, "failed") > 0) state.failedUndos.add(job);
+  else state.failedUndos.delete(job);
 }
 
 /** Called just before a task ends. An attempt that is still running may record the steps that it finishes (Q12). */
