@@ -25,6 +25,7 @@ import { thrownOfLine } from "../worker/slots/steps/step-errors.ts";
 import { Halt } from "../worker/slots/steps/step-halts.ts";
 import { Suspended, type Invocation } from "../worker/slots/steps/step-port.ts";
 import { StepRun } from "../worker/slots/steps/step-run.ts";
+import { refusedStep } from "../worker/slots/steps/step-texts.ts";
 import { fakeTaskContext, fileInMemory } from "./fakes.ts";
 import { activeResources, lateCallOf, quietMs } from "./late-calls.ts";
 import { asInSlot, memorySkein } from "./memory-skein.ts";
@@ -274,10 +275,12 @@ function attempt(
   { input, defaults }: { readonly input: unknown; readonly defaults: string | undefined },
   number: number,
 ): Promise<unknown> {
-  const { task, port, finalErrors, attemptsMax, base, flow, stop } = trial;
+  const { task, port, finalErrors, attemptsMax, base, stop } = trial;
   let forget = () => {};
   return new Promise((resolve, reject) => {
     const suspension = new AbortController();
+    const signal = AbortSignal.any([base.signal, suspension.signal]);
+    let hasReadSignal = false;
     const isLast = () => port.failures + 1 >= attemptsMax;
     let abandoned: AbandonedFunction | undefined;
     let isStarting = true;
@@ -294,7 +297,9 @@ function attempt(
       lingerMs: 0,
       quietMs,
       isStarting: () => isStarting,
-      warn: (text) => console.error(`[skein] ${text}`),
+      warn,
+      interruption: () => (hasReadSignal && signal.aborted ? asError(signal.reason) : undefined),
+      onRefused: (name) => warn(refusedStep(name)),
       onProgress() {},
       onFail: reject,
       onLate: (name) => abandoned?.acted(name),
@@ -315,19 +320,10 @@ function attempt(
         suspension.abort(error);
       },
     });
-    const signal = AbortSignal.any([base.signal, suspension.signal]);
-    const context = {
-      ...base,
-      ...flow.watching(stepCallsOf(run)),
-      attempt: number,
-      fence: number,
-      maxAttempts: attemptsMax,
-      signal,
-      emit: emitOf(trial, run),
-    };
-    const isLastAttempt = () => run.currentStep?.isLastTry ?? isLast();
-    Object.defineProperty(context, "isLastAttempt", { get: isLastAttempt });
-    Object.defineProperty(context, "failures", { get: () => port.failures });
+    const context = contextOf(trial, run, number, () => {
+      hasReadSignal = true;
+      return signal;
+    });
     (async () => task.run?.(input as never, context as never))()
       .then(
         (value) => run.finish({ value }),
@@ -336,6 +332,32 @@ function attempt(
       .then(resolve, reject);
     isStarting = false;
   }).finally(() => forget());
+}
+
+function contextOf(trial: Trial, run: StepRun, number: number, readSignal: () => AbortSignal) {
+  const { port, attemptsMax, base, flow } = trial;
+  const context = {
+    ...base,
+    ...flow.watching(stepCallsOf(run)),
+    attempt: number,
+    fence: number,
+    maxAttempts: attemptsMax,
+    emit: emitOf(trial, run),
+  };
+  const getters = {
+    signal: readSignal,
+    isLastAttempt: () => run.currentStep?.isLastTry ?? port.failures + 1 >= attemptsMax,
+    failures: () => port.failures,
+  };
+  for (const [name, get] of Object.entries(getters)) {
+    const set = (value: unknown) => Object.defineProperty(context, name, { value, writable: true });
+    Object.defineProperty(context, name, { get, set });
+  }
+  return context;
+}
+
+function warn(text: string): void {
+  console.error(`[skein] ${text}`);
 }
 
 /** The next attempt has another list, so what this one has left behind is dropped, as in a slot. */

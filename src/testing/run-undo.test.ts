@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
 import { setImmediate } from "node:timers/promises";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { z } from "zod";
 import { defineCommand, defineTask, type UndoneTask } from "../sdk/index.ts";
 import { runTask } from "./run-task.ts";
@@ -90,4 +91,31 @@ test("an undo is refused for a gang, for a command, and if it is not a function"
   const command = { name: "b", argv: ["true"], undo } as const;
   expect(() => defineCommand(command)).toThrow("A command cannot have an undo");
   expect(() => defineTask({ name: "c", run, undo: "b" as never })).toThrow("not a function");
+});
+
+test("a step that stops early at a cancel gives its value only to the undo, and a step in finally is reported", async () => {
+  using warnings = vi.spyOn(console, "error").mockReturnValue();
+  const reply = defineTask({
+    name: "reply",
+    async run(_, ctx) {
+      try {
+        ledger.push(await ctx.step("answer", () => once(ctx.signal, "abort").then(() => "half")));
+      } finally {
+        await ctx.step("release", () => ledger.push("release"));
+      }
+    },
+    undo: (_input, _ctx, task) => void undone.push(task),
+  });
+  await expect(runTask(reply, null, { cancelAt: "answer" })).rejects.toThrow("cancelled");
+  expect([ledger, undone[0]?.values]).toEqual([[], { answer: "half" }]);
+  expect(warnings.mock.calls.flat()).toEqual([
+    expect.stringContaining('"answer" returned after its attempt was aborted'),
+    expect.stringMatching(/"release" was skipped.*undo/),
+  ]);
+});
+
+test("a task that stops early at the test's own signal does not succeed", async () => {
+  const load = defineTask({ name: "load", run: (_, { signal }) => (signal.aborted ? 0 : 60) });
+  const context = { signal: AbortSignal.abort(new Error("enough")) };
+  await expect(runTask(load, null, { context })).rejects.toThrow("enough");
 });

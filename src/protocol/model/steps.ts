@@ -36,7 +36,8 @@ export const countedStepTypes: readonly StepType[] = ["value", "error", "sleep",
  * - `value` and `event`: JSON, or a reference line (see lines.ts). It is empty for undefined.
  * - `failed` is a failed try of a step that will be retried, and `exhausted` is the last try. `error` follows once
  *   the function has continued past the step. All three contain the error as JSON. `reset` clears the first two.
- * - `began` is a step that was still running when the function continued, as after a race. It is empty.
+ * - `began` is a step that has no outcome. It is empty if the step was still running when the function continued, as
+ *   after a race. If the step was interrupted, it has the value that the step returned (see `isInterrupted`).
  * - `sleep` and `wait` begin a wait, and have its deadline in wall-clock ms. `child` has the child's id.
  * - `over` ends a wait without an event, and has the type of that wait.
  * - `received` is a `waitFor` whose event had already arrived, and `stopped` is a `stopWaiting`. Both are empty.
@@ -55,6 +56,32 @@ export interface StepRecord {
   readonly call?: CallFacts | undefined;
 }
 
+/**
+ * Whether this is the value of a step that returned after an abort that it could see (K14). It has no type of its own,
+ * so that it needs no feature level: masters of 0.8.0 accept it, and their workers run the step again.
+ */
+export function isInterrupted({ type, call }: Pick<StepRecord, "type" | "call">): boolean {
+  return type === "began" && call?.unusable !== undefined;
+}
+
+/** Whether the record has a value that a step returned, which may refer to stored payloads. */
+export function hasStepValue(record: Pick<StepRecord, "type" | "call">): boolean {
+  return record.type === "value" || isInterrupted(record);
+}
+
+/** An interrupted step may have taken effect, so an undo gets its latest value unless the step has finished since. */
+export function recordsForUndo(records: readonly StepRecord[]): StepRecord[] {
+  const values = new Map<string, string>();
+  for (const record of records) {
+    const { type, name, value } = record;
+    if (type === "value") values.delete(name);
+    // A run that returned nothing must not hide what an earlier one has done.
+    else if (isInterrupted(record) && (value !== "" || !values.has(name))) values.set(name, value);
+  }
+  const interrupted = [...values].map(([name, value]) => ({ type: "value", name, value }) as const);
+  return [...records.filter((record) => !isInterrupted(record)), ...interrupted];
+}
+
 /** The context in which the function made a call. A replay restores the order of outcomes from this (Q10). */
 export interface CallFacts {
   /** A digest of the code and its configuration. */
@@ -69,9 +96,9 @@ export interface CallFacts {
   readonly parent?: string | undefined;
   /** With `failed` and `exhausted`: the number of times that the step has thrown, including this one. */
   readonly tries?: number | undefined;
-  /** With `value`: why the step's value could not be recorded. */
+  /** With `value`: why the step's value could not be recorded. With `began`: the abort that interrupted it. */
   readonly unusable?: string | undefined;
-  /** With `value`, `failed` and `exhausted` of a step. Only views read it, so it cannot change a replay. */
+  /** Set once a step's function has ended. Only views read it, so it cannot change a replay. */
   readonly timing?: StepTiming | undefined;
 }
 

@@ -7,7 +7,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
-import type { StepRecord } from "../../../protocol/model/steps.ts";
+import { hasStepValue, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { Master } from "../../wiring/parts.ts";
 import { rangesText } from "../../storage/store-error.ts";
 import { mayLackLast } from "./whole-records.ts";
@@ -51,9 +51,10 @@ export async function packedCopy(
   return { records, payloads: [...new Set(records.flatMap(payloadsOf))] };
 }
 
-function payloadsOf({ type, value }: StepRecord): string[] {
+function payloadsOf(record: StepRecord): string[] {
+  const { value } = record;
   // An event is plain JSON, whose text may only look like a file.
-  const files = type === "value" ? filesIn(Buffer.from(value)) : [];
+  const files = hasStepValue(record) ? filesIn(Buffer.from(value)) : [];
   // The leader checked this reference when it recorded it.
   const own = value.startsWith("@")
     ? [(JSON.parse(value.slice(1)) as { stored: StoredPayload }).stored]
@@ -69,13 +70,13 @@ async function shrunk({ relay }: Master, records: readonly StepRecord[]): Promis
     ([a], [b]) => (sizes[b] ?? 0) - (sizes[a] ?? 0),
   );
   for (const [i, record] of largestFirst) {
-    const { type, value } = record;
+    const { value } = record;
     const size = sizes[i] ?? 0;
     if (bytes <= limits.partBytesMax || size <= referenceBytes) break;
     if (value.startsWith("@")) continue;
     const json = Buffer.from(value);
     const { hash } = await relay.uploads.store(Readable.from([json]), { size });
-    const inside = type === "value" ? filesIn(json) : [];
+    const inside = hasStepValue(record) ? filesIn(json) : [];
     const files = inside.map((file) => ({ $skein: "File", hash: file.hash, size: file.size }));
     const reference = { stored: { hash, size }, ...(files.length > 0 && { files }) };
     result[i] = { ...record, value: `@${JSON.stringify(reference)}` };

@@ -14,7 +14,7 @@ import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
 import { checkInbox } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { payloadsOf, readLine } from "../data/kept-line.ts";
-import { firstStepTypes, type StepRecord } from "../../../protocol/model/steps.ts";
+import { firstStepTypes, hasStepValue, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { Bearer } from "../../access/bearer.ts";
 
 export async function handleAttemptSteps(
@@ -60,7 +60,7 @@ async function record(
 ): Promise<StepsRecorded> {
   // Like an outcome, a record belongs to work that was accepted, so it may use the reserve (J7).
   checkInbox(master);
-  const lines = asks.flatMap((ask) => (ask.type === "value" ? [ask.value] : []));
+  const lines = asks.flatMap((ask) => ("value" in ask && hasStepValue(ask) ? [ask.value] : []));
   const payloads = [...new Set(lines.flatMap((line) => payloadsOf(readLine(line))))];
   // A retry takes over the reference in a record of any type.
   const references = asks.flatMap((ask) =>

@@ -4,7 +4,7 @@ import { isEnded } from "../../../core/columns.ts";
 import type { StepsView, StepView, TryView } from "../../../protocol/apps/step-views.ts";
 import { parseForView } from "../../../protocol/data/decode.ts";
 import type { TaskError } from "../../../protocol/model.ts";
-import { isWaitType, type StepType } from "../../../protocol/model/steps.ts";
+import { isInterrupted, isWaitType, type StepType } from "../../../protocol/model/steps.ts";
 import type { Archive } from "../../storage/archive/archive.ts";
 import type { ArchivedStep } from "../../storage/archive/step-records.ts";
 import { readLine } from "../data/kept-line.ts";
@@ -84,6 +84,8 @@ function itemsOf(records: readonly ArchivedStep[], times: StepTimes): StepView[]
     } else if (type === "stopped") item.stopped = true;
     else if (type === "failed" || type === "exhausted") {
       Object.assign(item, { ended: at, failures: (item.failures ?? 0) + 1 }, endOf(record));
+    } else if (isInterrupted(record)) {
+      Object.assign(item, { ended: at, state: "failed", error: interruptionOf(record) });
     } else {
       // A step that succeeds after failed tries ends again.
       const ended = type === "value" && item.state === "failed" ? at : (item.ended ?? at);
@@ -99,12 +101,20 @@ function addTry(item: StepView, record: ArchivedStep, times: StepTimes): void {
   // This repeats the last try's error. Version 0.7.0 recorded no tries, but only this.
   if (type === "error" && item.tries) return;
   if (call?.parent !== undefined) item.parent = call.parent;
-  const error = type === "value" ? undefined : errorOf(value);
+  const error = type === "value" ? undefined : (interruptionOf(record) ?? errorOf(value));
   (item.tries ??= []).push({ ...times.tryOf(record), ...(error && { error }) });
 }
 
+/** An interrupted run appears as a failed try, although it does not count as one. Its value is only for an undo. */
+function interruptionOf(record: ArchivedStep): TryView["error"] {
+  if (!isInterrupted(record)) return undefined;
+  return { name: "Interrupted", message: `it returned after an abort: ${record.call?.unusable}` };
+}
+
 /** Returns undefined for a record that is no item of its own. */
-function kindOf({ type, value }: ArchivedStep, isInvoke: boolean): StepView["kind"] | undefined {
+function kindOf(record: ArchivedStep, isInvoke: boolean): StepView["kind"] | undefined {
+  const { type, value } = record;
+  if (isInterrupted(record)) return "step";
   if (stepEnds.includes(type)) return isInvoke ? "child" : "step";
   const wait = type === "over" ? value : type;
   if (wait === "sleep" || wait === "child") return wait;

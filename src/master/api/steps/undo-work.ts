@@ -7,6 +7,7 @@ import { stepsOf } from "../../../core/steps/steps.ts";
 import { originalOf } from "../../../core/undos/status.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { endReason } from "../../../protocol/model.ts";
+import { recordsForUndo } from "../../../protocol/model/steps.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { outcomeError } from "../jobs/outcome-json.ts";
@@ -32,5 +33,6 @@ export async function handleUndoWork(
   const records = await wholeRecords(master, { job: number, task }, { after: 0, count });
   const { outcome = { code, value: new Uint8Array(0) } } = await master.archive.task(number, task);
   const state = endReason(code).state === "failed" ? "failed" : "cancelled";
-  return { origin, state, error: { ...outcomeError(outcome) }, records };
+  // A worker of 0.8.0 would not find the interrupted values itself.
+  return { origin, state, error: { ...outcomeError(outcome) }, records: recordsForUndo(records) };
 }

@@ -39,6 +39,8 @@ export interface RunnerAttempt {
   startedAt: number;
   /** Set once the worker has asked to abort the attempt. */
   abort: SlotAbort | undefined;
+  /** Its code has read `ctx.signal`, or has used something else that an abort ends (interruption.ts). */
+  canSeeAbort?: boolean;
   /** Called when that request arrives. */
   onAbort: ((abort: SlotAbort) => void) | undefined;
   /** The attempt's span, if the job is traced. */
@@ -177,6 +179,11 @@ function stallsOf(host: AttemptHost, attempt: RunnerAttempt): AttemptStalls {
     isStepRunning: () => attempt.steps?.isStepRunning === true,
     log: (line) => host.within(attempt, () => host.scope.warn(line)),
   }));
+}
+
+/** Writes a warning to the attempt's log. */
+export function warn(host: AttemptHost, attempt: RunnerAttempt, text: string): void {
+  host.within(attempt, () => host.scope.warn(`[skein] ${text}`));
 }
 
 /** Returns a function that runs `act` in the attempt's context, even if a rate limiter calls it from another one. */

@@ -128,6 +128,7 @@ class CommandRun {
   #mirrors: AttemptMirrors | undefined;
   #hasFiles = false;
   #isBuild = false;
+  #wasSignalled = false;
   #ended = false;
 
   constructor(
@@ -195,6 +196,7 @@ class CommandRun {
     });
     stderr.on("data", (chunk: Buffer) => this.#printed(stderr, "stderr", chunk));
     child.on("exit", (exitCode, signal) => {
+      this.#wasSignalled = this.#attempt.abort !== undefined;
       this.#killRest(pid);
       const closed = () => this.#closed(exitCode, signal);
       // A command may trap the signal and exit with any code, so failures and builds wait for the slot's signal.
@@ -227,6 +229,8 @@ class CommandRun {
     clearTimeout(this.#killTimer);
     this.#options.onGroup(0);
     if (this.#ended) return;
+    if (exitCode === 0 && this.#wasSignalled)
+      return this.fail(endReasons.exit, "it was stopped", { tail: this.#tail.toString() });
     if (exitCode === 0) return this.#succeed();
     const end = exitCode === null ? { signal: signal ?? "unknown" } : { exitCode };
     const message = exitCode === null ? `killed by ${signal}` : `exit code ${exitCode}`;

@@ -123,6 +123,7 @@ export class SlotTaskContext {
 
   /** Aborted when the attempt is cancelled or times out. A grace period follows. */
   get signal(): AbortSignal {
+    this.#attempt.canSeeAbort = true;
     if (this.#controller) return this.#controller.signal;
     const controller = (this.#controller = new AbortController());
     if (this.#attempt.abort) controller.abort(abortError(this.#attempt.abort));
@@ -138,6 +139,7 @@ export class SlotTaskContext {
 
   /** Outside a gang, this is a gang of one. */
   get gang(): SlotGang {
+    if (this.#attempt.member) this.#attempt.canSeeAbort = true;
     return this.#attempt.member?.gang ?? (this.#alone ??= new SlotGang());
   }
 
@@ -252,6 +254,24 @@ export class SlotTaskContext {
   get kept(): (name: string) => Promise<unknown> {
     return (name) => this.#withFiles((files) => files.kept(name));
   }
+}
+
+// A program may add its own members to `ctx`, and a later release may use the same names. So an assignment replaces a
+// getter for that context, as it would replace a field.
+for (const [name, member] of Object.entries(
+  Object.getOwnPropertyDescriptors(SlotTaskContext.prototype),
+)) {
+  if (!("get" in member)) continue;
+  Object.defineProperty(SlotTaskContext.prototype, name, {
+    set(this: SlotTaskContext, value: unknown) {
+      Object.defineProperty(this, name, {
+        value,
+        writable: true,
+        enumerable: true,
+        configurable: true,
+      });
+    },
+  });
 }
 
 /** @throws SkeinError `not_yet` */

@@ -15,6 +15,7 @@ import type { Asker } from "./file-io.ts";
 interface AskingAttempt {
   readonly seq: number;
   readonly abort: SlotAbort | undefined;
+  canSeeAbort?: boolean;
   readonly steps?: { readonly isHalted: boolean };
   readonly abandoned?: { acted(): void } | undefined;
 }
@@ -147,7 +148,7 @@ export class SlotFiles implements FileAccess, Asker {
         const why = "stored files can be used only while a task is running. Await the call";
         throw this.#unanswered(by?.seq ?? 0, why);
       }
-      if (by.abort && !outlastsAbort) throw this.#unanswered(by.seq, by.abort.reason);
+      if (by.abort && !outlastsAbort) throw this.#cutOff(by, by.abort.reason);
       // The worker's answer has the type that belongs to the question.
       this.#send(question, { by, outlastsAbort, resolve: resolve as Pending["resolve"], reject });
     });
@@ -187,7 +188,7 @@ export class SlotFiles implements FileAccess, Asker {
     for (const [id, pending] of this.#pending) {
       if (pending.by.seq !== seq || pending.outlastsAbort) continue;
       this.#pending.delete(id);
-      pending.reject(this.#unanswered(seq, reason));
+      pending.reject(this.#cutOff(pending.by, reason));
     }
   }
 
@@ -198,6 +199,11 @@ export class SlotFiles implements FileAccess, Asker {
       ask: (question) => this.ask(question, running, outlastsAbort),
       doneWith: (path) => this.doneWith(path),
     };
+  }
+
+  #cutOff(attempt: AskingAttempt, reason: string): Unanswered {
+    attempt.canSeeAbort = true;
+    return this.#unanswered(attempt.seq, reason);
   }
 
   #unanswered(seq: number, reason: string): Unanswered {

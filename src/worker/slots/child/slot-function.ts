@@ -7,9 +7,10 @@ import { isTooLong } from "../../../protocol/data/values.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
 import { phase } from "../common/rows.ts";
+import { checkReturn } from "./interruption.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import { ModuleProblem, type TaskDefinition, type Validated } from "./slot-scope.ts";
-import { asWrapOf, runWrapped, type Wrap } from "./slot-wrap.ts";
+import { asWrapOf, runWrapped } from "./slot-wrap.ts";
 import { traceAttempt } from "./slot-trace.ts";
 import { endTooLarge, endWithText, type Failure, failureOf, serialise } from "./slot-result.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
@@ -200,16 +201,15 @@ export class FunctionRunner {
 
   #call(attempt: RunnerAttempt, input: unknown, context: SlotTaskContext): void {
     const ready = this.#ready;
-    const { scope, watcher } = this.#runner;
-    const wrap = scope.app?.wrap;
+    const runner = this.#runner;
     let result: unknown;
-    watcher?.started(attempt, input);
+    runner.watcher?.started(attempt, input);
     attempt.isStarting = true;
     try {
       const { trace } = attempt;
       result = trace
-        ? trace.run(() => runTask(ready, wrap, attempt, input, context))
-        : runTask(ready, wrap, attempt, input, context);
+        ? trace.run(() => runTask(ready, runner, attempt, input, context))
+        : runTask(ready, runner, attempt, input, context);
     } catch (error) {
       return this.#threw(attempt, error);
     } finally {
@@ -224,7 +224,10 @@ export class FunctionRunner {
   }
 
   #returned(attempt: RunnerAttempt, value: unknown): void {
-    if (attempt.steps) this.#endSteps(attempt, { value });
+    if (attempt.steps) return this.#endSteps(attempt, { value });
+    // Inside a `wrap`, the function has returned earlier and was checked then.
+    const interruption = !this.#runner.scope.app?.wrap && checkReturn(this.#runner, attempt);
+    if (interruption) this.#fail(attempt, interruption);
     else this.#succeed(attempt, value);
   }
 
@@ -289,13 +292,14 @@ export class FunctionRunner {
 
 function runTask(
   { task }: Prepared,
-  wrap: Wrap | undefined,
+  host: AttemptHost,
   attempt: RunnerAttempt,
   input: unknown,
   context: SlotTaskContext,
 ): unknown {
+  const wrap = host.scope.app?.wrap;
   if (!wrap) return task.run?.(input, context);
-  const run = () => untilHalt(attempt, () => task.run?.(input, context));
+  const run = () => untilHalt(host, attempt, () => task.run?.(input, context));
   return asWrapOf(attempt, () => runWrapped(wrap, context, run));
 }
 

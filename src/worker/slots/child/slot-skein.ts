@@ -7,10 +7,12 @@
 // - Steps are still recorded after an abort, until the attempt ends (Q12).
 
 import { setImmediate } from "node:timers/promises";
+import { isGeneratorObject } from "node:util/types";
 import { namedQueue } from "../../../client/named/queue.ts";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import type { Transport } from "../../../client/transport.ts";
+import { asError } from "../../../lib/as-error.ts";
 import { handledIf } from "../../../lib/handled.ts";
 import { standIn } from "../../../lib/stand-in.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
@@ -107,6 +109,8 @@ export class SlotSkein {
    * The first recorded success wins (K5), so its fallback result could otherwise beat that of a newer attempt.
    */
   #givenUp: Error | undefined;
+  /** A call has failed because the attempt is over, or the task has a handle or a stream whose calls would. */
+  #canSeeEnd = false;
 
   constructor(options: SlotSkeinOptions) {
     this.#o = options;
@@ -114,6 +118,13 @@ export class SlotSkein {
 
   get skein(): Skein {
     return (this.#skein ??= this.#standIn());
+  }
+
+  /** Why the attempt is over, if the task may have learned that from a call. */
+  get interruption(): Error | undefined {
+    if (!this.#canSeeEnd) return undefined;
+    const { signal } = this.#over;
+    return signal.aborted ? asError(signal.reason) : this.#givenUp;
   }
 
   /** Returns a client that has the attempt's pass. Its calls wait for a leader for as long as the attempt runs. */
@@ -291,8 +302,11 @@ export class SlotSkein {
     const current = this.#current();
     if (current && current !== this) return await current.#call(act);
     try {
-      return await act(await this.track(this.#opened()));
+      const result = await act(await this.track(this.#opened()));
+      this.#canSeeEnd ||= isGeneratorObject(result);
+      return result;
     } catch (error) {
+      this.#canSeeEnd ||= this.#over.signal.aborted || this.#givenUp !== undefined;
       if (!this.#current()) return never();
       // Throw `attempt_over` instead, which tells the slot not to blame the next attempt for an unawaited call.
       this.#over.signal.throwIfAborted();
@@ -381,8 +395,13 @@ export class SlotSkein {
         [sendNamed]: send,
         queue: (name) => namedQueue(send, name),
         map: (task, inputs, options) => {
+          this.#canSeeEnd = true;
           markHandled(inputs);
           return this.#use((skein) => skein.map(task, inputs, options));
+        },
+        submit: (...call) => {
+          this.#canSeeEnd = true;
+          return this.#use((skein) => skein.submit(...call));
         },
         ...(!isReplica && { put }),
         // The type of a kept value is not checked.

@@ -4,12 +4,15 @@ import { clearTimeout, setTimeout } from "node:timers";
 import { systemClock } from "../../../lib/clock.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { endReason } from "../../../protocol/model.ts";
 import type { StepTiming } from "../../../protocol/model/steps.ts";
 import { errorJson } from "../common/task-errors.ts";
 import { Halt } from "../steps/step-halts.ts";
 import { Suspended, type Drain } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
+import { refusedStep } from "../steps/step-texts.ts";
 import { AbandonedFunction } from "./abandoned-functions.ts";
+import { checkReturn, interruptionOf } from "./interruption.ts";
 import {
   abortError,
   type AttemptHost,
@@ -18,6 +21,7 @@ import {
   pauseTimeouts,
   type RunnerAttempt,
   skeinOf,
+  warn,
 } from "./slot-attempt.ts";
 import type { TaskDefinition } from "./slot-scope.ts";
 import { failureOf, serialise } from "./slot-result.ts";
@@ -53,7 +57,11 @@ export function beginSteps(
     quietMs: limits.stepQuietMs,
     isStarting: () => attempt.isStarting === true,
     isWrap: () => isWrapOf(attempt),
-    warn: (text) => host.within(attempt, () => host.scope.warn(`[skein] ${text}`)),
+    warn: (text) => warn(host, attempt, text),
+    interruption: () => interruptionOf(host, attempt),
+    onRefused(name) {
+      if (!runsAgain(attempt)) warn(host, attempt, refusedStep(name));
+    },
     pauseTimeouts: (why) => pauseTimeouts(host, attempt, why),
     onProgress: () => void (round ?? (attempt.failures = 0)),
     onRetry: (tries) => void (round ?? (attempt.failures = tries - 1)),
@@ -69,6 +77,13 @@ export function beginSteps(
   attempt.steps = steps;
   if (host.drain) drainSteps(attempt, host.drain);
   return steps;
+}
+
+/** Whether another attempt follows this aborted one, and so gets to the steps that it has refused. */
+function runsAgain(attempt: RunnerAttempt): boolean {
+  if (!attempt.abort) return false;
+  const { retry, charged } = endReason(attempt.abort.code);
+  return retry && !(charged && isLastAttempt(attempt));
 }
 
 function timeStep(host: AttemptHost, attempt: RunnerAttempt, name: string): () => StepTiming {
@@ -140,13 +155,21 @@ export async function suspendSkein(attempt: RunnerAttempt): Promise<void> {
 }
 
 /** Runs the function inside a `wrap`. It settles as the attempt must end, and resolves to a `Halt` at a suspension. */
-export async function untilHalt(attempt: RunnerAttempt, run: () => unknown): Promise<unknown> {
+export async function untilHalt(
+  host: AttemptHost,
+  attempt: RunnerAttempt,
+  run: () => unknown,
+): Promise<unknown> {
   attempt.steps?.checkNext();
   const halted = new Promise((resolve) => (attempt.onHalt = resolve));
   const promise = (async () => run())();
   attempt.promise = promise;
   const ended = promise.then(
-    (value) => attempt.steps?.finish({ value }) ?? value,
+    (value) => {
+      if (attempt.steps) return attempt.steps.finish({ value });
+      const interruption = checkReturn(host, attempt);
+      return interruption ? Promise.reject(interruption) : value;
+    },
     (error: unknown) => attempt.steps?.finish({ error }) ?? Promise.reject(error),
   );
   return Promise.race([halted, ended]).finally(() => {

@@ -2,7 +2,7 @@
 
 import type { KeySource } from "../../../lib/step-key.ts";
 import type { TaskError } from "../../../protocol/model.ts";
-import type { StepRecord } from "../../../protocol/model/steps.ts";
+import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { checkedKey } from "./slot-keys.ts";
 import { restoreDefaults, type Default } from "../steps/input-defaults.ts";
@@ -18,7 +18,8 @@ export interface UndoWork {
 type Reader = Pick<StepHost, "decode"> & { readonly port: Pick<StepPort, "load"> };
 
 export async function undoneTask({ origin, state, error, records }: UndoWork, reader: Reader) {
-  const ofType = (type: StepRecord["type"]) => records.filter((one) => one.type === type);
+  const all = recordsForUndo(records);
+  const ofType = (type: StepRecord["type"]) => all.filter((one) => one.type === type);
   const values: [name: string, value: unknown][] = [];
   // An event that was accepted belongs to the task, even if the task never read it. A step of the same name wins.
   for (const { name, value } of [...ofType("event"), ...ofType("value")]) {

@@ -7,6 +7,7 @@ import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import {
   countedStepTypes,
+  hasStepValue,
   type StepAsk,
   type StepRecord,
   type WaitType,
@@ -154,7 +155,7 @@ export class StepLog {
 
   /** The leader refuses a request as a whole, and a finished step must not be lost with a wait beside it. */
   async #rescueValues(batch: readonly Queued[], error: unknown): Promise<void> {
-    const values = batch.filter(({ ask }) => ask.type === "value" && !this.finished(ask.name));
+    const values = batch.filter(({ ask }) => hasStepValue(ask) && !this.finished(ask.name));
     if (values.length > 0 && values.length < batch.length && isRefusal(error)) {
       // Whatever is still unsettled gets the first error below.
       await this.#send(values).catch(() => {});

@@ -85,6 +85,10 @@ export interface StepHost {
   readonly isStarting?: () => boolean;
   /** Whether the code that is being executed is the app's `wrap`, and not the function. */
   readonly isWrap?: () => boolean;
+  /** The abort that the function may have seen by now. A step that returns after it is interrupted (K14). */
+  readonly interruption?: () => Error | undefined;
+  /** Called for the first few steps and invokes that are refused because the attempt is aborted. */
+  readonly onRefused?: (name: string) => void;
   /** Returns a function that lets the timeouts continue. */
   readonly pauseTimeouts?: (why: string) => () => void;
   /** Writes a line to the attempt's log. */

@@ -10,7 +10,7 @@
 //   step may be awaiting one. The open calls of an app's `wrap` are rejected too.
 
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
-import { SkeinError } from "../../../protocol/errors.ts";
+import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { SkipCause } from "../../../protocol/model/steps.ts";
 import { CallOrder, keyOf } from "./call-order.ts";
@@ -18,17 +18,20 @@ import { isBlocked, SuspensionDelay } from "./suspension-delay.ts";
 import { StepErrors, type Gap } from "./step-errors.ts";
 import { StepLog } from "./step-log.ts";
 import { handedOver, lacksRecords, suspended, type Halt } from "./step-halts.ts";
-import { never, nodeTimers, suspensionBehind } from "./step-port.ts";
-import type { Drain, Invocation, StepHost, StepTimers } from "./step-port.ts";
+import { never, suspensionBehind } from "./step-port.ts";
+import type { Drain, Invocation, StepHost } from "./step-port.ts";
 import * as texts from "./step-texts.ts";
 import { finalIfLasting } from "./step-values.ts";
 import { StepWork, type Call, type CallRequest } from "./step-work.ts";
+import { TurnTimer } from "./turn-timer.ts";
 
 export type FunctionEnd = { readonly value: unknown } | { readonly error: unknown };
 
+const reportedRefusalsMax = 10;
+
 export class StepRun {
   readonly #host: StepHost;
-  readonly #timers: StepTimers;
+  readonly #turns: TurnTimer;
   readonly #log: StepLog;
   readonly #order: CallOrder;
   readonly #patience: SuspensionDelay;
@@ -46,14 +49,12 @@ export class StepRun {
   #busy = 0;
   #marking: Promise<unknown> | undefined;
   #settled = 0;
-  #isTurnDue = false;
   #isSettling = false;
   #isPolling = false;
   #drain: Drain | undefined;
   #isAborted = false;
   /** The function has been inactive for `quietMs`, so it is assumed to have no read in progress. */
   #isQuiet = false;
-  #cancelTimer: (() => void) | undefined;
   /** Set once the function has returned or thrown. */
   #onIdle: (() => void) | undefined;
   #isOver = false;
@@ -61,7 +62,7 @@ export class StepRun {
 
   constructor(host: StepHost) {
     this.#host = host;
-    this.#timers = host.timers ?? nodeTimers;
+    this.#turns = new TurnTimer(host, () => this.#turn());
     const log = (this.#log = new StepLog(host.port, host.code !== undefined));
     const order = (this.#order = new CallOrder(log, host.code ?? ""));
     this.#patience = new SuspensionDelay(log, (name) => order.hasReached(name));
@@ -107,13 +108,13 @@ export class StepRun {
   abort(error: unknown): void {
     this.#isAborted = true;
     this.#condemn(error);
-    this.#turnSoon();
+    this.#turns.soon();
   }
 
   /** While the worker drains, no new call begins. The attempt is handed over as soon as it needs one. */
   setDrain(drain: Drain | undefined): void {
     this.#drain = drain;
-    this.#turnSoon();
+    this.#turns.soon();
   }
 
   /** Call this when the function has ended. Settles with the attempt's outcome, or never if the attempt has halted. */
@@ -123,11 +124,13 @@ export class StepRun {
         this.#host.warn(texts.lateError(end.error));
       return this.#late("");
     }
+    const interruption = "value" in end && this.#host.interruption?.();
+    if (interruption) this.#condemn(interruption);
     this.#checkEnd(end);
     if ("value" in end) this.#markErrors();
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
-      this.#turnSoon();
+      this.#turns.soon();
     });
     if (this.#doom) throw this.#doom.error;
     if ("value" in end) return end.value;
@@ -154,13 +157,13 @@ export class StepRun {
     const mayRefuse = !isOfWrap && (this.#doom ?? this.#onIdle) !== undefined;
     if (mayRefuse && ++this.#refusals > limits.stepsMax) return this.#endLoop();
     const promise = new Promise((resolve, reject) => {
-      if (this.#doom) return reject(this.#doom.error);
+      const parent = this.#work.runningStep;
+      if (this.#doom) return this.#refuse({ request, parent, reject });
       if (isOfWrap) {
         const refuse = () => reject(texts.tooLateForWrap(name));
         if (this.isHalted || this.#isOver) return refuse();
         this.#refusalsOfWrap.push(refuse);
       }
-      const parent = this.#work.runningStep;
       if (this.#onIdle && !parent) return reject(texts.tooLate(name));
       try {
         this.#reach(request, parent, { resolve, reject });
@@ -240,7 +243,7 @@ export class StepRun {
   #rejectIfDoomed(call: Call): void {
     if (!this.#doom || this.isHalted) return;
     this.#calls.delete(call);
-    call.reject(this.#doom.error);
+    this.#rejectWithDoom(call);
   }
 
   /** The hand-over is postponed until it is urgent if the function caught an error that a replay cannot rebuild. */
@@ -251,14 +254,14 @@ export class StepRun {
   /** Never rejects. */
   async #whileBusy(act: () => Promise<unknown>): Promise<void> {
     this.#busy++;
-    this.#turnSoon();
+    this.#turns.soon();
     try {
       await act();
     } catch (error) {
       this.#broke(error);
     } finally {
       this.#busy--;
-      this.#turnSoon();
+      this.#turns.soon();
     }
   }
 
@@ -316,22 +319,28 @@ export class StepRun {
   #condemn(error: unknown): void {
     if (this.isHalted || this.#isOver) return;
     this.#doom ??= { error };
-    for (const call of this.#calls) call.reject(this.#doom.error);
+    for (const call of this.#calls) this.#rejectWithDoom(call);
     this.#calls.clear();
   }
 
-  // ── settling ───────────────────────────────────────────────────────────────────────────
-
-  /** Each turn is a separate macrotask, so the function reacts to one outcome before it receives the next. */
-  #turnSoon(): void {
-    this.#cancelTimer?.();
-    if (this.#isTurnDue) return;
-    this.#isTurnDue = true;
-    this.#timers.soon(() => {
-      this.#isTurnDue = false;
-      this.#turn();
-    });
+  #refuse(call: Pick<Call, "request" | "parent" | "reject">): void {
+    const { type, name } = call.request;
+    const isReported = this.#isStopped && this.#refusals <= reportedRefusalsMax && isStepName(name);
+    if (isReported && (type === "step" || type === "child")) this.#host.onRefused?.(name);
+    this.#rejectWithDoom(call);
   }
+
+  #rejectWithDoom({ parent, reject }: Pick<Call, "parent" | "reject">): void {
+    if (parent && this.#isStopped) parent.hasSeenAbort = true;
+    reject(this.#doom?.error);
+  }
+
+  /** After a cancel, the leader's refusal of a request may arrive before the worker's abort. */
+  get #isStopped(): boolean {
+    return this.#isAborted || isAttemptOver(this.#doom?.error);
+  }
+
+  // ── settling ───────────────────────────────────────────────────────────────────────────
 
   #turn(): void {
     if (this.isHalted || this.#isOver) return;
@@ -423,7 +432,8 @@ export class StepRun {
     if (unreached.length > 0 || (mustWait && !this.#isQuiet))
       return this.#awaitReads([...unreached, ...this.#patience.lateNames]);
     if (this.#isQuiet || isBlocked(calls, this.#settled)) return this.#suspend();
-    this.#setTimer(this.#host.lingerMs, () => this.#suspend());
+    this.#poll();
+    this.#turns.setTimeout(this.#host.lingerMs, () => this.#suspend());
   }
 
   /** Waits `quietMs` for the function's reads to finish, and then skips the calls that it still has not reached. */
@@ -432,9 +442,10 @@ export class StepRun {
       if (this.#diverge()) return;
       this.#isQuiet = true;
       this.#skip(names, "missed", this.#firstEnded(false)?.n ?? this.#log.count);
-      this.#turnSoon();
+      this.#turns.soon();
     };
-    this.#setTimer(this.#host.quietMs, giveUp, texts.awaitedText(names));
+    this.#poll();
+    this.#turns.setTimeout(this.#host.quietMs, giveUp, texts.awaitedText(names));
   }
 
   /** Records that these calls are ordered after the outcome at `position`. Nothing settles until that is durable. */
@@ -449,22 +460,6 @@ export class StepRun {
     void this.#whileBusy(() => Promise.all(asks).then(() => (this.#isSettling = false)));
   }
 
-  /** Calls `fire` unless a new turn is scheduled first. With `why`, the attempt's timeouts are paused meanwhile. */
-  #setTimer(ms: number, fire: () => void, why?: string): void {
-    this.#poll();
-    if (this.#cancelTimer) return;
-    const resume = why === undefined ? undefined : this.#host.pauseTimeouts?.(why);
-    const cancel = this.#timers.after(ms, () => {
-      this.#cancelTimer?.();
-      fire();
-    });
-    this.#cancelTimer = () => {
-      this.#cancelTimer = undefined;
-      cancel();
-      resume?.();
-    };
-  }
-
   #poll(): void {
     const isWait = ({ request, state }: Call) => request.type !== "step" && state === "open";
     if (this.#isPolling || ![...this.#calls].some(isWait)) return;
@@ -472,13 +467,13 @@ export class StepRun {
     const { count } = this.#log;
     const onAnswer = () => {
       this.#isPolling = false;
-      // `#turnSoon` cancels the timer. An empty poll must not do so, or it would keep postponing the suspension.
-      if (this.#log.count > count) this.#turnSoon();
-      else if (!this.#isTurnDue) this.#turn();
+      // A new turn cancels the timeout. An empty poll must not do so, or it would keep postponing the suspension.
+      if (this.#log.count > count) this.#turns.soon();
+      else if (!this.#turns.isDue) this.#turn();
     };
     this.#log.poll().then(onAnswer, (error: unknown) => {
       this.#broke(error);
-      this.#turnSoon();
+      this.#turns.soon();
     });
   }
 
@@ -492,7 +487,7 @@ export class StepRun {
   #halt(halt: Halt): void {
     if (this.isHalted || this.#isOver) return;
     this.isHalted = true;
-    this.#cancelTimer?.();
+    this.#turns.cancelTimeout();
     // Drop the references to the abandoned function, so that it can be garbage collected.
     this.#calls.clear();
     this.#host.onHalt(halt);

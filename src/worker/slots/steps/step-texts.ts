@@ -79,6 +79,18 @@ export function unusableWarning(name: string, why: string): string {
   return `The step ${quoted(name)} has finished, but its value cannot be recorded, so any use of it throws: ${why}`;
 }
 
+export function interruptedStep(name: string, why: string): string {
+  return `The step ${quoted(name)} returned after its attempt was aborted (${why}), so its value may be incomplete. Only an undo gets that value. If the task continues, the step runs again with the same key.`;
+}
+
+export function interruptedResult({ message }: Error): string {
+  return `The task returned after its attempt was aborted (${message}), so its result may be incomplete and was discarded.`;
+}
+
+export function refusedStep(name: string): string {
+  return `The step ${quoted(name)} was skipped. No step begins after a cancel or a timeout, even in a catch or finally block. If it releases or reverses something, move it to the task's undo.`;
+}
+
 export function diverged({ step, what }: Gap, missing: string): SkeinError {
   const message =
     `A replay diverged after the step ${quoted(step)} failed, and did not reach ${quoted(missing)}. ` +

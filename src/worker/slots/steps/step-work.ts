@@ -6,7 +6,7 @@ import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CallFacts, StepAsk, StepTiming } from "../../../protocol/model/steps.ts";
-import { isFinalError } from "../common/task-errors.ts";
+import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
 import type { StepLog } from "./step-log.ts";
@@ -37,6 +37,8 @@ export interface Call {
   /** The number of the record that settles it, once that is known. */
   position?: number | undefined;
   hasNested?: boolean;
+  /** A step inside this one was rejected by an abort, which this one may have caught. */
+  hasSeenAbort?: boolean;
   hasRecord?: boolean;
   isConcurrent?: true;
   /** Set once a step's function has ended. */
@@ -64,6 +66,8 @@ export interface StepWorkOptions {
 
 /** The step whose function is running. What that function has left behind keeps this context. */
 const inStep = new AsyncLocalStorage<{ call: Call | undefined }>();
+
+const reasonCharsMax = 500;
 
 export class StepWork {
   readonly #o: StepWorkOptions;
@@ -150,8 +154,10 @@ export class StepWork {
     this.running.delete(call);
     call.timing = stopTiming?.();
     if (thrown) return this.#threw(call, thrown.error);
-    await this.#recordValue(call, value);
-    return true;
+    const abort = call.hasSeenAbort ? this.#o.doom.error()?.error : this.#o.host.interruption?.();
+    if (abort === undefined) await this.#recordValue(call, value);
+    else await this.#recordInterrupted(call, value, abort);
+    return abort === undefined;
   }
 
   async #submit(call: Call, invocation: Invocation): Promise<boolean> {
@@ -207,6 +213,22 @@ export class StepWork {
       await this.#record(call, { type: "value", name, value: "" }, line);
     }
     host.onProgress();
+  }
+
+  /** The step gets no outcome and uses no try. Its value is kept only for an undo (K14). */
+  async #recordInterrupted(call: Call, value: unknown, abort: unknown): Promise<void> {
+    const { host, doom } = this.#o;
+    const { name } = call;
+    const unusable = toTaskError(abort).message.slice(0, reasonCharsMax);
+    doom.condemn(abort);
+    host.warn(texts.interruptedStep(name, unusable));
+    // There are no undos below feature level 8.
+    if (host.code !== undefined) {
+      const line = await lineOf(host, name, value);
+      const kept = typeof line === "string" ? line : "";
+      await this.#record(call, { type: "began", name, value: kept }, { unusable });
+    }
+    call.reject(abort);
   }
 
   async #threw(call: Call, error: unknown): Promise<boolean> {

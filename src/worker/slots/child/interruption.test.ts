@@ -1,0 +1,132 @@
+// What becomes of a function or a step that returns after an abort, on the main loop of a shared slot.
+
+import { setImmediate } from "node:timers/promises";
+import { describe, expect, test, vi } from "vitest";
+import { endReasons } from "../../../protocol/model.ts";
+import { isInterrupted, recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
+import { defer } from "../../../sdk/deferred.ts";
+import { HostedRunner } from "../../hosted/hosted-runner.ts";
+import type { SlotJob } from "../common/wire.ts";
+import type { StepPort } from "../steps/step-port.ts";
+import type { FunctionEnd } from "../steps/step-run.ts";
+import type { SlotTaskContext } from "./slot-context.ts";
+import { SlotEnd } from "./slot-scope.ts";
+import { SlotSkein } from "./slot-skein.ts";
+import type { Wrap } from "./slot-wrap.ts";
+
+type Abort = (cause?: keyof typeof endReasons | "exit of the app") => void;
+type Run = (ctx: SlotTaskContext, abort: Abort) => unknown;
+
+/** Runs one of a task's two attempts. The function aborts itself, so the test decides when that happens. */
+async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
+  const exchange: StepPort["exchange"] = async ({ add = [], after }) => {
+    for (const ask of add) records.push({ value: "0", ...ask });
+    return { records: records.slice(after), holdsUp: false };
+  };
+  using _ = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
+  const settled = defer<FunctionEnd>();
+  const warnings: string[] = [];
+  const end = new SlotEnd();
+  const abort: Abort = (reason = "drained") => {
+    if (reason === "exit of the app") end.abort(new Error(reason));
+    else slot.take({ kind: "abort", seq: 1, code: endReasons[reason].code, reason, graceMs: 1 });
+  };
+  const task = { name: "t", run: (_input: unknown, ctx: SlotTaskContext) => run(ctx, abort) };
+  const tasks = { app: { wrap }, end, load: async () => task, codeOf: () => "v1" };
+  const slot = new HostedRunner(tasks, () => {}, {
+    settled: (_attempt, how) => settled.resolve(how),
+    logged: (_attempt, _level, message) => warnings.push(message),
+    started() {},
+    progress() {},
+    ended() {},
+  });
+  const job = {
+    kind: "job",
+    name: "t",
+    code: {},
+    finalErrors: [],
+    attemptsMax: 2,
+    stepsVersion: 2,
+  };
+  slot.take(job as unknown as SlotJob);
+  const inputs = Buffer.from("null\n");
+  slot.take({ kind: "give", first: 1, tasks: [0], attempts: [1], fences: [1], inputs });
+  const outcome = await settled.promise;
+  slot.close("the test is over");
+  return { outcome, records, warnings };
+}
+
+const failed = { error: expect.any(Error) };
+const passOn: Wrap = (_, next) => next();
+
+describe.each<[string, Run]>([
+  ["has read the signal before", (ctx, abort) => [ctx.signal, abort()]],
+  ["reads the signal afterward", (ctx, abort) => [abort("runTimeout"), ctx.signal]],
+  [
+    "catches a failed call of ctx.skein",
+    (ctx, abort) => Promise.allSettled([ctx.saved(), abort()]),
+  ],
+  ["catches a failed read of a file", (ctx, abort) => Promise.allSettled([ctx.kept("a"), abort()])],
+  ["catches a refused step", (ctx, abort) => Promise.allSettled([abort(), ctx.step("b", () => 1)])],
+  ["is told that its app exits", (_, abort) => abort("exit of the app")],
+])("code that returns after an abort, and %s,", (_, notice) => {
+  const half: Run = async (ctx, abort) => {
+    await notice(ctx, abort);
+    return "half";
+  };
+
+  test.each([undefined, passOn])("does not succeed (%#)", async (wrap) => {
+    expect((await attempt(half, [], wrap)).outcome).toEqual(failed);
+  });
+
+  test("runs again if it is a step, whose value an undo gets until then", async () => {
+    const { outcome, records } = await attempt((ctx, abort) =>
+      ctx.step("a", () => half(ctx, abort)),
+    );
+    expect([outcome, records.map(isInterrupted)]).toEqual([failed, [true]]);
+    expect(recordsForUndo(records)).toEqual([{ type: "value", name: "a", value: '"half"' }]);
+    const next = await attempt((ctx) => ctx.step("a", () => "all"), records);
+    expect(next.outcome).toEqual({ value: "all" });
+    expect(recordsForUndo(records)).toMatchObject([{ value: '"all"' }]);
+  });
+});
+
+test("code that cannot see the abort counts, however late it finishes", async () => {
+  const pay: Run = (_, abort) => {
+    abort();
+    return setImmediate("paid");
+  };
+  expect((await attempt(pay)).outcome).toEqual({ value: "paid" });
+  const { records } = await attempt((ctx, abort) => ctx.step("pay", () => pay(ctx, abort)));
+  expect(records).toMatchObject([{ type: "value", value: '"paid"' }]);
+});
+
+test("a function that has returned before the abort succeeds, although its wrap ends later", async () => {
+  let abortLater = () => {};
+  const run: Run = ({ signal }, abort) => {
+    abortLater = abort;
+    return signal.aborted;
+  };
+  const { outcome } = await attempt(run, [], (_, next) => next().then(() => abortLater()));
+  expect(outcome).toEqual({ value: false });
+});
+
+test.each([
+  ["cancelled", [expect.stringMatching(/"release" was skipped.*undo/)]],
+  ["drained", []],
+  ["runTimeout", []],
+] as const)(
+  "a refused step is reported unless another attempt follows: %s",
+  async (cause, said) => {
+    const { warnings } = await attempt((ctx, abort) =>
+      ctx.step("book", () => abort(cause)).finally(() => ctx.step("release", () => {})),
+    );
+    expect(warnings).toEqual(said);
+  },
+);
+
+test("a program may set its own members on ctx, such as id", async () => {
+  const own = { id: 7, name: "mine", queue: [], emit: null };
+  const { outcome } = await attempt((ctx) => ({ ...Object.assign(ctx, own) }));
+  expect(outcome).toMatchObject({ value: own });
+});
