@@ -65,6 +65,8 @@ export type Effect =
       readonly job: JobNumber;
       readonly worker: WorkerNumber;
       readonly block: Uint8Array;
+      /** `lastEnd` of the first task's steps, which the state drops when the task ends. */
+      readonly lastWaitEnd?: number | undefined;
     }
   /** For the archive. `by` submitted the job, and `payloads` are the files inside these attempts' results. */
   | {

@@ -382,6 +382,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     markBlobs(state, entry.blobs, job.spec.scratch ? "scratchResult" : "lasting", effects);
     dataOf(state, job).lastBlob = entry.blobs.at(-1) ?? "";
   }
+  const lastWaitEnd = stepsOf(job, 0)?.lastEnd;
   let over = 0;
   let micros = 0;
   for (let i = 0; i < columns.count; i++) {
@@ -411,7 +412,8 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     if (worker.failedBuilds && micros > 0) noteBuilt(state, job, worker);
     touch(state, job, worker);
   }
-  effects.push({ kind: "outcomes", job: job.number, worker: entry.worker, block: entry.block });
+  const { block } = entry;
+  effects.push({ kind: "outcomes", job: job.number, worker: entry.worker, block, lastWaitEnd });
   endJobIfDone(state, job, effects);
 }
 

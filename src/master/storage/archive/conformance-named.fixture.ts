@@ -12,7 +12,7 @@ export const noon = 1_700_000_000_000;
 
 export function measured(kind: Measure["kind"], each: readonly Partial<Measure>[]): TasksMeasured {
   const usual = { kind, task: "charge", count: 1, micros: 0, version: "v1", id: "a" };
-  const measures = each.map((more, job) => ({ ...usual, isResumed: false, job, ...more }));
+  const measures = each.map((more, job) => ({ ...usual, position: 0, job, ...more }));
   return { kind: "measures", measures };
 }
 

@@ -116,3 +116,43 @@ test("a few jobs that fail before their wait do not condemn a flow whose others 
   }
   expect(cluster.tasks.failingTasks).toEqual([]);
 });
+
+test.for([
+  ["first", [0, 1, 2, 3]],
+  ["here and there", [5, 12, 20, 33]],
+  ["last", [36, 37, 38, 39]],
+] as const)(
+  "orders that are declined %s do not condemn a flow whose others sleep at a later step",
+  ([, declined]) => {
+    const { cluster, worker } = open(1);
+    const orders = Array.from({ length: 40 }, () => cluster.suspendedOrder());
+    for (const [n, job] of orders.entries()) {
+      cluster.send(job, "paid");
+      const isDeclined = declined.some((one) => one === n);
+      cluster.record(job, { type: "value", name: isDeclined ? "apologize" : "charge", value: "1" });
+      if (isDeclined) cluster.report(worker, job, failure);
+      else {
+        cluster.record(job, { type: "sleep", name: "cool-off", ms: 3_600_000 });
+        cluster.suspend(job);
+      }
+    }
+    expect(cluster.tasks.failingTasks).toEqual([]);
+  },
+);
+
+test("jobs at their second wait hide no flow that always fails after it", () => {
+  const { cluster, worker } = open(1);
+  const paidOrder = () => {
+    const job = cluster.suspendedOrder();
+    cluster.send(job, "paid");
+    cluster.record(job, { type: "wait", name: "packed", ms: 3_600_000 });
+    cluster.suspend(job);
+    return job;
+  };
+  for (const job of Array.from({ length: 10 }, paidOrder).slice(0, 3)) {
+    cluster.send(job, "packed");
+    cluster.report(worker, job, failure);
+    paidOrder();
+  }
+  expect(cluster.tasks.failingTasks).toMatchObject([{ task: "order", jobs: 3 }]);
+});

@@ -1,9 +1,9 @@
 // Turns the effects of a batch into measures of named tasks. The archive and the metrics both count these, so they
 // agree on what a failure, a wait and a run are.
 
-import { attemptOf } from "../../../../core/columns.ts";
 import type { Effect } from "../../../../core/effect.ts";
 import type { Job, State } from "../../../../core/state.ts";
+import { stepsOf } from "../../../../core/steps/steps.ts";
 import { endReason, endReasons } from "../../../../protocol/model.ts";
 import { countEnds, storedBit } from "../../../../protocol/outcome-block.ts";
 
@@ -25,8 +25,11 @@ export interface Measure {
   readonly version: string;
   /** For a failure: the job's id. */
   readonly id: string;
-  /** For a failed attempt: an earlier one ended without failing, usually in a suspension. */
-  readonly isResumed: boolean;
+  /**
+   * How far the job has got, as a number of step records. A suspension counts all of them. A failed attempt counts
+   * them up to the end of its last wait, because later ones may only handle the failure.
+   */
+  readonly position: number;
 }
 
 export function measuresOf(state: State, effects: readonly Effect[]): Measure[] {
@@ -63,9 +66,9 @@ function isMeasured(effect: Effect): effect is Measured {
 function measure(state: State, job: Job, effect: Measured, measures: Measure[]): void {
   const add = (kind: Measure["kind"], count = 1, micros = 0, version = "") => {
     const id = kind === "failed" || kind === "attemptFailed" ? job.id : "";
-    const isResumed = kind === "attemptFailed" && hasResumed(job, effect);
+    const position = positionOf(job, effect, kind);
     const { task } = job.spec;
-    measures.push({ kind, task, job: job.number, count, micros, version, id, isResumed });
+    measures.push({ kind, task, job: job.number, count, micros, version, id, position });
   };
   if (effect.kind === "jobCreated") add("enqueued");
   else if (effect.kind === "jobEnded") {
@@ -88,10 +91,10 @@ function measure(state: State, job: Job, effect: Measured, measures: Measure[]):
   }
 }
 
-/** The state counts a failure only if another attempt follows it. */
-function hasResumed({ tasks }: Job, effect: Measured): boolean {
-  const failures = tasks.run?.failures[0] ?? 0;
-  return effect.kind === "attempt" ? effect.attempt > failures : attemptOf(tasks, 0) > failures + 1;
+function positionOf(job: Job, effect: Measured, kind: Measure["kind"]): number {
+  if (kind === "attemptSuspended") return stepsOf(job, 0)?.count ?? 0;
+  if (kind !== "attemptFailed") return 0;
+  return (effect.kind === "outcomes" ? effect.lastWaitEnd : stepsOf(job, 0)?.lastEnd) ?? 0;
 }
 
 function versionOn({ workers, definitions }: State, job: Job, worker: number): string {

@@ -2,8 +2,8 @@
 // of attempts keeps one bad input with many retries from condemning a task, and a successful retry takes its job's
 // failure back. A job that waits for its next attempt counts as failed.
 //
-// A suspended job counts as sound, because it has passed the point at which others fail. That is not so once a job has
-// failed after a suspension: the suspensions of new jobs would then hide a flow whose last step always fails.
+// A suspended job counts as sound if it has got further than the failed ones. Otherwise it does not count at all,
+// because the suspensions of new jobs would hide a flow whose last step always fails.
 
 import { pastLimits } from "../../../../protocol/limits/past.ts";
 import type { Measure } from "./measures.ts";
@@ -25,9 +25,10 @@ interface RecentJob {
   readonly job: number;
   readonly wall: number;
   readonly state: "succeeded" | "suspended" | "retrying" | "failed";
-  /** These are absent for a sound job. */
+  /** Absent for a sound job. */
   readonly id?: string;
-  readonly isResumed?: boolean;
+  /** As in a `Measure`. Absent for a job that has succeeded, and in rows from before 0.9.0. */
+  readonly position?: number;
 }
 
 export interface FailingTask extends Pick<RecentJobs, "deploy" | "hasWorked"> {
@@ -53,7 +54,7 @@ export function noRecentJobs(): RecentJobs {
 
 /** Returns whether `recent` has changed. */
 export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number): boolean {
-  const { kind, job, version, id, isResumed } = measure;
+  const { kind, job, version, id, position } = measure;
   if (kind === "enqueued" || kind === "started" || kind === "succeeded") return false;
   if (isNoNews(recent, measure, wall)) return false;
   if (version !== "" && version !== recent.version) noteVersion(recent, version);
@@ -61,13 +62,15 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
   const [before] = at < 0 ? [] : recent.jobs.splice(at, 1);
   if (kind === "failed") recent.jobs.push({ ...before, job, wall, state: "failed", id });
   else if (kind === "attemptFailed")
-    recent.jobs.push({ job, wall, state: "retrying", id, isResumed });
+    recent.jobs.push({ job, wall, state: "retrying", id, position });
   else if (kind !== "cancelled") {
-    recent.jobs.push({ job, wall, state: kind === "attemptSuspended" ? "suspended" : "succeeded" });
+    if (kind === "attemptSuspended") recent.jobs.push({ job, wall, state: "suspended", position });
+    else recent.jobs.push({ job, wall, state: "succeeded" });
     recent.hasWorked = true;
   }
-  if (recent.jobs.some((one) => one.isResumed))
-    recent.jobs = recent.jobs.filter(({ state }) => state !== "suspended");
+  const failedAt = furthestFailure(recent.jobs);
+  if (failedAt > 0)
+    recent.jobs = recent.jobs.filter((one) => !isSuspendedBefore(one, failedAt + 1));
   dropOld(recent.jobs, wall);
   judge(recent);
   // During a rolling deploy, the successes of the old version prove nothing about the new one.
@@ -76,14 +79,23 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
 }
 
 /** Another sound job of a busy task without failures changes no verdict. Skipping it spares the archive a write. */
-function isNoNews(recent: RecentJobs, { kind, version }: Measure, wall: number): boolean {
+function isNoNews(recent: RecentJobs, { kind, version, position }: Measure, wall: number): boolean {
   const { jobs } = recent;
   const isSound = kind === "attemptSucceeded" || kind === "attemptSuspended";
   if (!isSound || version !== recent.version) return false;
-  // Suspensions leave the window when a job fails after one, so successes must take their place.
-  if (kind === "attemptSucceeded" && jobs.some(({ state }) => state === "suspended")) return false;
+  // Suspensions leave the window when a job fails after them, so jobs that have got further must take their place.
+  const reached = kind === "attemptSucceeded" ? Infinity : position;
+  if (jobs.some((one) => isSuspendedBefore(one, reached))) return false;
   const isFresh = wall - (jobs[0]?.wall ?? 0) < freshMs;
   return isFresh && jobs.length === pastLimits.failingJobsMax && !jobs.some(isBad);
+}
+
+function furthestFailure(jobs: readonly RecentJob[]): number {
+  return jobs.reduce((most, one) => (isBad(one) ? Math.max(most, one.position ?? 0) : most), 0);
+}
+
+function isSuspendedBefore({ state, position = 0 }: RecentJob, later: number): boolean {
+  return state === "suspended" && position < later;
 }
 
 /** The jobs of the old version say nothing about the new one. But a failing task stays so until it has worked. */

@@ -167,7 +167,7 @@ export class PackWriter {
 
   #measures(measures: readonly Measure[]): void {
     this.#out.varint(measures.length);
-    for (const { kind, task, job, count, micros, version, id, isResumed } of measures) {
+    for (const { kind, task, job, count, micros, version, id, position } of measures) {
       this.#out.byte(measureKinds.indexOf(kind));
       this.#string(task);
       this.#out.varint(job);
@@ -175,7 +175,7 @@ export class PackWriter {
       this.#whole(micros);
       this.#string(version);
       this.#string(id);
-      this.#out.byte(isResumed ? 1 : 0);
+      this.#out.varint(position);
     }
   }
 
@@ -324,7 +324,7 @@ export class PackReader {
         micros: this.#in.varint(),
         version: this.#name(),
         id: this.#name(),
-        isResumed: this.#in.byte() === 1,
+        position: this.#in.varint(),
       });
     }
     return measures;
