@@ -100,10 +100,12 @@ export async function openConservativeClock(
 ): Promise<SavedClock> {
   const conservative = new ConservativeClock(clock, await readingsIn(file));
   const draft = `${file}.${process.pid}`;
+  // Without the flush, a power cut could leave an empty file, and the clock would begin in 1970.
+  const options = { mode: 0o600, flush: true };
   let saving = Promise.resolve();
   const save = () =>
     (saving = saving
-      .then(() => writeFile(draft, JSON.stringify(conservative.saved()), { mode: 0o600 }))
+      .then(() => writeFile(draft, JSON.stringify(conservative.saved()), options))
       .then(() => rename(draft, file))
       // With older readings, the next process only deletes later.
       .catch(() => {}));

@@ -3,7 +3,7 @@ import { applyQueueSet } from "../../../core/jobs/queue.ts";
 import type { JobsQuery } from "../archive/archive.ts";
 import { createState } from "../../../core/state.ts";
 import { HandClock } from "../../../lib/hand-clock.fixture.ts";
-import { silentLog } from "../../../lib/log.ts";
+import { createLog, silentLog } from "../../../lib/log.ts";
 import { MasterRetention, type RetentionOptions } from "./retention.ts";
 
 const hour = 60 * 60_000;
@@ -90,4 +90,28 @@ test("a queue's jobs expire by the clock that doubts a jump, and an idle master 
   await expect.poll(() => takeIfWanted).toHaveBeenCalled();
   retention.stop();
   expect(jobs.mock.calls[0]?.[0].terms).toContainEqual(expect.objectContaining({ at: 4 * hour }));
+});
+
+test("a small disk is blamed only once jobs are removed, even by a clock that has lost its readings", async () => {
+  const lines: string[] = [];
+  let jobs = 0;
+  const prune = async () => ({ jobs, bytes: 0 });
+  const retention = new MasterRetention({
+    loop: { leads: false },
+    archive: { prune, extent },
+    archiveLimit: () => ({ bytes: 2 ** 20, by: "disk", endedBefore: 0 }),
+    clock: new HandClock(),
+    retentionClock: { wall: () => 0 },
+    log: createLog({ level: "warn", write: (line) => void lines.push(line) }),
+    logs: { prune },
+    history: { prune },
+    snapshots: { takeIfWanted() {} },
+    copies: { forgetWanted() {} },
+  } as unknown as RetentionOptions);
+  await retention.run();
+  expect(lines).toEqual([]);
+  jobs = 1;
+  await retention.run();
+  expect(lines).toEqual([expect.stringContaining("removing finished jobs early")]);
+  retention.stop();
 });

@@ -108,11 +108,12 @@ export class MasterRetention {
     const { by } = limit;
     const isEarly = archive.extent.prunedUntil > retentionClock.wall() - limits.archiveMs;
     if (by === "archive" || !isEarly) return;
-    if (this.#toldBound !== by)
+    if (jobs > 0 && this.#toldBound !== by) {
       log.warn(`removing finished jobs early, because the ${by} has no space for more`, {
         archiveBytesMax: limit.bytes,
       });
-    this.#toldBound = by;
+      this.#toldBound = by;
+    }
     if (by === "database" && this.#options.loop.leads) await forgetPruned(this.#options);
   }
 
