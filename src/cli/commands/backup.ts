@@ -6,8 +6,10 @@ import { isForProxy } from "../../client/calls.ts";
 import { isPostgresUrl, shownUrl } from "../../lib/journal-file.ts";
 import type { BackedUp } from "../../master/storage/backup/backup.ts";
 import type { Gap } from "../../master/storage/backup/blobs.ts";
+import type { Restored } from "../../master/storage/backup/restore.ts";
 import { rangesText } from "../../master/storage/store-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { appOfOwner } from "../../protocol/model/cluster.ts";
 import { parseSize } from "../../protocol/policy/units.ts";
 import { secretVariable } from "../../sdk/locate.ts";
 import { explained, keepFolder, moveOutOfSqlite } from "../daemon/moving.ts";
@@ -130,19 +132,7 @@ export function defineRestore(restore: Command, cli: Cli): void {
     cli.say(`  Its journal id is ${journalId}. Start new workers: the old ones will be rejected.`);
     const ended = (from.leftOut ?? 0) + (made.gaps ? 0 : (from.missing ?? 0));
     if (ended > 0) cli.say(`  The backup is missing ${plural(ended, "blob")} of finished jobs.`);
-    if (made.droppedTokens) {
-      const tokens = plural(made.droppedTokens, "token");
-      cli.say(
-        `  The restore dropped ${tokens}. Start with --listen, and run \`skein invite\` again.`,
-      );
-    }
-    if (made.owners) {
-      const [first] = made.owners;
-      cli.say(
-        `  Work owned by ${made.owners.join(", ")} needs a new token before it can call the cluster.`,
-      );
-      cli.say(`  Create one for each name, for example with \`skein token create ${first}\`.`);
-    }
+    for (const line of tokenAdvice(made)) cli.say(`  ${line}`);
     if (made.pausedSchedules) {
       const schedules = plural(made.pausedSchedules, "schedule");
       cli.say(`  The restore paused ${schedules}, which the old cluster may still be running.`);
@@ -156,6 +146,30 @@ export function defineRestore(restore: Command, cli: Cli): void {
     const start = id === "m1" ? "" : ` --id ${id}`;
     cli.raw(`  start: skein master --data ${data}${start}\n`);
   });
+}
+
+function tokenAdvice({ droppedTokens, owners = [] }: Restored): string[] {
+  const apps = owners.flatMap((owner) => appOfOwner(owner) ?? []);
+  const people = owners.filter((owner) => appOfOwner(owner) === undefined);
+  const lines: string[] = [];
+  if (droppedTokens) {
+    lines.push(
+      `The restore dropped ${plural(droppedTokens, "token")}.`,
+      "If other machines use this cluster, start with --listen, and run `skein invite` again.",
+    );
+  }
+  for (const app of apps) {
+    lines.push(
+      `App ${app} gets a new token automatically if it uses \`data\`. Otherwise, give it one with the role app.`,
+    );
+  }
+  if (people.length > 0) {
+    lines.push(
+      `Work owned by ${people.join(", ")} needs a new token before it can call the cluster.`,
+      `Create one for each name, for example with \`skein token create ${people[0]}\`.`,
+    );
+  }
+  return lines;
 }
 
 /** Returns the URL of PostgreSQL, if the restore is to go there. The variable may still name the old etcd. */
