@@ -78,7 +78,14 @@ export const overviewSchema = z.object({
     }),
   ),
   attention: z.array(
-    z.object({ level, text: z.string(), hint: z.string().nullable(), link: z.string().nullable() }),
+    z.object({
+      level,
+      text: z.string(),
+      hint: z.string().nullable(),
+      link: z.string().nullable(),
+      /** The filter for the jobs whose errors explain the problem. */
+      failures: z.string().optional(),
+    }),
   ),
 });
 export type OverviewView = z.infer<typeof overviewSchema>;

@@ -133,6 +133,9 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     const verdict = page.getByRole("link", { name: "failing since v8" });
     await verdict.waitFor();
     await page.getByRole("region", { name: "Failing" }).getByText("1 task").waitFor();
+    const attention = page.getByRole("region", { name: "Needs attention" });
+    await attention.getByText("The template is missing").waitFor();
+    expect(await page.getByText("Task remind has been failing").count()).toBe(1);
     expect(await violations(page)).toEqual([]);
     await verdict.click();
     await page.getByText("The template is missing").first().waitFor();

@@ -28,6 +28,16 @@ export const useJobErrors = (filter: string, failed: number) =>
     gcTime: 0,
   });
 
+/** The newest job that matches, with its error. */
+export const useNewestJob = (filter: string) =>
+  useQuery({
+    queryKey: ["newest job", filter],
+    queryFn: ({ signal }) => client.jobs({ filter, limit: 1, preview: "true" }, { signal }),
+    select: ({ items }) => items[0],
+    staleTime: activityMs,
+    refetchInterval: activityMs,
+  });
+
 export type Span = "15m" | "24h";
 
 /** Without `queue`, a master answers for as many queues as it can. */

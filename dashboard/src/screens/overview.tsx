@@ -3,7 +3,7 @@
 import { usePrefetchQuery } from "@tanstack/react-query";
 import { Link } from "@tanstack/react-router";
 import { useState } from "react";
-import { count, duration, shortId } from "../../../src/protocol/text.ts";
+import { count, duration, plural, shortId } from "../../../src/protocol/text.ts";
 import { useAccess } from "../api/access.ts";
 import { worstTasksQuery } from "../api/app-activity.ts";
 import { seriesQuery, useOverview, useSeries, useStatus } from "../api/queries.ts";
@@ -12,12 +12,12 @@ import { jobTitle } from "../../../src/protocol/command-line.ts";
 import type { JobView, OverviewView, SeriesView } from "../../../src/client/index.ts";
 import { useCli } from "../ui/cli.tsx";
 import { percent, rate } from "../ui/format.ts";
-import { headlineOf } from "../ui/headline.ts";
 import { Card, Command, Empty, Loading, Name, Trouble } from "../ui/parts.tsx";
 import { Spark } from "../ui/spark.tsx";
 import { Spans } from "../ui/spans.tsx";
 import { StateBar } from "../ui/states.tsx";
 import { TasksCard, useNamedFailures } from "./apps/tasks-card.tsx";
+import { Attention } from "./attention.tsx";
 import { OngoingIncident } from "./incidents/incidents.tsx";
 import { ServicesCard } from "./services/services-card.tsx";
 import { HeatMap } from "./workers/heat-map.tsx";
@@ -42,12 +42,12 @@ export function Overview() {
   if (!overview.data) return <Loading what="the overview" />;
   const { data } = overview;
   const jobs = status.data?.jobs;
-  const headline = <h1 className={`sentence level-${data.level}`}>{headlineOf(data, "below")}</h1>;
+  const headline = <h1 className={`sentence level-${data.level}`}>{headlineOf(data)}</h1>;
   if (jobs !== undefined && jobs.unfinished + jobs.finished === 0 && !data.services) {
     return (
       <div className="page">
         {headline}
-        <OngoingIncident />
+        <Problems view={data} />
         {isOnlyHosted(data) ? <FirstEnqueue /> : <FirstSteps />}
         <Workers view={data} />
       </div>
@@ -61,29 +61,25 @@ export function Overview() {
         <Spans span={span} onChoose={setSpan} />
       </div>
       <p className="dim">{status.data?.survives}</p>
-      <OngoingIncident />
+      <Problems view={data} />
       <Sparks view={data} span={span} />
       <TasksCard span={span} />
       <JobsByState phases={data.phases} />
-      <div className="columns">
-        <Card
-          title="Running jobs"
-          note={
-            <Link to="/jobs" search={{ filter: stateTerm("running") }}>
-              all
-            </Link>
-          }
-        >
-          {data.running.length === 0 && isOnlyHosted(data) ? (
-            <Empty why="No job is running." />
-          ) : (
-            <Running jobs={data.running} />
-          )}
-        </Card>
-        <Card title="Needs attention">
-          <AttentionList items={data.attention} />
-        </Card>
-      </div>
+      <Card
+        title="Running jobs"
+        wide
+        note={
+          <Link to="/jobs" search={{ filter: stateTerm("running") }}>
+            all
+          </Link>
+        }
+      >
+        {data.running.length === 0 && isOnlyHosted(data) ? (
+          <Empty why="No job is running." />
+        ) : (
+          <Running jobs={data.running} />
+        )}
+      </Card>
       {data.services ? <ServicesCard /> : null}
       <Workers view={data} />
       {data.failing.length > 0 ? (
@@ -92,6 +88,20 @@ export function Overview() {
         </Card>
       ) : null}
     </div>
+  );
+}
+
+function headlineOf({ attention, verdict }: OverviewView): string {
+  if (attention.length === 0) return verdict;
+  return `${plural(attention.length, "problem needs", "problems need")} attention.`;
+}
+
+function Problems({ view: { attention } }: { readonly view: OverviewView }) {
+  return (
+    <>
+      <Attention items={attention} />
+      <OngoingIncident isExplained={attention.length > 0} />
+    </>
   );
 }
 
@@ -224,34 +234,6 @@ function ShownId({ job }: { readonly job: Pick<JobView, "id" | "callerId"> }) {
     <code className="shown-id">
       {callerId === undefined ? shortId(job.id) : <Name text={callerId} />}
     </code>
-  );
-}
-
-const levelSigns = { ok: "✓", warn: "!", bad: "✕" } as const;
-const levelWords = { ok: "fine", warn: "warning", bad: "trouble" } as const;
-
-function AttentionList({ items }: { readonly items: OverviewView["attention"] }) {
-  if (items.length === 0) return <Empty why="Nothing is blocking work." />;
-  return (
-    <ul className="attention">
-      {items.map((item) => (
-        <li key={item.text} className={`level-${item.level}`}>
-          <span className="mark" role="img" aria-label={levelWords[item.level]}>
-            {levelSigns[item.level]}
-          </span>
-          {item.link === null ? (
-            <p>
-              <b>{item.text}</b> <span className="dim">{item.hint}</span>
-            </p>
-          ) : (
-            <Link to={item.link}>
-              <b>{item.text}</b>
-              <span>{item.hint}</span>
-            </Link>
-          )}
-        </li>
-      ))}
-    </ul>
   );
 }
 

@@ -203,9 +203,7 @@ function Verdict() {
         <span className="dot" aria-hidden="true" />
         <b>{levelWords[data.level]}</b>
       </Link>
-      {isTold || data.level === "ok" ? null : (
-        <p className="verdict-words">{headlineOf(data, "on the Overview")}</p>
-      )}
+      {isTold || data.level === "ok" ? null : <p className="verdict-words">{headlineOf(data)}</p>}
     </>
   );
 }

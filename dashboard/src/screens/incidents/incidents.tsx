@@ -85,13 +85,14 @@ function isOngoing({ until, stopped }: Pick<IncidentView, "until" | "stopped">):
 }
 
 /** The Overview's pointer to the newest ongoing incident. */
-export function OngoingIncident() {
+export function OngoingIncident({ isExplained }: { readonly isExplained: boolean }) {
   const [newest, ...others] = useIncidents().data?.items.filter(isOngoing) ?? [];
   if (!newest) return null;
   const { text } = newest.findings.find(isOngoing) ?? newest;
   return (
     <p className="ongoing">
-      <b>An incident has been ongoing since {dayAndTime(newest.since)}.</b> {localTimes(text)}{" "}
+      <b>An incident has been ongoing since {dayAndTime(newest.since)}.</b>{" "}
+      {isExplained ? null : `${localTimes(text)} `}
       <Link to="/incidents/$incident" params={{ incident: newest.id }}>
         Read the report
       </Link>

@@ -45,12 +45,16 @@ export function namedTaskProblem(state: State, failing: FailingTask): Problem {
     workers: workers.length,
     firstWorker: workers[0]?.info.id ?? "",
   };
+  const failures = failuresFilter(task, failing);
   const problem = warn(
     `${failingTaskText(task, facts)} ${recentJobsText(failing)}`,
     `skein why ${shortId(lastJob)}`,
-    `/jobs?filter=${encodeURIComponent(failuresFilter(task, failing))}`,
+    `/jobs?filter=${encodeURIComponent(failures)}`,
   );
   // One of several workers may be to blame, and that takes `troubleAfterMs` to find out.
   const patienceMs = workers.length > 1 ? pastLimits.troubleReturnMs : pastLimits.troubleAfterMs;
-  return asTrouble(problem, { name: "TaskFailing", about: task, facts, patienceMs });
+  return asTrouble(
+    { ...problem, failures },
+    { name: "TaskFailing", about: task, facts, patienceMs },
+  );
 }

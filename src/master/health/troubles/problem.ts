@@ -15,6 +15,8 @@ export interface ProblemText {
 export interface Problem extends ProblemText {
   /** The dashboard page with the details. */
   readonly link: string | null;
+  /** The filter for the jobs whose errors explain it. The text has no error, because the journal outlives a deleted job. */
+  readonly failures?: string;
   /** Absent for a problem that is never journaled. */
   readonly troubles?: readonly Observation[];
   /** It is normal for a moment, so `skein status` shows it only once its trouble has lasted. */
