@@ -150,12 +150,12 @@ groups:
           summary: '{{ $value }} blobs that are in use have no readable copy.'
           runbook_url: docs/runbooks.md#skeindataunreadable
       - alert: SkeinScheduleStopped
-        expr: max(skein_schedules{job="skein", state="refused"}) > 0
+        expr: max by (state) (skein_schedules{job="skein", state=~"refused|stalled|restored"}) > 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} schedules cannot start their runs.'
+          summary: '{{ $value }} schedules have stopped running ({{ $labels.state }}).'
           runbook_url: docs/runbooks.md#skeinschedulestopped
       - alert: SkeinTaskFailing
         expr: max by (task) (skein_app_task_failing{job="skein"}) > 0
@@ -165,6 +165,14 @@ groups:
         annotations:
           summary: 'Most of the recent jobs of task {{ $labels.task }} have failed.'
           runbook_url: docs/runbooks.md#skeintaskfailing
+      - alert: SkeinUndoFailed
+        expr: max(skein_failed_undos{job="skein"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} undos have failed, so their work has not been reversed.'
+          runbook_url: docs/runbooks.md#skeinundofailed
       - alert: SkeinTokenEnding
         expr: max by (owner) (skein_token_left_seconds{job="skein"}) < 604800
         for: 5m

@@ -275,6 +275,9 @@ function describeSchedule(schedule: Schedule): string {
   const { name, settings, paused, nextWall, plannedWall, dueWall, last, failures } = schedule;
   const runs = [last?.job, last?.ended, failures, schedule.skipped?.wall];
   if (schedule.runs !== undefined) runs.push(schedule.runs);
+  const { outstanding, longestRun } = schedule;
+  if (outstanding) runs.push(outstanding.times, outstanding.sinceTime, outstanding.job ?? "");
+  if (longestRun) runs.push(longestRun.ms, longestRun.endedTime);
   const times = [nextWall, plannedWall, dueWall];
   return JSON.stringify(["schedule", name, settings.fingerprint, paused, times, runs]);
 }

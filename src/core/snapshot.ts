@@ -15,7 +15,7 @@ import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels, appsLevel, stepsLevel } from "./masters/feature-level.ts";
+import { featureLevels, appsLevel, ninthLevel, stepsLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { packWaiting } from "./packing/pack.ts";
 import { joinRows, RowRun, type ReadRows } from "./packing/rows.ts";
@@ -261,7 +261,10 @@ function versionFor(state: State): number {
     if (one.failedBuilds) needs(levelOf("environmentFailed"));
   for (const { info } of state.workers.values()) if (info.takes ?? info.devices) needs(appsLevel);
   for (const { hosted } of state.workers.values()) if (hosted) needs(hostedLevel);
-  for (const { settings } of state.schedules.values()) needs(scheduleLevel(settings));
+  for (const { settings, outstanding, longestRun } of state.schedules.values()) {
+    needs(scheduleLevel(settings));
+    if (outstanding ?? longestRun) needs(ninthLevel);
+  }
   for (const kinds of [state.kinds.byKey, state.kinds.unnumbered]) {
     for (const { spec } of kinds.values()) needs(specLevel(spec));
   }

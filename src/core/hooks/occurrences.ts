@@ -51,7 +51,7 @@ function isLeftToParent(state: State, job: Job): boolean {
 
 export function noteTroubleForHooks(state: State, entry: TroubleSet): void {
   const { name, about, level, text, hint, since, until } = entry;
-  const isAboutTask = name === "TaskFailing" || name === "NothingFits";
+  const isAboutTask = name === "TaskFailing" || name === "NothingFits" || name === "UndoFailed";
   if (isAboutTask && isTaskOfHooks(state, about)) return;
   const type = until === null ? "trouble.began" : "trouble.ended";
   const trouble = { name, about, level, text, hint, since };

@@ -9,6 +9,7 @@ import type { Effect } from "../effect.ts";
 import type { RequestKey } from "../entry.ts";
 import { present, unreachable } from "../invariants.ts";
 import { isSamePlan } from "./bounds.ts";
+import { withTimeDue } from "./progress.ts";
 import { putSchedule } from "./runs.ts";
 import type { State } from "../state.ts";
 import type { Schedule, ScheduleChange, ScheduleChanged, ScheduleFired } from "./schedule.ts";
@@ -89,7 +90,8 @@ function alter(
 export function applyScheduleFired(state: State, entry: ScheduleFired, effects: Effect[]): void {
   const { name, wall, nextWall, run } = entry;
   const before = present(state.schedules.get(name), `schedule ${name}`);
-  const planned = { ...before, nextWall, plannedWall: state.wall, dueWall: wall };
+  const counted = withTimeDue(state, before, run);
+  const planned = { ...counted, nextWall, plannedWall: state.wall, dueWall: wall };
   if (before.nextWall < wall) {
     const fromWall = before.nextWall;
     effects.push({ kind: "note", note: { about: "schedule.missed", name, fromWall, wall } });

@@ -3,15 +3,17 @@
 
 import type { Effect } from "../effect.ts";
 import type { Job, State } from "../state.ts";
+import { withRunEnded } from "./progress.ts";
 import type { Schedule } from "./schedule.ts";
 
 /** Call this when a job with `spec.scheduled` has ended. */
-export function noteRunEnded(state: State, { id, spec, ended }: Job, effects: Effect[]): void {
+export function noteRunEnded(state: State, job: Job, effects: Effect[]): void {
+  const { id, spec, ended } = job;
   const schedule = spec.scheduled && state.schedules.get(spec.scheduled.name);
   if (!schedule) return;
   const last = schedule.last?.job === id ? { ...schedule.last, ended } : schedule.last;
   const failures = ended === "succeeded" ? 0 : schedule.failures + (ended === "failed" ? 1 : 0);
-  putSchedule(state, { ...schedule, last, failures }, effects);
+  putSchedule(state, { ...withRunEnded(state, schedule, job), last, failures }, effects);
 }
 
 export function putSchedule(state: State, schedule: Schedule, effects: Effect[]): void {

@@ -35,7 +35,7 @@ export interface ScheduleSettings {
   readonly fingerprint: string;
 }
 
-/** Records are replaced and never changed, so a reader may keep one. All times are wall-clock times. */
+/** Records are replaced and never changed, so a reader may keep one. `…Wall` is a wall-clock time. */
 export interface Schedule {
   readonly name: string;
   readonly settings: ScheduleSettings;
@@ -57,6 +57,18 @@ export interface Schedule {
   readonly failures: number;
   /** Null once a later run has started. */
   readonly skipped: Skip | null;
+  /** Absent unless the schedule has come due since a run last finished (see progress.ts). */
+  readonly outstanding?: Outstanding;
+  /** Absent until a run has finished. */
+  readonly longestRun?: { readonly ms: number; readonly endedTime: number };
+}
+
+export interface Outstanding {
+  /** How often the schedule has come due, and the cluster time at which it first did. */
+  readonly times: number;
+  readonly sinceTime: number;
+  /** The run of that first time, if it had one. */
+  readonly job: JobId | null;
 }
 
 export interface Run {

@@ -16,9 +16,9 @@ export function failedShare(of: Pick<TaskActivity, "attempts" | "failedAttempts"
   return attempts === 0 ? null : totalOf(of.failedAttempts) / attempts;
 }
 
-/** Enqueued jobs per second, on average over the span. */
-export function enqueueRate(task: TaskActivity, { stepMs }: Pick<AppActivityView, "stepMs">) {
-  return (totalOf(task.enqueued) * 1_000) / (task.enqueued.length * stepMs);
+/** Enqueued jobs per second, on average. Masters before 0.9.0 do not send `coveredMs`. */
+export function enqueueRate({ enqueued }: TaskActivity, { stepMs, coveredMs }: AppActivityView) {
+  return (totalOf(enqueued) * 1_000) / (coveredMs ?? enqueued.length * stepMs);
 }
 
 /** "failing since v8" */

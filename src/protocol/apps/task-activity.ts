@@ -59,6 +59,8 @@ export const appActivitySchema = z.object({
   /** The wall-clock time at which the first time bucket begins, in ms. The last one is not over yet. */
   from: z.number(),
   stepMs: z.int(),
+  /** The time to divide by for a rate. It is shorter than the span if the first app was deployed during it. */
+  coveredMs: z.int().optional(),
   /** Worst first: failing tasks, and then by failed attempts, retrying jobs, backlog and rate. */
   items: z.array(taskSchema),
   /** All tasks that match, including those beyond `limit`. */

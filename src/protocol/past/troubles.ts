@@ -9,6 +9,7 @@ export const troubleSubjects = {
   WorkerFailing: "worker",
   TaskFailing: "task",
   ManyTasksFailing: "cluster",
+  UndoFailed: "task",
   QueuePaused: "queue",
   NothingFits: "task",
   ArchiveTrouble: "master",

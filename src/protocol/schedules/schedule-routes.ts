@@ -89,6 +89,8 @@ export const scheduleSchema = z.object({
   ended: z.literal(true).optional(),
   paused: z.boolean(),
   pausedReason: z.string().nullable(),
+  /** Set if it has stopped running although nobody has paused it. `hint` is the command to run next. */
+  stopped: z.object({ why: z.string(), hint: z.string() }).optional(),
   ...jobSchema.pick({ task: true, kind: true, queue: true, labels: true }).shape,
   /** For a named task: its app. */
   app: z.string().optional(),

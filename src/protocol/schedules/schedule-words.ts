@@ -6,6 +6,12 @@ import type { ScheduleView } from "./schedule-routes.ts";
 /** The reason of the pause that `skein restore` makes. */
 export const restoredReason = "restored from a backup";
 
+export function scheduleState({ ended, paused, stopped }: ScheduleView) {
+  if (ended) return "ended";
+  if (paused) return "paused";
+  return stopped ? "stopped" : "active";
+}
+
 /** "30 2 * * * Europe/Berlin", or "every 1h30m". */
 export function timingText({ cron, timezone, everyMs }: ScheduleView): string {
   if (everyMs === null) return `${cron} ${timezone}`;

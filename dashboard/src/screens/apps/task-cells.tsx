@@ -38,7 +38,7 @@ export interface Figure {
 export const figures: readonly Figure[] = [
   {
     head: "Rate",
-    help: "Enqueued jobs, on average over the time shown",
+    help: "Enqueued jobs, on average over the time shown, or since the first deploy",
     valueOf: ({ enqueued }) => totalOf(enqueued),
     Cell: Rate,
   },

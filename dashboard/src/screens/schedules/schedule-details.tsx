@@ -13,7 +13,7 @@ import { client } from "../../api/client.ts";
 import { useIsPast, useShownTime } from "../../api/moment.ts";
 import { useSchedule } from "../../api/queries.ts";
 import { exactTime } from "../../ui/format.ts";
-import { Fact, Loading, messageOf, Name, Trouble, useNow } from "../../ui/parts.tsx";
+import { Command, Fact, Loading, messageOf, Name, Trouble, useNow } from "../../ui/parts.tsx";
 import { State } from "../../ui/states.tsx";
 
 export function ScheduleDetails({ name }: { readonly name: string }) {
@@ -21,10 +21,16 @@ export function ScheduleDetails({ name }: { readonly name: string }) {
   const { mayChange } = useAccess();
   if (error) return <Trouble error={error} what="This schedule" />;
   if (!schedule) return <Loading what="the schedule" />;
-  const { argv, env = [], skipped, next } = schedule;
+  const { argv, env = [], skipped, stopped, next } = schedule;
   return (
     <>
       <dl className="schedule">
+        {stopped ? (
+          <Fact name="Problem">
+            <p className="tone-bad">{stopped.why}</p>
+            <Command text={stopped.hint} />
+          </Fact>
+        ) : null}
         <Fact name="When">{timingText(schedule)}</Fact>
         {schedule.warning ? <Fact name="Warning">{schedule.warning}</Fact> : null}
         <Fact name="Next runs">

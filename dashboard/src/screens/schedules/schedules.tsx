@@ -1,7 +1,7 @@
 // The Schedules screen: when each schedule runs next, and how its last run ended. A row opens its details.
 
 import type { ScheduleView } from "../../../../src/client/index.ts";
-import { timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
+import { scheduleState, timingText } from "../../../../src/protocol/schedules/schedule-words.ts";
 import { useSchedules } from "../../api/queries.ts";
 import { useCli } from "../../ui/cli.tsx";
 import { NamedList } from "../../ui/named-list.tsx";
@@ -50,8 +50,11 @@ const columns: readonly Column<ScheduleView>[] = [
     id: "next",
     head: "Next run",
     width: "92px",
-    cell: ({ next: [time], ended }) =>
-      time === undefined ? <State state={ended ? "ended" : "paused"} /> : <Until at={time} />,
+    cell: (schedule) => {
+      const [time] = schedule.next;
+      if (time === undefined || schedule.stopped) return <State state={scheduleState(schedule)} />;
+      return <Until at={time} />;
+    },
   },
   {
     id: "last",

@@ -7,15 +7,17 @@ import {
   missedWords,
   overlapWords,
 } from "../../../protocol/schedules/schedule-words.ts";
-import { timingText } from "../../../protocol/schedules/schedule-words.ts";
+import { scheduleState, timingText } from "../../../protocol/schedules/schedule-words.ts";
 import type { Cli } from "../../invocation/cli.ts";
 import { ago, duration, labelText, plural, shortId } from "../../../protocol/text.ts";
 import { fieldList, state, table } from "../../text/render.ts";
 
 export function scheduleTable(schedules: readonly ScheduleView[], cli: Cli): string {
   const style = cli.out;
-  const next = ({ next: [time], ended }: ScheduleView) =>
-    time === undefined ? state(ended ? "ended" : "paused", style) : untilText(time, cli);
+  const next = (one: ScheduleView) => {
+    const [time] = one.next;
+    return time === undefined || one.stopped ? stateText(one, cli) : untilText(time, cli);
+  };
   const last = (one: ScheduleView) => {
     if (one.skipped) return `${style.yellow("skipped")} ${ago(one.skipped.scheduled, cli.now())}`;
     return one.last ? `${endText(one.last, cli)} ${ago(one.last.scheduled, cli.now())}` : "";
@@ -41,7 +43,8 @@ export function schedulePage(schedule: ScheduleView, cli: Cli): string {
   return fieldList(
     [
       ["schedule", schedule.name],
-      ["state", schedule.paused ? paused : state(schedule.ended ? "ended" : "active", style)],
+      ["state", schedule.paused ? paused : stateText(schedule, cli)],
+      ["problem", stoppedText(schedule)],
       ["when", timingText(schedule)],
       ["start", schedule.start && localTime(schedule, schedule.start)],
       ["end", schedule.end && localTime(schedule, schedule.end)],
@@ -74,6 +77,15 @@ export function nextSentence(schedule: ScheduleView, cli: Cli): string {
   const [time] = schedule.next;
   if (time === undefined) return schedule.ended ? "It has no more runs." : "It is paused.";
   return `Next run: ${localTime(schedule, time)}, ${untilText(time, cli)}.`;
+}
+
+export function stoppedText({ stopped }: ScheduleView): string | undefined {
+  return stopped && `${stopped.why} Run \`${stopped.hint}\`.`;
+}
+
+function stateText(schedule: ScheduleView, { out }: Cli): string {
+  const word = scheduleState(schedule);
+  return word === "stopped" ? out.red(word) : state(word, out);
 }
 
 function untilText(time: string, cli: Cli): string {

@@ -18,7 +18,7 @@ import { wholeNumber } from "../../invocation/options.ts";
 import { usageError } from "../../text/errors.ts";
 import { plural, shortId } from "../../../protocol/text.ts";
 import { stepsText } from "../../text/wrap.ts";
-import { nextSentence, schedulePage, scheduleTable } from "./schedule-text.ts";
+import { nextSentence, schedulePage, scheduleTable, stoppedText } from "./schedule-text.ts";
 import { defineSet } from "./set.ts";
 
 export function defineSchedule(schedule: Command, cli: Cli): void {
@@ -54,8 +54,10 @@ function defineList(list: Command, cli: Cli): void {
         return cli.sayNext("No schedules yet.", ["create one", example]);
       }
       cli.print(scheduleTable(page.items, cli));
-      for (const { name, warning } of page.items) {
-        if (warning !== undefined) cli.say(`${cli.err.symbols.warn} ${name}: ${warning}`);
+      for (const schedule of page.items) {
+        for (const text of [stoppedText(schedule), schedule.warning]) {
+          if (text !== undefined) cli.say(`${cli.err.symbols.warn} ${schedule.name}: ${text}`);
+        }
       }
       sayPart(cli, page, "schedules", options.limit);
     },

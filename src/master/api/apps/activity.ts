@@ -4,6 +4,7 @@ import { byText } from "../../../core/classes.ts";
 import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
 import type { AppActivityView } from "../../../protocol/apps/task-activity.ts";
+import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -12,8 +13,9 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { stillFailing } from "../../health/troubles/of-apps.ts";
+import { countFailedUndos } from "../../health/troubles/of-undos.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
-import type { TaskActivityQuery } from "../../storage/archive/named/task-activity.ts";
+import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
 import type { Master } from "../../wiring/parts.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 
@@ -22,9 +24,10 @@ export async function handleAppActivity(
   { query: { app, span, limit } }: Call<"appActivity">,
 ): Promise<AppActivityView> {
   const now = clock.wall();
-  const { tasks, deploys, isKnown } = await readState(master, (state) => ({
+  const { tasks, deploys, firstDeploy, isKnown } = await readState(master, (state) => ({
     tasks: tasksOf(state, app, stillFailing(state, master.archive.failingTasks, now)),
     deploys: deploysOf(state, app),
+    firstDeploy: Math.min(...deploysOf(state, undefined).map(({ at }) => at)),
     isKnown: app === undefined || state.apps.has(app),
   }));
   if (!isKnown) {
@@ -38,6 +41,7 @@ export async function handleAppActivity(
   return {
     from,
     stepMs,
+    coveredMs: coveredMs(series, firstDeploy, now),
     items,
     total: { tasks: tasks.length, failing, attempts, failedAttempts },
     deploys: deploys
@@ -45,6 +49,17 @@ export async function handleAppActivity(
       .map((one) => ({ ...one, at: new Date(one.at).toISOString() })),
     partial: isCut ? cut : null,
   };
+}
+
+/** A shorter time would turn the first few jobs into a high rate. */
+const coveredMinMs = 10_000;
+
+/** No named job is older than the first deploy. Earlier jobs show that the state has dropped that version. */
+function coveredMs({ from, stepMs, items }: TaskSeries, firstDeploy: number, now: number): number {
+  const stepsBefore = Math.max(0, Math.floor((firstDeploy - from) / stepMs));
+  const hasEarlierJobs = items.some(({ enqueued }) => totalOf(enqueued.slice(0, stepsBefore)) > 0);
+  const since = hasEarlierJobs ? from : Math.max(from, firstDeploy);
+  return Math.max(coveredMinMs, Math.round(now - since));
 }
 
 /** Sorted by name. An undo or a removed task is listed only while it has unfinished jobs or is failing. */
@@ -100,6 +115,13 @@ export function addTaskGauges(
         .peek((state) => stillFailing(state, master.archive.failingTasks, master.clock.wall()))
         .slice(0, limits.tasksShownMax)
         .map(({ task }) => [1, task]),
+  );
+  registry.gauge(
+    {
+      name: "skein_failed_undos",
+      help: `Undos that failed or were cancelled, and need a retry. ${same}`,
+    },
+    () => [[master.loop.peek(countFailedUndos)]],
   );
 }
 

@@ -35,9 +35,10 @@ export async function handleBeginDrill(
   return { lostAfterMs, term: await readState(master, ({ term }) => term), standby };
 }
 
-/** A failing task of an app can stay reported for a day, and makes no hand-over risky. */
+/** The faults of an app's own code can stay reported for days, and make no hand-over risky. */
 function isOfApp({ name, facts }: Pick<Trouble, "name" | "facts">): boolean {
-  return name === "ManyTasksFailing" || (name === "TaskFailing" && facts?.["isNamed"] === true);
+  if (name === "TaskFailing") return facts?.["isNamed"] === true;
+  return name === "ManyTasksFailing" || name === "UndoFailed" || name === "ScheduleStopped";
 }
 
 /** Returns a standby that has applied all batches so far. @throws SkeinError `conflict` if a hand-over is risky */

@@ -6,14 +6,20 @@ import { endWallOf, hasEnded, runsLeft } from "../../../core/schedules/bounds.ts
 import { timeAfter } from "../../../core/schedules/calendar.ts";
 import { noSuchSchedule } from "../../../core/schedules/change.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
+import type { State } from "../../../core/state.ts";
 import { shownKind } from "../../../protocol/model.ts";
 import type { ScheduleView } from "../../../protocol/schedules/schedule-routes.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import { calendar, warningOf } from "../../controllers/schedules/calendar.ts";
+import { stopFinder, type Stop } from "../../health/troubles/of-schedules.ts";
 import { afterCursor, cursorOf, firstByName } from "../data/by-name.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { commandOf, wholeCommandOf } from "../jobs/view.ts";
+
+interface JudgedSchedule extends Schedule {
+  readonly stop: Stop | undefined;
+}
 
 /** The calendar takes about 10 ms for this many views. The loop gets a turn after each such group. */
 const viewsAtOnce = 50;
@@ -23,7 +29,7 @@ export async function handleSchedules(
   { bearer, query }: Call<"schedules">,
 ): Promise<RouteResponse<"schedules">> {
   const schedules = await readState(master, (state) => {
-    const all = [...state.schedules.values()];
+    const all = withStops(state, clock.wall());
     if (!bearer.scope) return all;
     const own = all.filter(({ settings }) => settings.spec.by === bearer.name);
     return own.map((one) => ({ ...one, name: declaredName(state, bearer.name, one.name) }));
@@ -31,8 +37,18 @@ export async function handleSchedules(
   return schedulesPage(schedules, query, clock.wall());
 }
 
+export function withStops(state: State, wall: number): JudgedSchedule[] {
+  const stopOf = stopFinder(state, wall);
+  return [...state.schedules.values()].map((schedule) => ({ ...schedule, stop: stopOf(schedule) }));
+}
+
+export function withStop(state: State, name: string, wall: number): JudgedSchedule | undefined {
+  const schedule = state.schedules.get(name);
+  return schedule && { ...schedule, stop: stopFinder(state, wall)(schedule) };
+}
+
 export async function schedulesPage(
-  schedules: readonly Schedule[],
+  schedules: readonly JudgedSchedule[],
   { limit, cursor, prefix = "" }: Call<"schedules">["query"],
   wall: number,
 ): Promise<ListPage<ScheduleView>> {
@@ -52,14 +68,14 @@ export async function handleSchedule(
   { bearer, params: { schedule: name } }: Pick<Call<"schedule">, "bearer" | "params">,
 ): Promise<ScheduleView> {
   const schedule = await readState(master, (state) =>
-    state.schedules.get(storedName(state, bearer.name, name)),
+    withStop(state, storedName(state, bearer.name, name), clock.wall()),
   );
   return { ...wholeScheduleView(name, schedule, clock.wall()), name };
 }
 
 export function wholeScheduleView(
   name: string,
-  schedule: Schedule | undefined,
+  schedule: JudgedSchedule | undefined,
   wall: number,
 ): ScheduleView {
   if (!schedule) throw toError(noSuchSchedule(name));
@@ -67,8 +83,8 @@ export function wholeScheduleView(
   return { ...scheduleView(schedule, wall), ...wholeCommandOf(code) };
 }
 
-function scheduleView(schedule: Schedule, wall: number): ScheduleView {
-  const { name, paused, last, failures, skipped } = schedule;
+function scheduleView(schedule: JudgedSchedule, wall: number): ScheduleView {
+  const { name, paused, last, failures, skipped, stop } = schedule;
   const { timing, missed, overlap, spec } = schedule.settings;
   const { by, task, queue, labels, code } = spec;
   const warning = timing.kind === "cron" ? warningOf(timing) : undefined;
@@ -84,6 +100,7 @@ function scheduleView(schedule: Schedule, wall: number): ScheduleView {
     ...boundsView(schedule),
     paused: paused !== null,
     pausedReason: paused || null,
+    ...(stop && { stopped: { why: `It ${stop.what}`, hint: stop.hint } }),
     task,
     kind: shownKind(code),
     ...(code.kind === "app" && { app: code.app }),

@@ -2,7 +2,8 @@
 
 import type { GaugeSample, Registry } from "../../health/metrics/registry.ts";
 import type { Master } from "../../wiring/parts.ts";
-import { endingOwners, stoppedSchedules } from "../../health/troubles/of-owners.ts";
+import { endingOwners } from "../../health/troubles/of-owners.ts";
+import { stopFinder } from "../../health/troubles/of-schedules.ts";
 
 export function addScheduleMetrics(
   registry: Registry,
@@ -11,17 +12,18 @@ export function addScheduleMetrics(
   registry.gauge(
     {
       name: "skein_schedules",
-      help: "Schedules: ok, paused, failing (the last run failed), or refused (its runs cannot be submitted). Identical on all up-to-date masters; aggregate with max.",
+      help: "Schedules: ok, paused, failing (the last run failed), refused (its runs cannot be submitted), stalled (its runs do not finish), or restored (still paused after a restore). Identical on all up-to-date masters; aggregate with max.",
       labels: ["state"],
     },
     () =>
       loop.peek((state) => {
-        const counts = { ok: 0, paused: 0, failing: 0, refused: 0 };
-        const stopped = stoppedSchedules(state, clock.wall());
-        for (const { name, paused, failures } of state.schedules.values()) {
-          if (stopped.has(name)) counts.refused++;
-          else if (paused !== null) counts.paused++;
-          else counts[failures > 0 ? "failing" : "ok"]++;
+        const counts = { ok: 0, paused: 0, failing: 0, refused: 0, stalled: 0, restored: 0 };
+        const stopOf = stopFinder(state, clock.wall());
+        for (const schedule of state.schedules.values()) {
+          const stop = stopOf(schedule);
+          if (stop) counts[stop.kind]++;
+          else if (schedule.paused !== null) counts.paused++;
+          else counts[schedule.failures > 0 ? "failing" : "ok"]++;
         }
         return samplesOf(counts);
       }),

@@ -261,8 +261,12 @@ const table: Readonly<Record<KindName, Kind>> = {
     remedy: ({ about, hint }) => [say(`Create a new token for ${listed(about)}.`, hint)],
   },
   ScheduleStopped: {
-    sentence: (about, was) => `Schedule ${listed(about)} ${was} unable to start its runs`,
+    sentence: (about, was) => `Schedule ${listed(about)} ${was} not running as scheduled`,
     remedy: ({ hint }) => [say("Fix the schedule so that it can run again.", hint)],
+  },
+  UndoFailed: {
+    sentence: (about, was) => `Task ${listed(about)} ${was} left with a failed undo`,
+    remedy: ({ hint }) => [say("Fix the cause of the failure, and retry the undo.", hint)],
   },
   OutboxWaits: {
     sentence: (_, was) => `The outbox ${was} holding rows that did not become jobs`,

@@ -14,11 +14,13 @@ import { ofDatabase } from "./of-database.ts";
 import { ofFailures } from "./of-failures.ts";
 import { ofLeader } from "./of-leader.ts";
 import { ofMemory } from "./of-memory.ts";
-import { ofSchedules, ofTokens } from "./of-owners.ts";
+import { ofTokens } from "./of-owners.ts";
+import { ofSchedules } from "./of-schedules.ts";
 import { ofSelf } from "./of-self.ts";
 import { ofStandbys } from "./of-standbys.ts";
 import { ofStore } from "./of-store.ts";
 import { ofQueues, ofStuck, ofBuilds } from "./of-tasks.ts";
+import { ofUndos } from "./of-undos.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
 import { asTrouble, bad, warn, type Problem } from "./problem.ts";
 import { blobProblems, unreadableBlobs } from "./of-data.ts";
@@ -30,7 +32,7 @@ import { ofHooks } from "./of-hooks.ts";
 import { ofOutbox } from "./of-outbox.ts";
 import { ofGaps, ofIds } from "./of-gaps.ts";
 
-export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link">;
+export type ClusterProblem = Pick<Problem, "level" | "text" | "hint" | "link" | "failures">;
 
 /** The most problems that are reported of each kind. */
 const eachMax = 3;
@@ -38,7 +40,7 @@ const eachMax = 3;
 /** Lists the cluster's problems, roughly worst first. */
 export function problemsOf(master: Master, state: State, time: number): ClusterProblem[] {
   const shown = shownProblems(master, state, time);
-  return shown.map(({ level, text, hint, link }) => ({ level, text, hint, link }));
+  return shown.map(({ troubles: _troubles, isPatient: _isPatient, ...problem }) => problem);
 }
 
 /** The same problems, with the troubles that they stand for. */
@@ -73,6 +75,7 @@ export function shownProblems(master: Master, state: State, time: number): Probl
     blobs: blobProblems(master, state),
     stuck: found.stuck.slice(0, eachMax),
     failures: found.failures.slice(0, eachMax),
+    undos: found.undos.slice(0, eachMax),
     lastHour: ofLastHour(master, state, found.failures).slice(0, eachMax),
     queues: found.queues.slice(0, eachMax),
     floods: floodProblems(state, master.clock.wall()).slice(0, eachMax),
@@ -90,6 +93,7 @@ export function recordedProblems(state: State, time: number): ClusterProblem[] {
     ...recordedServiceProblems(state, time),
     ...ofSchedules(state, state.wall).slice(0, eachMax),
     ...ofStuck(state, time, new Map()).slice(0, eachMax),
+    ...ofUndos(state).slice(0, eachMax),
     ...ofQueues(state).slice(0, eachMax),
     ...ofAsking(state),
   ];
@@ -134,6 +138,7 @@ function findWatched(master: Master, state: State, time: number) {
     held: master.troubles.held.problems(state),
     stuck: [...ofStuck(state, time, ailing, isScaled), ...ofBuilds(state)],
     failures: ofFailures(state, evidence.attempts.failing(state), master.clock.now(), named),
+    undos: ofUndos(state),
     queues: ofQueues(state, evidence.pauses),
   };
 }

@@ -4,8 +4,10 @@ import type { Hook } from "../../../core/hooks/hook.ts";
 import { checkSubmitter } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
+import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { lostWebhook, openWebhook } from "../../access/webhook-secrets.ts";
-import { asTrouble, bad, type Problem } from "./problem.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+import { restoredText } from "./sentences.ts";
 
 /** `token` is the cluster's own. */
 export function ofHooks(state: State, token: string, wall: number): Problem[] {
@@ -16,7 +18,16 @@ export function ofHooks(state: State, token: string, wall: number): Problem[] {
     const problem = bad(`Hook ${hook.name} has stopped. ${stopped.why}`, hint);
     return [asTrouble(problem, { name: "HookStopped", about: hook.name })];
   });
-  return problems.slice(0, pastLimits.troublesEachMax);
+  return [...problems.slice(0, pastLimits.troublesEachMax), ...ofRestored(state)];
+}
+
+function ofRestored({ hooks }: State): Problem[] {
+  const restored = [...hooks.values()].filter(({ paused }) => paused === restoredReason);
+  const names = restored.map(({ name }) => name);
+  const [about] = names;
+  if (about === undefined) return [];
+  const problem = warn(restoredText("Hook", names), "skein hook resume --restored");
+  return [asTrouble(problem, { name: "HookStopped", about })];
 }
 
 export function whyHookStopped(state: State, hook: Hook, token: string, wall: number) {

@@ -18,6 +18,7 @@ export const shownByState: ReadonlySet<string> = new Set<TroubleName>([
   "NothingFits",
   "ServiceShort",
   "ScheduleStopped",
+  "UndoFailed",
 ]);
 
 /** `found` is what the standby `own` has found itself. It also knows best how it is doing. */

@@ -1,7 +1,8 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { ApiWorld, commandSpec } from "../../api/api-world.fixture.ts";
 import { endName, holder, replicaOf, type Holder } from "../../api/tokens/holders.fixture.ts";
-import { ofSchedules, ofTokens } from "./of-owners.ts";
+import { ofTokens } from "./of-owners.ts";
+import { ofSchedules } from "./of-schedules.ts";
 
 let world: ApiWorld;
 beforeEach(async () => void (world = await ApiWorld.open()));

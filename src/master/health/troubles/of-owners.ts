@@ -1,24 +1,20 @@
-// Finds schedules that have stopped, and owners whose last token is about to end. A run that fails is a job like
-// any other. A run that is refused leaves no job that anybody would notice.
+// Finds the owners of schedules, hooks and services whose last token is about to expire.
 
 import { actingName, vouchesFor, vouchingCommand } from "../../../core/tokens/token-table.ts";
-import { hasEnded } from "../../../core/schedules/bounds.ts";
-import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import type { State } from "../../../core/state.ts";
-import type { Schedule } from "../../../core/schedules/schedule.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import { sentenceTime } from "../../../protocol/past/local-times.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { listed } from "../../../protocol/text.ts";
-import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+import { asTrouble, warn, type Problem } from "./problem.ts";
 
 /** Of the tokens that let a name submit: when the newest was made, and when the last one ends. */
-interface Cover {
+export interface Cover {
   readonly madeWall: number;
   readonly untilWall: number;
 }
 
-function coversOf({ tokens }: State, wall: number): Map<string, Cover> {
+export function coversOf({ tokens }: State, wall: number): Map<string, Cover> {
   const covers = new Map([[ownTokenName, { madeWall: 0, untilWall: Infinity }]]);
   for (const token of tokens.values()) {
     const name = actingName(token);
@@ -30,40 +26,6 @@ function coversOf({ tokens }: State, wall: number): Map<string, Cover> {
     });
   }
   return covers;
-}
-
-/** The schedules that make no runs, although nobody has paused them. */
-export function stoppedSchedules(state: State, wall: number): Map<string, Problem> {
-  const stopped = new Map<string, Problem>();
-  if (state.schedules.size === 0) return stopped;
-  const covers = coversOf(state, wall);
-  for (const schedule of state.schedules.values()) {
-    const problem = whyStopped(schedule, covers.get(schedule.settings.spec.by));
-    if (problem) stopped.set(schedule.name, problem);
-  }
-  return stopped;
-}
-
-function whyStopped(schedule: Schedule, cover: Cover | undefined): Problem | undefined {
-  const { name, paused, skipped, setWall, settings } = schedule;
-  const stop = (text: string, hint: string) => bad(`Schedule ${name} ${text}`, hint, "/schedules");
-  if (paused === noNextTime) return stop(`is paused: ${paused}.`, `skein schedule get ${name}`);
-  if (paused !== null || hasEnded(schedule)) return undefined;
-  const refused = skipped?.kind === "refused" ? skipped : undefined;
-  if (!cover) {
-    const { by } = settings.spec;
-    const what = refused ? "could not start its last run" : "cannot start its next run";
-    return stop(`${what}. ${ownerGone(by)}`, vouchingCommand(by));
-  }
-  // New settings or a new token may be the cure. The alarm must not ring until a monthly run has proved that.
-  if (!refused || Math.max(setWall, cover.madeWall) > refused.wall) return undefined;
-  return stop(`could not start its last run. ${refused.why}`, `skein schedule run ${name}`);
-}
-
-export function ofSchedules(state: State, wall: number): Problem[] {
-  return [...stoppedSchedules(state, wall)]
-    .slice(0, pastLimits.troublesEachMax)
-    .map(([about, problem]) => asTrouble(problem, { name: "ScheduleStopped", about }));
 }
 
 /** A name in which schedules or services act, and whose last token has an end. */

@@ -1,11 +1,11 @@
-// The sentences that both a finder and an incident's report need. Each is written from the facts of its trouble,
-// and in the past tense if the trouble is over.
+// The sentences that several finders need, or a finder and an incident's report. The latter are written from the
+// facts of their trouble, and in the past tense if the trouble is over.
 
 import { timeOfDay } from "../../../core/explain/silence.ts";
 import { whom } from "../../../protocol/access/whom.ts";
 import { ownTokenName } from "../../../protocol/model/cluster.ts";
 import type { FactsOf } from "../../../protocol/past/troubles.ts";
-import { count, shortId } from "../../../protocol/text.ts";
+import { count, listed, shortId } from "../../../protocol/text.ts";
 
 export function failingTaskText(
   task: string,
@@ -50,4 +50,11 @@ export function pausedQueueText(
   const who = by === ownTokenName ? `T${whom(by).slice(1)}` : by;
   const what = who ? `${who} paused queue ${queue}` : `Queue ${queue} was paused`;
   return `${what} at ${timeOfDay(wall)}${why}.`;
+}
+
+export function restoredText(kind: "Schedule" | "Hook", names: readonly string[]): string {
+  const subject =
+    names.length === 1 ? `${kind} ${listed(names)} is` : `${kind}s ${listed(names)} are`;
+  const resume = `skein ${kind.toLowerCase()} resume --restored`;
+  return `${subject} still paused after a restore. Once the old cluster is shut down, run \`${resume}\`.`;
 }

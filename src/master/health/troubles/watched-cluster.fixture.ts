@@ -16,8 +16,10 @@ import { MemoryTasks } from "../../storage/archive/named/memory-tasks.fixture.ts
 import { stillFailing } from "./of-apps.ts";
 import { Evidence } from "./evidence.ts";
 import { ofFailures } from "./of-failures.ts";
+import { ofSchedules } from "./of-schedules.ts";
 import { ofStandbys } from "./of-standbys.ts";
 import { ofQueues, ofStuck } from "./of-tasks.ts";
+import { ofUndos } from "./of-undos.ts";
 import { ofAiling, ofWorkers } from "./of-workers.ts";
 import type { Problem } from "./problem.ts";
 import { Stalls } from "./stalls.ts";
@@ -141,6 +143,8 @@ export class WatchedCluster extends Cluster {
       ...ofStandbys(state, this.live, (id) => evidence.excuseOf(id)),
       ...ofWorkers(state, time, isScaled),
       ...ofAiling(state, ailing),
+      ...ofSchedules(state, this.clock.wall()),
+      ...ofUndos(state),
       ...ofStuck(state, time, ailing, isScaled),
       ...ofFailures(state, evidence.attempts.failing(state), this.clock.now(), named),
       ...ofQueues(state, evidence.pauses),

@@ -1,0 +1,62 @@
+// Decides whether a schedule has stalled: it keeps coming due, but none of its runs finishes (C12). The rule ignores
+// the cause, so it covers a run that hangs, runs that never start, and runs that keep replacing each other.
+//
+// Lost runs alone prove nothing, because a schedule whose runs take longer than its interval loses some all the time.
+// So the record also keeps how long its runs take. Cluster time measures the wait, because it excludes outages.
+
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
+import type { Job, State } from "../state.ts";
+import type { Outstanding, Schedule, ScheduleFired } from "./schedule.ts";
+
+/** A run may take this many intervals, and this many times as long as the longest recent one. */
+const slack = 3;
+/** Nothing is known about a first run, so it may take this many intervals, unless that exceeds a day. */
+const firstSlack = 10;
+const dayMs = 86_400_000;
+/** Long enough for a schedule that has one slow run each night. */
+const longestKeptMs = 2 * dayMs;
+
+/** Returns the outstanding times if the schedule has stalled. */
+export function stallOf({ time }: State, schedule: Schedule): Outstanding | undefined {
+  const { outstanding, longestRun, settings } = schedule;
+  if (!outstanding) return undefined;
+  const waitedMs = time - outstanding.sinceTime - settings.spec.delayMs;
+  const intervalsMax = longestRun || waitedMs > dayMs ? slack : firstSlack;
+  const waitMaxMs = Math.max(limits.scheduleStallMs, slack * (longestRun?.ms ?? 0));
+  return outstanding.times > intervalsMax && waitedMs >= waitMaxMs ? outstanding : undefined;
+}
+
+/** Counts a time that has come due. A refused run is reported for its own reason. */
+export function withTimeDue(state: State, schedule: Schedule, run: ScheduleFired["run"]): Schedule {
+  const hasJob = typeof run === "string";
+  if (state.featureLevel < ninthLevel || (!hasJob && run.kind === "refused")) return schedule;
+  const { outstanding } = schedule;
+  // If none of the counted times has created a job, whatever prevented that is now over.
+  if (!outstanding || (hasJob && outstanding.job === null)) {
+    const first = { times: 1, sinceTime: state.time, job: hasJob ? run : null };
+    return { ...schedule, outstanding: first };
+  }
+  return { ...schedule, outstanding: { ...outstanding, times: outstanding.times + 1 } };
+}
+
+export function withRunEnded(state: State, schedule: Schedule, job: Job): Schedule {
+  if (state.featureLevel < ninthLevel || !isProgress(schedule, job)) return schedule;
+  const { outstanding: _outstanding, ...caughtUp } = schedule;
+  if (job.ended === "cancelled") return caughtUp;
+  const { endedTime } = job;
+  // A job's start has only a wall-clock time, and that clock may have jumped since.
+  const ms = Math.max(0, Math.min(job.endedWall - job.startedWall, endedTime - job.createdTime));
+  const known = schedule.longestRun;
+  // A run of a similar length renews the record, which would otherwise expire between two slow runs.
+  const isKept = known && known.ms > 2 * ms && endedTime - known.endedTime < longestKeptMs;
+  return isKept ? caughtUp : { ...caughtUp, longestRun: { ms, endedTime } };
+}
+
+/** Whether the run has finished, or somebody has cancelled it to make way for the next. */
+function isProgress({ settings }: Schedule, job: Job): boolean {
+  const isBackfill = settings.overlap !== "allow" && job.spec.unique === undefined;
+  if (isBackfill || job.stopping?.reason === endReasons.replaced.code) return false;
+  return job.startedWall !== 0 || (job.ended === "cancelled" && job.waitsFor.size === 0);
+}

@@ -1,0 +1,179 @@
+// When a schedule counts as stopped, and when it is only slow.
+
+import { beforeEach, expect, test } from "vitest";
+import { lines, plainSpec } from "../../../core/cluster.fixture.ts";
+import { ninthLevel } from "../../../core/masters/feature-level.ts";
+import { pauseAll } from "../../../core/schedules/records.ts";
+import type { ScheduleSettings } from "../../../core/schedules/schedule.ts";
+import { decodeState, encodeState } from "../../../core/snapshot.ts";
+import type { JobSpec } from "../../../protocol/model.ts";
+import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { shortId } from "../../../protocol/text.ts";
+import { calendar } from "../../controllers/schedules/calendar.ts";
+import { every, owner } from "../../controllers/schedules/leader.fixture.ts";
+import { ofSchedules } from "./of-schedules.ts";
+import { WatchedCluster } from "./watched-cluster.fixture.ts";
+
+let cluster: WatchedCluster;
+let ids = 0;
+beforeEach(() => {
+  cluster = new WatchedCluster();
+  cluster.state.featureLevel = ninthLevel;
+  cluster.workers(1, 64);
+  cluster.behaviour = () => "runs";
+});
+
+const sync = { name: "sync", ...owner, calendar };
+const newId = () => (++ids).toString(16).padStart(8, "a").padEnd(16, "0");
+const fire = () => cluster.ask({ kind: "fire", ...sync, id: newId() });
+const run = (seconds: number) => cluster.run(seconds, fire);
+const problems = (state = cluster.state) => ofSchedules(state, state.wall);
+const texts = () => problems().map(({ text }) => text);
+const cancel = (job: number) => cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
+
+function set(more: Partial<ScheduleSettings> = {}, spec: Partial<JobSpec> = {}): void {
+  const usual = { timing: every(3_000), missed: "last", overlap: "follow" } as const;
+  const given = {
+    ...usual,
+    input: lines(1),
+    spec: { ...plainSpec, by: owner.by, ...spec },
+    ...more,
+  };
+  const settings = { ...given, fingerprint: JSON.stringify(given) };
+  cluster.ask({ kind: "setSchedule", ...sync, settings });
+}
+
+function runsTake(seconds: number): void {
+  cluster.behaviour = (_, { startedWall }) =>
+    cluster.clock.wall() - startedWall >= seconds * 1_000 ? "succeeds" : "runs";
+}
+
+test.for(["follow", "skip", "allow"] as const)(
+  "with %s, a hung run is named until a run finishes",
+  (overlap) => {
+    set({ overlap });
+    run(45);
+    const { id } = cluster.job(1);
+    expect(problems()).toMatchObject([
+      { level: "bad", hint: `skein why ${shortId(id)}`, link: `/jobs/${id}` },
+    ]);
+    expect(texts()[0]).toMatch(/^Schedule sync was due 15 times in 42 s, .* is still running\.$/);
+    expect(cluster.story).toEqual(["ScheduleStopped sync since 34"]);
+    runsTake(0);
+    run(1);
+    expect(texts()).toEqual([]);
+  },
+);
+
+test("runs that always replace each other have stopped", () => {
+  set({ overlap: "replace" });
+  runsTake(5);
+  run(35);
+  expect(texts()).toEqual([expect.stringContaining("Each run cancels the previous one.")]);
+});
+
+test("a run that cannot start stops its schedule, even after a rename, until it is cancelled", () => {
+  cluster.setQueue({}, true, "old");
+  set({ overlap: "skip" }, { task: "before", queue: "old" });
+  run(5);
+  set({ overlap: "skip" }, { task: "after" });
+  run(30);
+  expect(texts()).toEqual([expect.stringContaining("(before) is still waiting to start")]);
+  cancel(1);
+  run(5);
+  expect(texts()).toEqual([]);
+});
+
+test.for([1_000, 4_000])("runs that expire in their queue after %i ms have stopped", (queuedMs) => {
+  const needs = { ...plainSpec.needs, amounts: { gpu: 1_000 } };
+  set({}, { needs, timeouts: { ...plainSpec.timeouts, queuedMs } });
+  run(33);
+  for (let second = 0; second < 6; second++) {
+    run(1);
+    expect(texts()).toHaveLength(1);
+  }
+});
+
+test("another job with the unique name of the runs is named while it blocks them", () => {
+  const other = cluster.submit({ spec: { by: owner.by, unique: "sync" } });
+  set({ overlap: "skip" });
+  run(35);
+  expect(problems()).toMatchObject([{ link: `/jobs/${other.id}` }]);
+  cancel(other.number);
+  expect(texts()).toEqual([]);
+  run(5);
+  expect(texts()).toEqual([]);
+});
+
+test("neither a backfill, a cancelled successor nor a snapshot hides a hung run, but a pause does", () => {
+  set();
+  cluster.behaviour = (_, { number }) => (number === 1 ? "runs" : "succeeds");
+  run(35);
+  cancel(cluster.state.nextJob - 1);
+  cluster.ask({ kind: "runSchedule", ...sync, id: newId(), wall: 1_000 });
+  run(2);
+  expect(problems(decodeState(encodeState(cluster.state)))).toHaveLength(1);
+  cluster.ask({ kind: "pauseSchedule", ...sync, paused: "" });
+  expect(texts()).toEqual([]);
+});
+
+test.for(["follow", "skip"] as const)(
+  "with %s, runs that are slower than the interval raise no alarm",
+  (overlap) => {
+    set({ overlap });
+    for (const [seconds, during] of [
+      [25, 30],
+      [60, 65],
+      [1, 70],
+      [90, 100],
+    ] as const) {
+      runsTake(seconds);
+      cluster.run(during, () => {
+        fire();
+        expect(texts()).toEqual([]);
+      });
+    }
+  },
+);
+
+test("a first run gets ten intervals, and a run that used to be quick gets three", () => {
+  set({ timing: every(10_000) });
+  run(105);
+  expect(texts()).toEqual([]);
+  cancel(1);
+  runsTake(0);
+  run(2);
+  runsTake(Infinity);
+  run(35);
+  expect(texts()).toEqual([expect.stringContaining("was due 4 times")]);
+});
+
+test("runs that fail have not stopped, and an outage counts as one time", () => {
+  set();
+  cluster.behaviour = () => "fails";
+  run(40);
+  runsTake(Infinity);
+  cluster.restart(3_600_000);
+  run(2);
+  expect(texts()).toEqual([]);
+});
+
+test("the record has no new fields until all masters know them", () => {
+  cluster.state.featureLevel = ninthLevel - 1;
+  set();
+  runsTake(1);
+  run(9);
+  const schedule = cluster.state.schedules.get("sync");
+  expect([schedule?.outstanding, schedule?.longestRun]).toEqual([undefined, undefined]);
+});
+
+test.for([null, "a test copy"])(
+  "the pause of a restore is a warning until somebody changes it to %s",
+  (paused) => {
+    set();
+    pauseAll(cluster.state, restoredReason);
+    expect(problems()).toMatchObject([{ level: "warn", hint: "skein schedule resume --restored" }]);
+    cluster.ask({ kind: "pauseSchedule", ...sync, paused });
+    expect(texts()).toEqual([]);
+  },
+);

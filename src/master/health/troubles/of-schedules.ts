@@ -1,0 +1,123 @@
+// Finds the schedules that have stopped running, although nobody has paused them. The status, the metrics and the
+// views of schedules all ask here. A run that fails is a job like any other, and does not stop its schedule.
+
+import { namesakesOf } from "../../../core/flows/unique.ts";
+import { phaseOf } from "../../../core/jobs/phases.ts";
+import { hasEnded } from "../../../core/schedules/bounds.ts";
+import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
+import { stallOf } from "../../../core/schedules/progress.ts";
+import type { Schedule } from "../../../core/schedules/schedule.ts";
+import type { ScannedJob, State } from "../../../core/state.ts";
+import { vouchingCommand } from "../../../core/tokens/token-table.ts";
+import { pastLimits } from "../../../protocol/limits/past.ts";
+import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
+import { count, lasting, shortId } from "../../../protocol/text.ts";
+import { coversOf, type Cover } from "./of-owners.ts";
+import { asTrouble, bad, warn, type Problem } from "./problem.ts";
+import { restoredText } from "./sentences.ts";
+
+export interface Stop {
+  readonly kind: "refused" | "stalled" | "restored";
+  /** Continues a sentence whose subject is the schedule. */
+  readonly what: string;
+  readonly hint: string;
+  /** The id of the job to look at. */
+  readonly job?: string;
+}
+
+/** The problems of a restore come last, because they are only warnings. */
+export function ofSchedules(state: State, wall: number): Problem[] {
+  if (state.schedules.size === 0) return [];
+  const stopOf = stopFinder(state, wall);
+  const problems: Problem[] = [];
+  const restored: string[] = [];
+  for (const [about, schedule] of state.schedules) {
+    if (problems.length === pastLimits.troublesEachMax) break;
+    const stop = stopOf(schedule);
+    if (stop?.kind === "restored") restored.push(about);
+    else if (stop) {
+      const link = stop.job ? `/jobs/${stop.job}` : "/schedules";
+      const problem = bad(`Schedule ${about} ${stop.what}`, stop.hint, link);
+      problems.push(asTrouble(problem, { name: "ScheduleStopped", about }));
+    }
+  }
+  const [about] = restored;
+  if (about === undefined) return problems;
+  const paused = warn(restoredText("Schedule", restored), byRestore.hint, "/schedules");
+  return [...problems, asTrouble(paused, { name: "ScheduleStopped", about })];
+}
+
+const byRestore: Stop = {
+  kind: "restored",
+  what: "is still paused after a restore.",
+  hint: "skein schedule resume --restored",
+};
+
+/** Returns a function that says why a schedule has stopped, if it has. */
+export function stopFinder(state: State, wall: number): (schedule: Schedule) => Stop | undefined {
+  const covers = coversOf(state, wall);
+  return (schedule) => {
+    const { name, paused, settings } = schedule;
+    if (paused === noNextTime)
+      return refused(`is paused: ${paused}.`, `skein schedule get ${name}`);
+    if (hasEnded(schedule)) return undefined;
+    if (paused !== null) return paused === restoredReason ? byRestore : undefined;
+    return whyRefused(schedule, covers.get(settings.spec.by)) ?? whyStalled(state, schedule);
+  };
+}
+
+function refused(what: string, hint: string): Stop {
+  return { kind: "refused", what, hint };
+}
+
+function whyRefused(schedule: Schedule, cover: Cover | undefined): Stop | undefined {
+  const { name, skipped, setWall, settings } = schedule;
+  const refusal = skipped?.kind === "refused" ? skipped : undefined;
+  if (!cover) {
+    const { by } = settings.spec;
+    const what = refusal ? "could not start its last run" : "cannot start its next run";
+    return refused(`${what}. ${ownerGone(by)}`, vouchingCommand(by));
+  }
+  // New settings or a new token may be the cure. The alarm must not ring until a monthly run has proved that.
+  if (!refusal || Math.max(setWall, cover.madeWall) > refusal.wall) return undefined;
+  return refused(`could not start its last run. ${refusal.why}`, `skein schedule run ${name}`);
+}
+
+function whyStalled(state: State, schedule: Schedule): Stop | undefined {
+  const stall = stallOf(state, schedule);
+  const cause = stall && causeOf(state, schedule);
+  if (!stall || !cause) return undefined;
+  const { text, job } = cause;
+  const waited = lasting(state.time - stall.sinceTime);
+  const what = `was due ${count(stall.times)} times in ${waited}, but no run has finished. ${text}`;
+  const hint = job ? `skein why ${shortId(job)}` : `skein schedule get ${schedule.name}`;
+  return { kind: "stalled", what, hint, ...(job && { job }) };
+}
+
+/** Returns undefined if nothing is in the way of the next run any longer. */
+function causeOf(state: State, schedule: Schedule): { text: string; job?: string } | undefined {
+  const { settings, outstanding, last, skipped } = schedule;
+  const job = oldestUnfinished(state, schedule);
+  if (job) {
+    const phase = phaseOf(job);
+    const doing = phase === "ready" ? "waiting to start" : phase;
+    const text = `Job ${shortId(job.id)} (${job.spec.task}) is still ${doing}.`;
+    const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
+    return { text: replaces + text, job: job.id };
+  }
+  if (skipped?.kind === "late") return { text: `The last run was skipped. ${skipped.why}` };
+  if (!outstanding?.job || last?.ended !== "failed") return undefined;
+  return { text: `Job ${shortId(last.job)} failed before it could start.`, job: last.job };
+}
+
+/** A job that only shares the unique name of the runs blocks them too. */
+function oldestUnfinished(state: State, schedule: Schedule): ScannedJob | undefined {
+  const { name, settings, outstanding, last } = schedule;
+  const { spec, overlap } = settings;
+  const unique = spec.unique ?? name;
+  const namesakes = overlap === "allow" ? [] : namesakesOf(state, { ...spec, unique });
+  const runs = [outstanding?.job, last?.job].map((id) =>
+    state.jobs.peek(state.jobNumbers.get(id ?? "") ?? 0),
+  );
+  return [...namesakes, ...runs].find((job) => job?.ended === "");
+}

@@ -1,0 +1,53 @@
+import { expect, test } from "vitest";
+import { decodeState, encodeState } from "../../../core/snapshot.ts";
+import type { Job } from "../../../core/state.ts";
+import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
+import { endReasons } from "../../../protocol/model.ts";
+import { countFailedUndos, ofUndos } from "./of-undos.ts";
+
+function open() {
+  const cluster = new UndoCluster();
+  const worker = cluster.worker("w1");
+  const end = (job: Job, code: number) => cluster.report(worker, job, [{ task: 0, code }]);
+  const failedTrip = () => {
+    const job = cluster.submit({ spec: undoable });
+    end(job, endReasons.error.code);
+    return job;
+  };
+  return { cluster, end, failedTrip };
+}
+
+test("failed undos are reported, also from a snapshot, until each has succeeded or was deleted", () => {
+  const { cluster, end, failedTrip } = open();
+  const withFailedUndo = () => {
+    const job = failedTrip();
+    end(cluster.undoOf(job), endReasons.error.code);
+    return job;
+  };
+  const [first, second] = [withFailedUndo(), withFailedUndo()];
+  expect(ofUndos(decodeState(encodeState(cluster.state)))).toMatchObject([
+    {
+      text: expect.stringContaining("2 undos of trip"),
+      link: `/jobs/${cluster.undoOf(first).id}`,
+      troubles: [{ name: "UndoFailed", about: "trip" }],
+    },
+  ]);
+  cluster.tryRetry(cluster.undoOf(first));
+  end(cluster.undoOf(first), endReasons.error.code);
+  expect(countFailedUndos(cluster.state)).toBe(2);
+  cluster.tryRetry(cluster.undoOf(first));
+  end(cluster.undoOf(first), 0);
+  expect(ofUndos(cluster.state)).toMatchObject([{ link: `/jobs/${cluster.undoOf(second).id}` }]);
+  cluster.delete("remove", second, cluster.undoOf(second));
+  expect(ofUndos(cluster.state)).toEqual([]);
+});
+
+test("an undo is no problem while it runs, but it is one once it is cancelled", () => {
+  const { cluster, failedTrip } = open();
+  const undo = cluster.undoOf(failedTrip());
+  expect(ofUndos(cluster.state)).toEqual([]);
+  cluster.ask({ kind: "cancelJob", job: undo.number, reason: "cancelled" });
+  expect(ofUndos(cluster.state)).toMatchObject([
+    { text: expect.stringContaining("was cancelled") },
+  ]);
+});
