@@ -131,8 +131,8 @@ export interface State {
   readonly rested: Set<Job>;
   /** Derived: the tasks whose undo is due and waits for nothing. */
   readonly undosReady: Map<TaskSteps, Job>;
-  /** Derived: the jobs with an undo that has failed or was cancelled. They stay in the state (Q19). */
-  readonly failedUndos: Set<Job>;
+  /** Derived: the latest job of each undo that has failed or was cancelled, until a retry succeeds. They stay in the state (Q19). */
+  readonly failedUndos: Set<JobNumber>;
   /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */

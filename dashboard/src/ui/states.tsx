@@ -48,7 +48,6 @@ const looks: Readonly<Record<string, StateStyle>> = {
   away: { tone: "bad", sign: "⚠" },
   unknown: { tone: "off", sign: "?" },
   paused: { tone: "warn", sign: "‖" },
-  stopped: { tone: "bad", sign: "■" },
   submitted: { tone: "run", sign: "▷" },
   skipped: { tone: "warn", sign: "↷" },
   ongoing: { tone: "bad", sign: "●" },

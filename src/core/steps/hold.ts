@@ -9,7 +9,7 @@ import { countPhase } from "../jobs/phases.ts";
 import { noteUnderway } from "../jobs/underway.ts";
 import type { Job, State } from "../state.ts";
 import { sumSteps } from "../sums.ts";
-import { bytesOfSteps, nothing, stepsOf, undosIn } from "./steps.ts";
+import { bytesOfSteps, nothing, stepsOf } from "./steps.ts";
 import type { ManySteps, TaskSteps, UndoStatus } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
 
@@ -59,11 +59,17 @@ export function setUndo(state: State, job: Job, task: number, undo: UndoStatus |
     const counts = job.steps && "byTask" in job.steps ? job.steps.undos : undefined;
     if (counts && steps.undo) counts[steps.undo.kind]--;
     if (counts && undo) counts[undo.kind]++;
+    if (steps.undo && steps.undo.kind !== "due") state.failedUndos.delete(steps.undo.job);
     steps.undo = undo;
     state.undosReady.delete(steps);
   });
-  if (undosIn(job, "failed") > 0) state.failedUndos.add(job);
-  else state.failedUndos.delete(job);
+  noteFailedUndo(state, undo);
+}
+
+export function noteFailedUndo(state: State, undo: UndoStatus | undefined): void {
+  if (!undo || undo.kind === "due") return;
+  const isRetry = Boolean(state.jobs.get(undo.job)?.spec.retryOf);
+  if (undo.kind === "failed" || isRetry) state.failedUndos.add(undo.job);
 }
 
 /** Called just before a task ends. An attempt that is still running may record the steps that it finishes (Q12). */

@@ -6,8 +6,8 @@ import { levelOf } from "../masters/level-table.ts";
 import type { Plain } from "../plain.ts";
 import type { Job, State } from "../state.ts";
 import { armWait } from "./append.ts";
-import { addSteps } from "./hold.ts";
-import { allSteps, nothing, suspendedIn, undosIn } from "./steps.ts";
+import { addSteps, noteFailedUndo } from "./hold.ts";
+import { allSteps, nothing, suspendedIn } from "./steps.ts";
 import type { OpenWait, TaskSteps, UndoStatus } from "./steps.ts";
 import { armConfirmation } from "./suspensions.ts";
 import { noteUndoReady } from "../undos/due.ts";
@@ -55,7 +55,7 @@ export function restoreSteps(job: Job, stored: unknown): void {
 
 export function deriveSteps(state: State, job: Job): void {
   for (const { task } of allSteps(job)) noteUndoReady(state, job, task);
-  if (undosIn(job, "failed") > 0) state.failedUndos.add(job);
+  for (const { undo } of allSteps(job)) noteFailedUndo(state, undo);
   const queue = state.queues.get(job.spec.queue);
   if (!queue) return;
   queue.suspended += suspendedIn(job);

@@ -52,8 +52,9 @@ const columns: readonly Column<ScheduleView>[] = [
     width: "92px",
     cell: (schedule) => {
       const [time] = schedule.next;
-      if (time === undefined || schedule.stopped) return <State state={scheduleState(schedule)} />;
-      return <Until at={time} />;
+      const state = scheduleState(schedule);
+      if (state === "stopped") return <State state={state} look={{ tone: "bad", sign: "■" }} />;
+      return time === undefined ? <State state={state} /> : <Until at={time} />;
     },
   },
   {

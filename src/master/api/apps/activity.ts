@@ -13,7 +13,6 @@ import { readState } from "../../deciding/loop/propose.ts";
 import type { Metrics } from "../../health/metrics/metrics.ts";
 import type { GaugeSample } from "../../health/metrics/registry.ts";
 import { stillFailing } from "../../health/troubles/of-apps.ts";
-import { countFailedUndos } from "../../health/troubles/of-undos.ts";
 import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import type { TaskActivityQuery, TaskSeries } from "../../storage/archive/named/task-activity.ts";
 import type { Master } from "../../wiring/parts.ts";
@@ -119,9 +118,9 @@ export function addTaskGauges(
   registry.gauge(
     {
       name: "skein_failed_undos",
-      help: `Undos that failed or were cancelled, and need a retry. ${same}`,
+      help: `Undos that failed or were cancelled, and have not been retried successfully. ${same}`,
     },
-    () => [[master.loop.peek(countFailedUndos)]],
+    () => [[master.loop.peek(({ failedUndos }) => failedUndos.size)]],
   );
 }
 

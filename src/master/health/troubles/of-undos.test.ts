@@ -3,7 +3,7 @@ import { decodeState, encodeState } from "../../../core/snapshot.ts";
 import type { Job } from "../../../core/state.ts";
 import { undoable, UndoCluster } from "../../../core/undos/undos.fixture.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { countFailedUndos, ofUndos } from "./of-undos.ts";
+import { ofUndos } from "./of-undos.ts";
 
 function open() {
   const cluster = new UndoCluster();
@@ -34,8 +34,10 @@ test("failed undos are reported, also from a snapshot, until each has succeeded 
   ]);
   cluster.tryRetry(cluster.undoOf(first));
   end(cluster.undoOf(first), endReasons.error.code);
-  expect(countFailedUndos(cluster.state)).toBe(2);
+  expect(cluster.state.failedUndos.size).toBe(2);
   cluster.tryRetry(cluster.undoOf(first));
+  for (const state of [cluster.state, decodeState(encodeState(cluster.state))])
+    expect(ofUndos(state)).toMatchObject([{ text: expect.stringContaining("2 undos of trip") }]);
   end(cluster.undoOf(first), 0);
   expect(ofUndos(cluster.state)).toMatchObject([{ link: `/jobs/${cluster.undoOf(second).id}` }]);
   cluster.delete("remove", second, cluster.undoOf(second));
