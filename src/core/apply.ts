@@ -23,7 +23,7 @@ import { applyJobClosed, applyPartAdded } from "./jobs/create.ts";
 import { applyKindAdded } from "./jobs/kind-table.ts";
 import { applyJobAdded, applyJobCreated } from "./jobs/new-job.ts";
 import { applyTokenEnded, applyTokenMade } from "./tokens/token-table.ts";
-import { applyWorkerChanged } from "./workers/worker.ts";
+import { applyWorkerChanged, applyWorkerSilent } from "./workers/worker.ts";
 import { applyWorkerHolds } from "./data/holders.ts";
 import type { Effect } from "./effect.ts";
 import type { Entry } from "./entry.ts";
@@ -102,6 +102,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyWorkerChanged(state, entry, effects);
     case "workerLost":
       return applyWorkerLost(state, entry, effects);
+    case "workerSilent":
+      return applyWorkerSilent(state, entry, effects);
     case "workerHolds":
       return applyWorkerHolds(state, entry);
     case "appSet":

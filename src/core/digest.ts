@@ -253,6 +253,7 @@ function describeWorker(worker: Worker): string {
     [...worker.used].filter(([, used]) => used !== 0).toSorted(([x], [y]) => byText(x, y)),
     [...worker.active].toSorted(([x], [y]) => x - y),
     worker.ahead,
+    ...(worker.isSilentInDrain ? ["silent"] : []),
     ...(worker.holdsData ? ["holds data"] : []),
     ...(worker.failedBuilds ?? []).map((one) => [one.hash, one.until, one.count, one.isPaused]),
   ]);

@@ -318,6 +318,13 @@ export interface WorkerLost {
   readonly gone: boolean;
   readonly charged: readonly (readonly [job: JobNumber, task: number])[];
 }
+/** Whether a worker that is cordoned or draining is silent. An active one becomes suspect instead. */
+export interface WorkerSilent {
+  readonly kind: "workerSilent";
+  readonly v: 1;
+  readonly worker: WorkerNumber;
+  readonly isSilent: boolean;
+}
 /** Whether a worker has blobs that may matter if it goes away (B14). */
 export interface WorkerHolds {
   readonly kind: "workerHolds";
@@ -570,6 +577,7 @@ export type Entry =
   | WorkerRegistered
   | WorkerChanged
   | WorkerLost
+  | WorkerSilent
   | WorkerHolds
   | AppSet
   | WorkerForgotten

@@ -256,6 +256,7 @@ function versionFor(state: State): number {
   if (state.hooks.size > 0) needs(levelOf("hookChanged"));
   if (state.kinds.next > 1) needs(levelOf("kindAdded"));
   if (isWallDoubted(state)) needs(levelOf("delayEnded"));
+  for (const one of state.workers.values()) if (one.isSilentInDrain) needs(levelOf("workerSilent"));
   for (const { holdsData } of state.workers.values()) if (holdsData) needs(levelOf("workerHolds"));
   for (const one of state.workers.values())
     if (one.failedBuilds) needs(levelOf("environmentFailed"));

@@ -570,6 +570,8 @@ export interface Worker {
   drainReason: string;
   /** The worker was cordoned when it left, so it will be cordoned again when it returns. */
   cordoned: boolean;
+  /** Stands in for the state `suspect` during a drain or a cordon. Ask `isSilent`. */
+  isSilentInDrain?: true;
   /** It has blobs, or had some that are not replaced yet. Ask `mayHoldData`. */
   holdsData?: true;
   /** The oldest comes first. Absent until a build of this incarnation has failed. */

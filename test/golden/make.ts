@@ -106,6 +106,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const facts = { wasStopped: false, leavesNoStandby: true };
   add(term, { kind: "troubleSet", v: 2, ...away, ...words, about: "m5", facts, until: null });
   const [worker = 0] = state.workers.keys();
+  for (const isSilent of [true, false]) add(term, { kind: "workerSilent", v: 1, worker, isSilent });
   for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
   const [ended = 0] = state.retirable;
   add(term, { kind: "jobsDeleted", v: 1, jobs: [ended, delayed?.number ?? 0] });

@@ -60,6 +60,7 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
     case "workerRegistered":
     case "workerChanged":
     case "workerLost":
+    case "workerSilent":
     case "workerHolds":
     case "workerForgotten":
     case "braked":
@@ -210,6 +211,7 @@ type WorkerEntry = Extract<
       | "workerRegistered"
       | "workerChanged"
       | "workerLost"
+      | "workerSilent"
       | "workerHolds"
       | "workerForgotten"
       | "braked"
@@ -231,6 +233,8 @@ function workerWords(names: Names, entry: WorkerEntry, time: number): string {
     }
     case "workerLost":
       return lossWords(names, entry);
+    case "workerSilent":
+      return `${names.worker(entry.worker)} is ${entry.isSilent ? "silent" : "back"}`;
     case "workerHolds":
       return `${names.worker(entry.worker)} ${entry.holds ? "holds" : "holds no"} data`;
     case "workerForgotten":

@@ -68,6 +68,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   workerRegistered: { 1: 1, 2: 8 },
   workerChanged: { 1: 1 },
   workerLost: { 1: 1, 2: 7 },
+  workerSilent: { 1: 9 },
   workerHolds: { 1: 7 },
   appSet: { 1: 7 },
   workerForgotten: { 1: 1 },

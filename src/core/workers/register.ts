@@ -18,7 +18,7 @@ import { emit, type Turn } from "../turn.ts";
 import { checkLevel, appsLevel } from "../masters/feature-level.ts";
 import { loseWorker } from "./lose-worker.ts";
 import { reportBlocks, type ReportedBlock } from "../jobs/report.ts";
-import { changeTo, deadlineOf, isAway, isDraining, keepsOut } from "./worker.ts";
+import { changeTo, deadlineOf, isAway, isDraining, isSilent, keepsOut } from "./worker.ts";
 import type { StartedAttempt } from "./worker.ts";
 import { announce, checkManifest, freeIfUnoffered, settleApp } from "../apps/versions.ts";
 import { checkScope } from "../apps/scope.ts";
@@ -140,6 +140,7 @@ export function applyWorkerRegistered(
     else if (isAway(known)) known.state = leaves ? "draining" : "active";
     known.changedWall = state.wall;
     known.lostTime = 0;
+    delete known.isSilentInDrain;
     known.cordoned = false;
     state.away.delete(known.number);
     return;
@@ -201,7 +202,7 @@ export function slotsMaxOf({ featureLevel }: State, { slotsMax }: WorkerInfo): n
 /** Adds a timeline note, unless the worker is merely registering with a new leader. */
 function noteRegistered(known: Worker | undefined, info: WorkerInfo, effects: Effect[]): void {
   const same = known?.info.incarnation === info.incarnation;
-  if (same && known.state !== "suspect" && !isAway(known)) return;
+  if (same && !isSilent(known) && !isAway(known)) return;
   const about = same ? "worker.back" : "worker.joined";
   effects.push({ kind: "note", note: { about, worker: info.id } });
 }

@@ -2,8 +2,9 @@
 
 import type { WorkerState } from "../../protocol/model/workers.ts";
 import type { Effect } from "../effect.ts";
-import type { WorkerChanged } from "../entry.ts";
+import type { WorkerChanged, WorkerSilent } from "../entry.ts";
 import { present } from "../invariants.ts";
+import { mayWrite } from "../masters/level-table.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { addTimer } from "../timers.ts";
@@ -24,7 +25,27 @@ export function workerNews(turn: Turn, request: WorkerNewsRequest): Answer {
   if (!worker || worker.info.incarnation !== request.incarnation) return { ok: true };
   if (request.news === "silent" && worker.state === "active") change(turn, worker, "suspect");
   if (request.news === "heard" && worker.state === "suspect") change(turn, worker, "active");
+  if (isDraining(worker)) setSilentInDrain(turn, worker, request.news === "silent");
   return { ok: true };
+}
+
+export function isSilent(worker: Worker): boolean {
+  return isDraining(worker) ? worker.isSilentInDrain === true : worker.state === "suspect";
+}
+
+/** A draining worker gets no new tasks anyway, but its replicas still get calls. */
+function setSilentInDrain(turn: Turn, worker: Worker, is: boolean): void {
+  if (is === isSilent(worker) || !mayWrite(turn.state, "workerSilent")) return;
+  emit(turn, { kind: "workerSilent", v: 1, worker: worker.number, isSilent: is });
+}
+
+export function applyWorkerSilent(state: State, entry: WorkerSilent, effects: Effect[]): void {
+  const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
+  if (entry.isSilent) worker.isSilentInDrain = true;
+  else delete worker.isSilentInDrain;
+  state.touched.workers.add(worker.number);
+  const about = entry.isSilent ? "worker.suspect" : "worker.back";
+  effects.push({ kind: "note", note: { about, worker: worker.info.id } });
 }
 
 /** Changes the worker's state and keeps its drain settings. */
@@ -72,15 +93,18 @@ export function drain(turn: Turn, request: DrainRequest): Answer {
   if (worker.state === "lost" || worker.state === "gone") {
     return refuse("conflict", `Worker ${worker.info.id} is ${worker.state}.`);
   }
+  const wasSilent = isSilent(worker);
   if (request.undo) {
     // Only the drain is undone, so a suspect worker stays suspect.
-    if (isDraining(worker)) changeTo(turn, worker, "active", { deadline: 0, exit: false });
+    const to = wasSilent ? "suspect" : "active";
+    if (isDraining(worker)) changeTo(turn, worker, to, { deadline: 0, exit: false });
     return { ok: true };
   }
   // A process that shuts down keeps its own deadline. Noting its exit would end the machine's cordon.
   if (request.incarnation !== undefined && keepsOut(worker)) return { ok: true };
   const { exit, reason = "" } = request;
   changeTo(turn, worker, "draining", { deadline: deadlineOf(turn, request), exit, reason });
+  setSilentInDrain(turn, worker, wasSilent);
   return { ok: true };
 }
 
@@ -127,6 +151,7 @@ export function applyWorkerChanged(state: State, entry: WorkerChanged, effects: 
       (entry.deadline !== worker.drainDeadline || entry.exit !== worker.drainExit));
   noteChanged(worker, entry, effects);
   worker.state = entry.state;
+  if (!isDraining(worker)) delete worker.isSilentInDrain;
   worker.drainDeadline = entry.deadline;
   worker.drainExit = entry.exit;
   worker.drainReason = entry.reason ?? "";

@@ -4,7 +4,7 @@
 // - An election restarts every deadline, and a stall of this process extends them all (L7).
 
 import { canReleaseBrake } from "../../core/workers/brake.ts";
-import type { StartedAttempt } from "../../core/workers/worker.ts";
+import { isSilent, type StartedAttempt } from "../../core/workers/worker.ts";
 import { brakeText } from "../../core/explain/silence.ts";
 import { regularWorkers } from "../../core/on-worker.ts";
 import type { State } from "../../core/state.ts";
@@ -116,7 +116,13 @@ export class WorkerLiveness {
     const silence = now - watch.heardAt;
     const known = this.#ports.loop.peek((state) => {
       const found = state.workers.get(worker);
-      return found && { incarnation: found.info.incarnation, state: found.state };
+      return (
+        found && {
+          incarnation: found.info.incarnation,
+          state: found.state,
+          isSilent: isSilent(found),
+        }
+      );
     });
     if (!known || known.state === "lost" || known.state === "gone") {
       this.#watches.delete(worker);
@@ -127,8 +133,7 @@ export class WorkerLiveness {
     }
     if (silence < limits.suspectAfterMs) {
       // The worker was heard while its `silent` entry was in flight, or its `heard` entry was lost.
-      if (known.state === "suspect" && !watch.silent)
-        this.#news(worker, known.incarnation, "heard");
+      if (known.isSilent && !watch.silent) this.#news(worker, known.incarnation, "heard");
     } else if (silence > (this.#ports.lostAfterMs ?? limits.lostAfterMs)) {
       const reason = `it was silent for ${Math.floor(silence / 1000)} s`;
       this.lose(worker, known.incarnation, reason, "silence");

@@ -1,4 +1,5 @@
-import { beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
+import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { tableSchema } from "../../../protocol/services/gateway-views.ts";
 import { Leader } from "./services.fixture.ts";
@@ -88,18 +89,22 @@ test("the replicas of a silent or lost worker are the last resort, until others 
   expect(web()?.replicas).toMatchObject([{ state: "ready", worker: "w2" }]);
 });
 
-// A known fault: the journal records silence only for an active worker.
-describe("the replica of a silent cordoned worker", () => {
-  let listed: unknown;
-  beforeAll(() => {
-    const { leader, worker, states } = serving();
-    leader.ask({ kind: "drain", worker, exit: false, deadlineMs: 0, undo: false });
-    leader.ask({ kind: "workerNews", worker, incarnation: "w1-1", news: "silent" });
-    listed = states();
-    expect(listed).toBeOneOf([["silent"], ["ready"]]);
-  });
-
-  test.fails("is the last resort", () => expect(listed).toEqual(["silent"]));
+test.for([
+  ["cordon, silence", "silent"],
+  ["silence, cordon", "silent"],
+  ["cordon, silence, uncordon", "silent"],
+  ["cordon, silence, ping", "ready"],
+  ["cordon, silence, uncordon, ping, cordon", "ready"],
+] as const)("after its worker's %s, a replica is listed as %s", ([story, expected]) => {
+  const { leader, worker, states } = serving();
+  leader.cluster.state.featureLevel = ninthLevel;
+  const drain = { kind: "drain", worker, exit: false, deadlineMs: 0 } as const;
+  const news = { kind: "workerNews", worker, incarnation: "w1-1" } as const;
+  for (const event of story.split(", ")) {
+    if (event.endsWith("cordon")) leader.ask({ ...drain, undo: event === "uncordon" });
+    else leader.ask({ ...news, news: event === "ping" ? "heard" : "silent" });
+  }
+  expect(states()).toEqual([expected]);
 });
 
 test("a service that is being removed is not in the table", () => {

@@ -8,6 +8,7 @@ import { isLeaving, jobOf, lastResortsOf, replicasOf } from "../../../core/servi
 import { servesOf, takesCalls, type Replica } from "../../../core/services/replicas.ts";
 import { serviceState } from "../../../core/services/status.ts";
 import type { State, Worker } from "../../../core/state.ts";
+import { isSilent } from "../../../core/workers/worker.ts";
 import type { ReplicaPlace } from "../../../protocol/model/services.ts";
 import type { WorkerInfo } from "../../../protocol/model/workers.ts";
 import { replicaId } from "../../../protocol/services/calls.ts";
@@ -118,7 +119,7 @@ function rowOf(state: State, service: Service): Row {
   const listed = [
     ...all.filter(takesCalls).flatMap(({ state: word, record, worker }) => {
       const health = word === "ready" ? "ready" : "sick";
-      return listing(service, record, worker, worker?.state === "suspect" ? "silent" : health);
+      return listing(service, record, worker, worker && isSilent(worker) ? "silent" : health);
     }),
     ...lastResortsOf(state, service).flatMap((record) =>
       listing(service, record, state.workers.get(record.worker), "silent"),
