@@ -42,7 +42,7 @@ import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 import { holdCallerId } from "./ids/caller-ids.ts";
 import { addReader } from "./deletion/readers.ts";
 import { hasRetention } from "./jobs/queue.ts";
-import { deriveSteps, levelOfSteps } from "./steps/snapshot.ts";
+import { deriveSteps, deriveUndo, levelOfSteps } from "./steps/snapshot.ts";
 import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 import { owesUndo } from "./undos/status.ts";
 import { countJob, countKeys, packedJobs } from "./footprint.ts";
@@ -386,6 +386,7 @@ function restoreJob(state: State, job: Job): void {
   if (job.gang) deriveGang(state, job);
   deriveFlow(state, job);
   if (job.steps) deriveSteps(state, job);
+  if (job.spec.undoOf) deriveUndo(state, job);
   if (job.flow?.hasSlept) job.kind.sleeps = true;
 }
 

@@ -40,6 +40,7 @@ const poll: ScheduleView = {
   overlap: "skip",
   paused: true,
   pausedReason: restoredReason,
+  stopped: { why: "It is still paused after a restore.", hint: "skein schedule resume --restored" },
   task: "square",
   kind: "function",
   next: [],

@@ -59,17 +59,17 @@ export function setUndo(state: State, job: Job, task: number, undo: UndoStatus |
     const counts = job.steps && "byTask" in job.steps ? job.steps.undos : undefined;
     if (counts && steps.undo) counts[steps.undo.kind]--;
     if (counts && undo) counts[undo.kind]++;
-    if (steps.undo && steps.undo.kind !== "due") state.failedUndos.delete(steps.undo.job);
+    indexUndo(state, steps.undo, undo);
     steps.undo = undo;
     state.undosReady.delete(steps);
   });
-  noteFailedUndo(state, undo);
 }
 
-export function noteFailedUndo(state: State, undo: UndoStatus | undefined): void {
-  if (!undo || undo.kind === "due") return;
-  const isRetry = Boolean(state.jobs.get(undo.job)?.spec.retryOf);
-  if (undo.kind === "failed" || isRetry) state.failedUndos.add(undo.job);
+/** Once an undo has a job, its status changes only when that job succeeds, fails or is retried. */
+function indexUndo({ failedUndos }: State, before?: UndoStatus, after?: UndoStatus): void {
+  if (!before || before.kind === "due") return;
+  failedUndos.delete(before.job);
+  if (after && after.kind !== "due") failedUndos.add(after.job);
 }
 
 /** Called just before a task ends. An attempt that is still running may record the steps that it finishes (Q12). */

@@ -6,11 +6,12 @@ import { levelOf } from "../masters/level-table.ts";
 import type { Plain } from "../plain.ts";
 import type { Job, State } from "../state.ts";
 import { armWait } from "./append.ts";
-import { addSteps, noteFailedUndo } from "./hold.ts";
+import { addSteps } from "./hold.ts";
 import { allSteps, nothing, suspendedIn } from "./steps.ts";
 import type { OpenWait, TaskSteps, UndoStatus } from "./steps.ts";
 import { armConfirmation } from "./suspensions.ts";
 import { noteUndoReady } from "../undos/due.ts";
+import { originalOf } from "../undos/status.ts";
 
 // oxfmt-ignore
 type Row = readonly [
@@ -53,9 +54,14 @@ export function restoreSteps(job: Job, stored: unknown): void {
   for (const row of stored as readonly LongRow[]) addSteps(job, stepsOfRow(row));
 }
 
+/** The job that an undo reverses is older, so it has been loaded already. */
+export function deriveUndo(state: State, undo: Job): void {
+  const hasFailed = undo.ended !== "" || undo.spec.retryOf !== null;
+  if (hasFailed && originalOf(state, undo)) state.failedUndos.add(undo.number);
+}
+
 export function deriveSteps(state: State, job: Job): void {
   for (const { task } of allSteps(job)) noteUndoReady(state, job, task);
-  for (const { undo } of allSteps(job)) noteFailedUndo(state, undo);
   const queue = state.queues.get(job.spec.queue);
   if (!queue) return;
   queue.suspended += suspendedIn(job);

@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { manifestOf } from "../../../core/apps/apps.fixture.ts";
 import { plainSpec } from "../../../core/cluster.fixture.ts";
-import { totalOf } from "../../../protocol/apps/task-activity-text.ts";
+import { enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
 import { startMessages } from "../../workers/orders.ts";
@@ -195,4 +195,11 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
       'skein_app_task_failing{task="pay"} 1',
     ]),
   );
+});
+
+test("the rate of a task excludes the time before the first deploy", async () => {
+  await deploy(["order"]);
+  await submitAs(world, own, named("order"));
+  const view = appActivitySchema.parse((await world.get("/v1/apps:activity")).json);
+  expect(view.items.map((task) => enqueueRate(task, view))).toEqual([0.1]);
 });

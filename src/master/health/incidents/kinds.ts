@@ -266,7 +266,7 @@ const table: Readonly<Record<KindName, Kind>> = {
   },
   UndoFailed: {
     sentence: (about, was) => `Task ${listed(about)} ${was} left with a failed undo`,
-    remedy: ({ hint }) => [say("Fix the cause of the failure, and retry the undo.", hint)],
+    remedy: ({ hint }) => [say("Find out why the undo failed, and whether to retry it.", hint)],
   },
   OutboxWaits: {
     sentence: (_, was) => `The outbox ${was} holding rows that did not become jobs`,

@@ -65,6 +65,9 @@ test("a schedule whose run was refused is bad until its owner has a new token", 
     expect.objectContaining({ level: "bad", hint: "skein token create ci" }),
   );
   expect(await metrics()).toContain('skein_schedules{state="refused"} 1');
+  expect((await world.get("/v1/schedules")).json["items"]).toMatchObject([
+    { stopped: { hint: "skein token create ci" } },
+  ]);
   await ci(90);
   expect(troublesIn(0)).toEqual([]);
 });

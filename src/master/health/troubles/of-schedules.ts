@@ -49,7 +49,7 @@ export function ofSchedules(state: State, wall: number): Problem[] {
 
 const byRestore: Stop = {
   kind: "restored",
-  what: "is still paused after a restore.",
+  what: "is still paused after a restore, because the old cluster must be shut down first.",
   hint: "skein schedule resume --restored",
 };
 

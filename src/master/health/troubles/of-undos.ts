@@ -33,13 +33,14 @@ function problemOf({ oldest: { id, spec, ended }, undos }: FailedUndos): Problem
   const task = undoneName(spec.task) ?? spec.task;
   const original = spec.undoOf?.job ?? "";
   const end = ended === "cancelled" ? "was cancelled" : "failed";
-  const [what, command] =
+  const what =
     ended === ""
-      ? ["failed, and its retry has not finished", "why"]
-      : [`${end}, so its work has not been reversed`, "job retry"];
+      ? "failed, and its retry has not finished"
+      : `${end}, so its work has not been reversed`;
   const all = undos > 1 ? ` In all, ${count(undos)} undos of ${task} are still owed.` : "";
   const text = `The undo of job ${shortId(original)} (${task}) ${what}.${all}`;
-  const problem = warn(text, `skein ${command} ${shortId(id)}`, `/jobs/${id}`);
+  // The hint is not a retry, which could reverse the work of a successor that has started since.
+  const problem = warn(text, `skein why ${shortId(id)}`, `/jobs/${id}`);
   const failures = `${isTerm("undoOf", original)} state:failed`;
   return asTrouble({ ...problem, failures }, { name: "UndoFailed", about: task });
 }
