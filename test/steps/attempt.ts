@@ -40,6 +40,8 @@ export interface Stage {
   readonly unrecorded: string[];
   /** What a correct run never has, such as a warning. */
   readonly faults: string[];
+  /** The calls about which a replay has reported a doubt. */
+  readonly doubts: string[];
   /** The time that attempts have waited for a function to reach a call. */
   heldMs: number;
 }
@@ -237,6 +239,7 @@ export class Attempt {
         return () => void (stage.heldMs += clock.now - from);
       },
       warn: (text: string) => void (text.startsWith("Ignored an error") || stage.faults.push(text)),
+      onDoubt: (name: string) => void stage.doubts.push(name),
       onProgress,
       // Version 0.7.0 has this name for it.
       onFinished: onProgress,

@@ -4,15 +4,15 @@ const warning = (call: string) => `An earlier attempt called "${call}", but this
 const extraRun = (step: string) => `${step} ran 1 times, and not 0`;
 const wrongResult = 'it ends with {"result":';
 
-const silentSwitch = "a race silently takes a second branch after a deploy";
+const doubtedSwitch = "a race takes a second branch after a deploy, and only a doubt is reported";
 const warnedSwitch = "a race takes a second branch after a deploy, with a warning";
 const falseWarning = "a deterministic program is warned about nondeterminism";
 
 /** `known` has the beginning of each difference. Once a seed passes, move it to that file's regression seeds. */
 export const counterexamples: [seed: number, symptom: string, known: string[]][] = [
-  [102_254, silentSwitch, [wrongResult, extraRun("n won by 1")]],
-  [187_806, silentSwitch, [wrongResult, extraRun("nb won by 1")]],
-  [541_902, silentSwitch, [wrongResult, extraRun("na won by 1")]],
+  [102_254, doubtedSwitch, [wrongResult, extraRun("n won by 1")]],
+  [187_806, doubtedSwitch, [wrongResult, extraRun("nb won by 1")]],
+  [541_902, doubtedSwitch, [wrongResult, extraRun("na won by 1")]],
   [4_230, warnedSwitch, [warning("naa won by 0"), extraRun("naa won by 1")]],
   [104_238, warnedSwitch, [warning("nc won by 0"), wrongResult, extraRun("nc won by 1")]],
   [292_430, warnedSwitch, [warning("nba won by 1"), extraRun("nba won by 1")]],

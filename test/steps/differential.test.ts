@@ -18,14 +18,21 @@ test.each([104_982, 109_494, 111_086, 147_238, 257_894, 366_310])(
 
 describe.each(counterexamples)("seed %i, in which %s,", (seed, _symptom, known) => {
   let differences: string[] = [];
+  let reports: string[] = [];
 
   // `test.fails` accepts any error, so the seed runs outside it, and an ordinary test pins the symptom.
   beforeAll(async () => {
-    ({ differences } = await checkSeed(seed));
+    const run = await checkSeed(seed);
+    differences = run.differences;
+    reports = [...run.subject.doubts, ...run.subject.faults];
   });
 
   test("has exactly the known differences", () => {
     expect(differences).toEqual(known.map((text) => expect.stringContaining(text)));
+  });
+
+  test("is not silent", () => {
+    expect(reports).not.toEqual([]);
   });
 
   test.fails("runs as the reference does", () => {

@@ -66,8 +66,10 @@ export async function checkSeed(
   };
   const subject = await new Subject(plan, random).run();
   const reference = await runReference(program, winnersIn(subject.outside.ledger));
+  const mayDoubt = scenario === "deploys" || hasOpenWait;
   const differences = [
     ...subject.faults,
+    ...(mayDoubt ? [] : subject.doubts.map((name) => `it had a needless doubt about ${name}`)),
     ...subject.outside.early.map((name) => `${name} came before what it depends on`),
     ...compareEnds(subject, reference, plan),
     ...compareEffects(subject, reference, plan),

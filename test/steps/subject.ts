@@ -40,6 +40,7 @@ export class Subject implements Stage, Run {
   readonly isShortLived: boolean;
   readonly unrecorded: string[] = [];
   readonly faults: string[] = [];
+  readonly doubts: string[] = [];
   version = 1;
   heldMs = 0;
   attempts = 0;

@@ -275,6 +275,7 @@ class Host implements AsyncDisposable {
       listeners: this.#listeners,
       finder: this.#finder,
       onAccepted: () => {
+        if (!this.#wasAccepted) this.#warnWithoutVersion();
         this.#wasAccepted = true;
         this.#offers.accept();
         this.#sync();
@@ -286,6 +287,13 @@ class Host implements AsyncDisposable {
     this.#thread = undefined;
     if (exit.kind !== "left") this.#finder.lost(access.masters[0]);
     return exit;
+  }
+
+  #warnWithoutVersion(): void {
+    if (this.#o.version !== undefined || process.env["NODE_ENV"] !== "production") return;
+    const message =
+      "The worker has no version, so Skein cannot tell old code from new. During a deploy, a job with steps may resume on the old code. In any other process, a race whose branches read outside steps may get a different winner. Pass your commit as createWorker({ version }).";
+    this.#listeners.emit("problem", { kind: "warning", message });
   }
 
   /** @throws the reason for which the worker stops */

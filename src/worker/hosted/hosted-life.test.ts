@@ -83,6 +83,22 @@ test("a leader that never records the last outcomes delays the exit by at most 5
   expect(posted).toContainEqual(expect.objectContaining({ kind: "giveUp" }));
 });
 
+test("a close during an outage says that the unrecorded step may run again, and promises no wait", async () => {
+  const { clock, life, posted, until, order } = await begin();
+  await until("accepted");
+  await order();
+  const question = { kind: "wait", stall: { forMs: 0, isInStep: true, why: "no leader" } };
+  const bytes = encodeSlotFrame([{ kind: "question", id: 0, seq: 1, question }]);
+  life.receive({ kind: "frame", bytes });
+  await new Promise(setImmediate);
+  life.receive({ kind: "leave", graceMs: 100 });
+  clock.pass(5_100);
+  await until("exit");
+  const said = posted.flatMap((one) => (one.kind === "problem" ? one.message : [])).join();
+  expect(said).toContain("that step may run again with the same key");
+  expect(said).not.toContain("Not stopping");
+});
+
 test("a master that does not know hosted workers gets no registration", async () => {
   const { master, posted, until } = await begin(hostedProtocol - 1);
   await until("exit");

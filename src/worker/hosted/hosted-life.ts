@@ -71,6 +71,7 @@ export class HostedLife {
   #accepted: Offer | undefined;
   #loop: LoopState = "responsive";
   #onLocated: ((access: ClusterAccess | undefined) => void) | undefined;
+  #isClosing = false;
   #hasEnded = false;
 
   constructor(start: ThreadStart, ports: LifePorts) {
@@ -159,6 +160,7 @@ export class HostedLife {
         log: this.#log,
         logs: this.#logs,
         isLeaving: () => this.#agent.draining,
+        mustExit: () => this.#isClosing,
         graceMs: () => this.#agent.drainLeftMs,
         storeResult: (source, _encoding, wishes) => results.store(source, wishes),
         forgetResults: (hashes) => results.forget(hashes),
@@ -255,8 +257,10 @@ export class HostedLife {
 
   // ── leaving ────────────────────────────────────────────────────────────────────────────
 
+  /** The application needs `close` to return before its platform kills it, so not even an outage extends this. */
   #leave(graceMs: number): void {
     const { clock } = this.#ports;
+    this.#isClosing = true;
     // For a drain, 0 would mean no deadline.
     this.#agent.leave("its application closed it", Math.max(1, graceMs));
     clock.after(graceMs + settleMs, () => this.#agent.stop());

@@ -120,7 +120,8 @@ export class HostedRunner {
         return runner.files.answered(message);
       case "drain":
         runner.setDrain(message.on ? drainWithin(message.graceMs) : undefined);
-        return message.on ? runner.abandoned.confirmCollected() : undefined;
+        // This may pause the application for one garbage collection, but every unconfirmed task would be replayed.
+        return message.on ? runner.abandoned.settle() : undefined;
       // Only a process gets these.
       case "drop":
       case "stop":

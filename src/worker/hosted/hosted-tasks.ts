@@ -1,6 +1,7 @@
 // Finds the handlers of a hosted worker for its slot. Unlike the slot, this outlives an incarnation, so that each
 // `setup` runs once.
 
+import { randomUUID } from "node:crypto";
 import { undoneName } from "../../protocol/apps/undos.ts";
 import { ModuleProblem, SharedSetups, SlotEnd } from "../slots/child/slot-scope.ts";
 import type { TaskDefinition } from "../slots/child/slot-scope.ts";
@@ -10,30 +11,22 @@ import type { HostedTasks } from "./hosted-runner.ts";
 import type { HostedWorkerOptions } from "./types.ts";
 
 export function hostedTasks(
-  { version = "", wrap }: Pick<HostedWorkerOptions, "version" | "wrap">,
+  { version, wrap }: Pick<HostedWorkerOptions, "version" | "wrap">,
   find: (name: string) => TaskDefinition | undefined,
 ): HostedTasks {
   const setups = new SharedSetups();
-  const digests = new Map<string, string>();
-  const taskOf = (name: string) => find(undoneName(name) ?? name);
+  // A handler may call any code of the application. So without a version, every start may be a deploy (Q10).
+  const code = version ?? randomUUID();
+  let digest: string | undefined;
   return {
     // A slot passes the context that the public type describes.
     app: { wrap: wrap as Wrap | undefined },
     end: new SlotEnd(),
     load: async (_file, name) => {
-      const task = taskOf(name);
+      const task = find(undoneName(name) ?? name);
       if (task) return setups.under(name, task);
       throw new ModuleProblem(`this worker does not handle the task "${name}"`, false);
     },
-    // The manifest would change with a late `handle`, and not with the steps of a function.
-    codeOf: ({ name }) => {
-      const known = digests.get(name) ?? codeDigest(version + sourceOf(taskOf(name)), process.env);
-      digests.set(name, known);
-      return known;
-    },
+    codeOf: () => (digest ??= codeDigest(code, process.env)),
   };
-}
-
-function sourceOf(task: TaskDefinition | undefined): string {
-  return `${task?.run?.toString()} ${task?.undo?.toString()}`;
 }

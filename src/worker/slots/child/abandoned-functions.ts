@@ -96,11 +96,6 @@ export class AbandonedFunctions {
   /** Confirms what can be confirmed now. The worker takes all others for unconfirmed. */
   settle(): void {
     if (this.#watched.size > 0) collectGarbage();
-    this.confirmCollected();
-  }
-
-  /** Like `settle`, but it forces no collection, which would pause an application and change its V8 flags. */
-  confirmCollected(): void {
     const idle = [...this.#watched.keys()].filter(({ isCollected }) => isCollected);
     this.#watched.clear();
     this.#send({ kind: "followUps", idle: idle.map(({ seq }) => seq), late: [], isLast: true });

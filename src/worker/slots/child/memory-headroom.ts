@@ -69,6 +69,8 @@ const processMemory: Memory = {
 let collect: (() => void) | undefined;
 
 export function collectGarbage(): void {
+  // An application that has set the flag itself must keep it.
+  collect ??= globalThis.gc;
   if (!collect) {
     // Expose `gc` only briefly, so that tasks do not see a global that they lack elsewhere.
     setFlagsFromString("--expose-gc");

@@ -10,7 +10,7 @@ import { errorJson } from "../common/task-errors.ts";
 import { Halt } from "../steps/step-halts.ts";
 import { Suspended, type Drain } from "../steps/step-port.ts";
 import { StepRun } from "../steps/step-run.ts";
-import { refusedStep } from "../steps/step-texts.ts";
+import { doubtWarning, refusedStep } from "../steps/step-texts.ts";
 import { AbandonedFunction } from "./abandoned-functions.ts";
 import { checkReturn, interruptionOf } from "./interruption.ts";
 import {
@@ -59,6 +59,7 @@ export function beginSteps(
     isWrap: () => isWrapOf(attempt),
     warn: (text) => warn(host, attempt, text),
     interruption: () => interruptionOf(host, attempt),
+    onDoubt: (name) => warn(host, attempt, doubtWarning(name)),
     onRefused(name) {
       if (!runsAgain(attempt)) warn(host, attempt, refusedStep(name));
     },

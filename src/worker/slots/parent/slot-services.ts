@@ -13,7 +13,7 @@ import { FollowUps } from "./follow-ups.ts";
 import { removeResult, verdictItem } from "./outcome-items.ts";
 import { ResultUploads, type UploadSupport } from "./result-uploads.ts";
 import type { SlotSupport } from "./slot-support.ts";
-import { type OnStalled, SlotStalls } from "./stalls.ts";
+import { type OnStalled, SlotStalls, type StallSupport } from "./stalls.ts";
 
 export type Stream = "stdout" | "stderr";
 
@@ -21,6 +21,7 @@ export interface ServiceSupport
   extends
     AnswerSupport,
     UploadSupport,
+    StallSupport,
     Pick<SlotSupport, "isLeaving" | "graceMs" | "onFollowUps" | "divert"> {
   readonly logs: Pick<AttemptLogs, "of" | "print" | "ended">;
 }
@@ -123,8 +124,9 @@ export class SlotServices {
     const { logs, isLeaving, divert } = this.#support;
     this.stalls.ended(entry);
     if (!divert) logs.ended(entry.job.id, entry.given.task, entry.given.attempt);
-    // An attempt hit by the signal that also drains the worker is not at fault.
-    if (entry.interrupted && isLeaving()) entry.verdict ??= interrupted;
+    // An attempt hit by the signal that also drains the worker is not at fault. A command may trap it and exit with 0.
+    if (entry.interrupted && isLeaving())
+      entry.verdict ??= { ...interrupted, overSuccess: entry.job.code.kind === "command" };
     if (entry.interrupted || entry.verdict) this.#handlers.onInterrupted?.(entry.given);
   }
 

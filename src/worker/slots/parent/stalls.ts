@@ -11,6 +11,11 @@ import type { SlotSupport } from "./slot-support.ts";
 /** `forMs` is how long the attempt has been stalled, or undefined if it no longer is. */
 export type OnStalled = (entry: SentAttempt, forMs: number | undefined) => void;
 
+export interface StallSupport extends Pick<SlotSupport, "clock" | "log" | "onUnstored"> {
+  /** Whether the worker will exit at a deadline that no stall can postpone, as a hosted one does after `close`. */
+  readonly mustExit?: () => boolean;
+}
+
 interface Stalled {
   /** Ends the stall of a process that has stopped repeating it. Undefined once the stall is over. */
   lapse: CancelTimer | undefined;
@@ -24,12 +29,12 @@ const afterRecordingMs = 1_000;
 const lookMs = 250;
 
 export class SlotStalls {
-  readonly #support: Pick<SlotSupport, "clock" | "log" | "onUnstored">;
+  readonly #support: StallSupport;
   readonly #onStalled: OnStalled;
   readonly #all = new Map<SentAttempt, Stalled>();
   #hasLogged = false;
 
-  constructor(support: Pick<SlotSupport, "clock" | "log" | "onUnstored">, onStalled: OnStalled) {
+  constructor(support: StallSupport, onStalled: OnStalled) {
     this.#support = support;
     this.#onStalled = onStalled;
   }
@@ -55,6 +60,12 @@ export class SlotStalls {
     if (!known) return;
     this.#all.delete(entry);
     known.lapse?.();
+    if (known.sparedUntil === Infinity && entry.verdict?.code === endReasons.drained.code) {
+      this.#support.log.warn(
+        "the worker had to stop before a step was recorded, so that step may run again with the same key",
+        { task: `${entry.job.id}/${entry.given.task}`, why: known.why },
+      );
+    }
     this.#report(entry, known, undefined);
   }
 
@@ -90,7 +101,7 @@ export class SlotStalls {
     const { clock, log } = this.#support;
     for (const [entry, { sparedUntil, why }] of this.#all) {
       if (sparedUntil <= clock.now() || (only && entry !== only)) continue;
-      if (!this.#hasLogged) {
+      if (!this.#hasLogged && !this.#support.mustExit?.()) {
         const task = `${entry.job.id}/${entry.given.task}`;
         log.warn(
           "not stopping a slot while a step is waiting for the cluster, because the step would run again",

@@ -72,6 +72,9 @@ export class CallOrder {
   #isLoaded = false;
   /** Set once the function has omitted a call that the same code made in an earlier attempt. */
   #hasDiverged = false;
+  /** Whether any recorded call was concurrent with another. */
+  #mayHaveRaced = false;
+  #hasDoubted = false;
 
   constructor(log: StepLog, code: string) {
     this.#log = log;
@@ -230,8 +233,19 @@ export class CallOrder {
    */
   missedBySequence(): RecordedCall | undefined {
     const [missed] = this.awaitedBySuspension();
-    const mayHaveRaced = [...this.#recorded.values()].some(({ facts }) => facts.isConcurrent);
-    return mayHaveRaced ? undefined : missed;
+    return this.#mayHaveRaced ? undefined : missed;
+  }
+
+  /**
+   * Call this when the function does something new. Returns, once per attempt, an unreached call that other code has
+   * recorded in a function with concurrent calls. A deploy may have removed it, a read may be delaying it, or a race
+   * may have changed its winner. The records cannot tell, so this is only reported and decides nothing.
+   */
+  takeDoubt(): RecordedCall | undefined {
+    if (this.#hasDoubted || this.#load().size === 0 || !this.#mayHaveRaced) return undefined;
+    const call = this.#unreachedCalls().find(({ facts }) => !isSameCode(facts.code, this.#code));
+    this.#hasDoubted = call !== undefined;
+    return call;
   }
 
   /** Whether the function has omitted this call: it has made one of its followers, or another call in its place. */
@@ -329,6 +343,7 @@ export class CallOrder {
     if (facts.cause !== undefined && this.#recorded.has(facts.cause))
       this.#followers.set(facts.cause, [...(this.#followers.get(facts.cause) ?? []), key]);
     this.#recorded.set(key, call);
+    this.#mayHaveRaced ||= facts.isConcurrent === true;
     if (!this.#reached.has(key)) this.#unreached.set(key, call);
   }
 }

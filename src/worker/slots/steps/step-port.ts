@@ -89,6 +89,8 @@ export interface StepHost {
   readonly interruption?: () => Error | undefined;
   /** Called for the first few steps and invokes that are refused because the attempt is aborted. */
   readonly onRefused?: (name: string) => void;
+  /** Called with a recorded call that the replay continues without, if that may mean that a race has a new winner. */
+  readonly onDoubt?: (name: string) => void;
   /** Returns a function that lets the timeouts continue. */
   readonly pauseTimeouts?: (why: string) => () => void;
   /** Writes a line to the attempt's log. */

@@ -297,7 +297,9 @@ export class StepRun {
     const mayBeGap =
       "value" in end || this.#errors.isOutcome(end.error) || end.error instanceof TypeError;
     if (mayBeGap && this.#diverge()) return;
-    const missed = "value" in end && !this.#doom && this.#order.missedBySequence();
+    if (!("value" in end) || this.#doom) return;
+    this.#work.reportDoubt();
+    const missed = this.#order.missedBySequence();
     if (missed) this.#host.warn(texts.skippedWarning(missed.name));
   }
 

@@ -109,6 +109,10 @@ export function skippedWarning(name: string): string {
   return `An earlier attempt called ${quoted(name)}, but this one has not. A branch must not depend on the time, on randomness or on a read whose result can change, and a read that runs concurrently with a pending wait must finish within a minute. Move such reads into a step.`;
 }
 
+export function doubtWarning(name: string): string {
+  return `This replay is continuing without having reached ${quoted(name)}, which an earlier attempt called, and the code may have changed since. That is harmless if the call was removed or comes later. But if it depends on a race, another branch may have won this time. Put each branch's reads in steps.`;
+}
+
 export function awaitedText(names: readonly string[]): string {
   const [first] = names;
   const next = first === undefined ? "its next step" : quoted(first);

@@ -105,6 +105,7 @@ export class StepWork {
     const { request, name } = call;
     this.#checkRoom();
     this.#noteDefaults();
+    this.reportDoubt();
     switch (request.type) {
       case "step":
         this.unrecorded.add(call);
@@ -120,6 +121,11 @@ export class StepWork {
         await this.#record(call, { type: request.type, name, ...deadlineOf(name, request.when) });
         return true;
     }
+  }
+
+  reportDoubt(): void {
+    const unreached = this.#o.order.takeDoubt();
+    if (unreached) this.#o.host.onDoubt?.(unreached.name);
   }
 
   /** The leader checks this too, but only after a step has had its effect. */
@@ -225,6 +231,7 @@ export class StepWork {
     // There are no undos below feature level 8.
     if (host.code !== undefined) {
       const line = await lineOf(host, name, value);
+      if (typeof line !== "string") host.warn(texts.unusable(name, line.unusable).message);
       const kept = typeof line === "string" ? line : "";
       await this.#record(call, { type: "began", name, value: kept }, { unusable });
     }
