@@ -33,7 +33,10 @@ interface SetupCalls {
 
 /** Passed to `run` with each input. In unit tests, create one with `fakeTaskContext` from skein/testing. */
 export interface TaskContext<Setup = undefined> extends SetupContext, Added<TaskCalls> {
-  /** Aborted when this attempt is cancelled or times out. Its process is killed soon after, except in `skein/worker`. */
+  /**
+   * Aborted when this attempt is cancelled or times out. Its process is killed soon after, except in `skein/worker`.
+   * Once you have read it, a function or a step that returns after the abort counts as interrupted, and not as finished.
+   */
   readonly signal: AbortSignal;
   /** Reports progress from 0 to 100, with an optional status. It also resets the idle timeout. */
   progress(percent: number, message?: string): void;

@@ -9,7 +9,7 @@ export interface UndoneTask {
   readonly error: TaskError;
   /**
    * The recorded values of the task's steps, invokes and events, by name. A step that is missing here may still have
-   * had its effect, so prefer `keyOf`. The types are not checked.
+   * had its effect, so prefer `keyOf`. The value of an interrupted step may be incomplete. The types are not checked.
    */
   readonly values: Readonly<Record<string, unknown>>;
   /** The job ids of the children that the task has invoked, by name. One may have succeeded without being in `values`. */

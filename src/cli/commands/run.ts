@@ -27,7 +27,8 @@ import type { CommandFlags } from "../submit/command-options.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
 import { Quit, usageError } from "../text/errors.ts";
 import { exitCodes } from "../process/exit-codes.ts";
-import { followTask } from "../task-output/follow-task.ts";
+import { checkDelivered } from "../task-output/cut-output.ts";
+import { followCommand } from "../task-output/follow-task.ts";
 import { duration, plural, shortId } from "../../protocol/text.ts";
 import { onInterrupts } from "../process/interrupts.ts";
 import { detachedOption, replacedText, skippedText, wasSkipped } from "../submit/flow-submit.ts";
@@ -187,11 +188,13 @@ async function awaitTask(
   signal: AbortSignal,
 ): Promise<Outcome<CommandResult>> {
   // A task lends its processor while it waits for an outcome, and the child may need it to start.
-  const [, early] = await Promise.all([
-    followTask(client, { job: handle.id, task: 0 }, cli, signal, { hidesBuilds: true }),
+  const [delivered, early] = await Promise.all([
+    followCommand(client, { job: handle.id, task: 0 }, cli, signal),
     client.hasPass ? handle.outcome({ signal }) : undefined,
   ]);
-  return early ?? handle.outcome({ signal });
+  const outcome = early ?? (await handle.outcome({ signal }));
+  checkDelivered(outcome, delivered.get(outcome.attempt), cli);
+  return outcome;
 }
 
 function mentionOutputs({ job, outputs }: Succeeded, cli: Cli): void {
@@ -219,8 +222,8 @@ async function conclude(
   signal: AbortSignal,
   interrupted: boolean,
 ): Promise<void> {
-  // A script needs no success message, because it has the exit code.
-  if (outcome.state === "succeeded" && !cli.io.stderr.isTTY) return;
+  // A script needs no success message, because it has the exit code. Incomplete output has set that already.
+  if (outcome.state === "succeeded" && (!cli.io.stderr.isTTY || cli.exitCode !== 0)) return;
   const [view, { attempts }] = await Promise.all([
     job.view({ signal }),
     client.task(job.id, outcome.task, { signal }),

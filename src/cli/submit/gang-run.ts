@@ -6,6 +6,7 @@ import type { CommandResult, StoredPayload } from "../../protocol/model.ts";
 import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { checkDelivered } from "../task-output/cut-output.ts";
 import { followGang } from "../task-output/follow-gang.ts";
 
 /**
@@ -19,7 +20,7 @@ export async function awaitGang(
   signal: AbortSignal,
 ): Promise<Outcome<CommandResult & LaidOut<StoredPayload>>> {
   // Inside a task, only the wait for outcomes lends the processor that the gang may need.
-  const [outcomes] = await Promise.all([
+  const [outcomes, delivered] = await Promise.all([
     allOutcomes(job, signal),
     followGang(client, job.id, cli, signal),
   ]);
@@ -28,6 +29,7 @@ export async function awaitGang(
     outcomes.find(({ state }) => state === "cancelled") ??
     outcomes.reduce((a, b) => (b.runMs > a.runMs ? b : a));
   if (cause.state !== "succeeded") return cause;
+  for (const outcome of outcomes) checkDelivered(outcome, delivered[outcome.task], cli);
   const members = outcomes.flatMap((one) => {
     // With --overlap skip, the job may be an earlier one whose results have no files.
     const result: LaidOut<StoredPayload> | false = one.state === "succeeded" && one.value;

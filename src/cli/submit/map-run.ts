@@ -9,6 +9,7 @@ import type { JobHandle } from "../../sdk/job-handle.ts";
 import type { Outcome } from "../../sdk/results/outcomes.ts";
 import type { Skein } from "../../sdk/skein.ts";
 import type { Cli } from "../invocation/cli.ts";
+import { checkDelivered } from "../task-output/cut-output.ts";
 import { followAttemptBriefly, writeRecord } from "../task-output/follow-task.ts";
 import { noticeAsking } from "../task-output/say-asking.ts";
 import { Quit } from "../text/errors.ts";
@@ -185,14 +186,12 @@ export class MapRun {
       stdout !== undefined && Buffer.byteLength(stdout) === logBytes && !stdout.includes("\ufffd");
     if (isWhole)
       return () => writeRecord({ stream: "stdout", bytes: Buffer.from(stdout) }, this.#cli);
-    return () =>
-      followAttemptBriefly(
-        this.#skein.client,
-        { job: this.#job?.id ?? "", task },
-        attempt,
-        this.#cli,
-        signal,
-      );
+    return async () => {
+      const { client } = this.#skein;
+      const address = { job: this.#job?.id ?? "", task };
+      const delivered = await followAttemptBriefly(client, address, attempt, this.#cli, signal);
+      checkDelivered(outcome, delivered, this.#cli);
+    };
   }
 
   #interrupted(): void {
@@ -252,7 +251,7 @@ export class MapRun {
     const rate = count(Math.round(watch.done / (spentMs / 1_000)));
     const took = `in ${duration(spentMs)} (${rate}/s)   job ${id}`;
     if (failed + cancelled === 0) {
-      if (!cli.io.stderr.isTTY) return;
+      if (!cli.io.stderr.isTTY || cli.exitCode !== 0) return;
       return cli.say(dim(`${symbols.ok} ${plural(watch.done, "task")} succeeded ${took}`));
     }
     cli.exitCode = this.#exitCode();

@@ -5,6 +5,7 @@ import { delay } from "../../lib/abort.ts";
 import { endReasons } from "../../protocol/model.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { describeTaskError, taskError } from "../text/task-error.ts";
+import type { Delivered } from "./cut-output.ts";
 import { followAttemptBriefly, sayWhy, type TaskAddress, writeRecord } from "./follow-task.ts";
 import { RankLines } from "./rank-lines.ts";
 import { askingNotice } from "./say-asking.ts";
@@ -14,13 +15,15 @@ const lookMsMax = 250;
 /** While the gang waits, the progress line says why, and is renewed this often. */
 const whyEveryMs = 1_500;
 
+/** Returns what it has delivered of the last round, by rank. */
 export async function followGang(
   client: Client,
   job: string,
   cli: Cli,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<Delivered[]> {
   const noticeAsking = askingNotice(cli);
+  let delivered: Delivered[] = [];
   let shown = 0;
   let lookMs = lookMsFirst;
   let whyAt = performance.now() + whyEveryMs;
@@ -31,15 +34,15 @@ export async function followGang(
       cli.progress("");
       if (shown > 0) cli.say(cli.err.dim(await restartText(client, ranks, shown, signal)));
       const round = ++shown;
-      await Promise.all(
+      delivered = await Promise.all(
         ranks.map((rank) => followMember(client, rank, { round, size: view.tasks }, cli, signal)),
       );
       lookMs = lookMsFirst;
       whyAt = performance.now() + whyEveryMs;
       continue;
     }
-    if (view.ended !== null) return cli.progress("");
-    if (view.asks) cli.progress("");
+    if (view.ended !== null || view.asks) cli.progress("");
+    if (view.ended !== null) return delivered;
     noticeAsking(view.asks && view);
     if (!view.asks && performance.now() >= whyAt) {
       await sayWhy(client, { job, task: 0 }, cli, signal);
@@ -56,17 +59,24 @@ async function followMember(
   { round, size }: { readonly round: number; readonly size: number },
   cli: Cli,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<Delivered> {
   const lines = {
     stdout: new RankLines(member.task, size),
     stderr: new RankLines(member.task, size),
   };
-  await followAttemptBriefly(client, member, round, cli, signal, ({ stream, bytes }) =>
-    writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli, { byLine: true }),
+  const delivered = await followAttemptBriefly(
+    client,
+    member,
+    round,
+    cli,
+    signal,
+    ({ stream, bytes }) =>
+      writeRecord({ stream, bytes: lines[stream].push(bytes) }, cli, { byLine: true }),
   );
   for (const stream of ["stdout", "stderr"] as const) {
     await writeRecord({ stream, bytes: lines[stream].end() }, cli, { byLine: true });
   }
+  return delivered;
 }
 
 /** Names the member that ended a round. Without a charged one, its neighbours' failures are only effects. */

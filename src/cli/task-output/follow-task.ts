@@ -5,10 +5,12 @@ import type { Client, TaskDetailView } from "../../client/index.ts";
 import { delay } from "../../lib/abort.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { hasNoLog } from "../../protocol/summary-text.ts";
+import { plural, shortId } from "../../protocol/text.ts";
 import type { Cli } from "../invocation/cli.ts";
 import { truncate } from "../text/render.ts";
 import { hasEnded } from "../text/job-text.ts";
 import { BuildOutput } from "./build-output.ts";
+import type { Delivered } from "./cut-output.ts";
 import { sayTaskAsks } from "./say-asking.ts";
 import { writeOutput } from "../invocation/write-output.ts";
 
@@ -20,6 +22,7 @@ export interface TaskAddress {
 interface OutputRecord {
   readonly stream: "stdout" | "stderr";
   readonly bytes: Uint8Array;
+  readonly missing?: boolean;
 }
 
 const lookMsFirst = 10;
@@ -32,17 +35,37 @@ const missingMs = 50;
 export const whyAfterMs = 1_000;
 const whyEveryMs = 2_000;
 
-/** Writes stdout to stdout and stderr to stderr. With `hidesBuilds`, an installer's output appears only if it fails. */
+/** Writes stdout to stdout and stderr to stderr. */
 export async function followTask(
   client: Client,
-  { job, task }: TaskAddress,
+  address: TaskAddress,
   cli: Cli,
   signal: AbortSignal,
-  { hidesBuilds = false } = {},
 ): Promise<void> {
-  const follow = hidesBuilds ? followAttemptBriefly : followAttempt;
-  for await (const { attempt } of startedAttempts(client, { job, task }, cli, signal))
-    await follow(client, { job, task }, attempt, cli, signal);
+  for await (const { attempt } of startedAttempts(client, address, cli, signal))
+    await followAttempt(client, address, attempt, cli, signal);
+}
+
+/** Like `followTask`, for a command whose stdout may be data. Returns what it has delivered, by attempt. */
+export async function followCommand(
+  client: Client,
+  address: TaskAddress,
+  cli: Cli,
+  signal: AbortSignal,
+): Promise<Map<number, Delivered>> {
+  const all = new Map<number, Delivered>();
+  let stdoutBytes = 0;
+  for await (const { attempt } of startedAttempts(client, address, cli, signal)) {
+    if (stdoutBytes > 0) {
+      cli.say(
+        `${cli.err.symbols.warn} Attempt ${attempt} is starting, and stdout already has ${plural(stdoutBytes, "byte")} from earlier attempts. To get only this attempt's output: skein logs ${shortId(address.job)} --attempt ${attempt}`,
+      );
+    }
+    const delivered = await followAttemptBriefly(client, address, attempt, cli, signal);
+    stdoutBytes += delivered.stdout;
+    all.set(attempt, delivered);
+  }
+  return all;
 }
 
 /** Yields each attempt as it begins, until the task ends. Meanwhile it shows why the task waits. */
@@ -89,10 +112,15 @@ export async function followAttemptBriefly(
   cli: Cli,
   signal: AbortSignal,
   write = (record: OutputRecord) => writeRecord(record, cli),
-): Promise<void> {
+): Promise<Delivered> {
   const builds = new BuildOutput(cli, write);
-  await followAttempt(client, address, attempt, cli, signal, (record) => builds.push(record));
+  const delivered = { stdout: 0, stderr: 0 };
+  await followAttempt(client, address, attempt, cli, signal, (record) => {
+    if (!record.missing) delivered[record.stream] += record.bytes.length;
+    return builds.push(record);
+  });
   await builds.end();
+  return delivered;
 }
 
 /** A cancelled attempt may have a log although its record has none. */

@@ -255,6 +255,7 @@ describe("the end of a command", () => {
     const all = trial.payloads.get(value.outputs.pids.hash)?.toString().trim().split("\n") ?? [];
     const mine = all.filter((pid) => environ(pid).includes(trial.dataDir));
     expect(mine).toEqual([]);
+    expect(await trial.output(0, "stderr")).toContain("Killed the processes that the command left");
     expect(trial.exit).toBe(undefined);
   });
 
@@ -270,6 +271,15 @@ describe("the end of a command", () => {
     expect(trial.exit).toBe(undefined);
   });
 
+  test("the filters of a process substitution finish its files and its stdout", async () => {
+    const late = "while kill -0 $$ 2> /dev/null; do sleep 0.01; done; sleep 0.05; cat";
+    const script = `echo file > >(${late} > "$SKEIN_OUT/a"); echo line > >(${late})`;
+    await using trial = new Trial({ command: shell("", { argv: ["bash", "-c", script] }) });
+    const { value } = await trial.one();
+    expect(value).toMatchObject({ stdout: "line\n", outputs: { a: { size: 5 } } });
+    expect(await trial.output(0, "stderr")).toBe("");
+  });
+
   test("a cancel is SIGTERM to all of its processes, so that it can tidy up", async () => {
     await using trial = new Trial({
       command: shell(`trap 'echo tidied; exit 0' TERM; ${sayReady}; while :; do sleep 0.02; done`),
@@ -280,6 +290,7 @@ describe("the end of a command", () => {
     trial.cancel(1, 32, 10_000);
     await trial.until(() => trial.ends.length === 2);
     expect(await trial.output(0)).toBe(`skein_status: ${pid}\ntidied\n`);
+    expect(trial.events).toContain("cancelled 0");
     expect(trial.exit).toBe(undefined);
   });
 

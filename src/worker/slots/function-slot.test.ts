@@ -479,13 +479,13 @@ describe("recall and cancel", () => {
     expect(trial.exit).toBe(undefined);
   });
 
-  test("a success that comes in spite of a cancel is reported as it is", async () => {
+  test("a function that returns because of a cancel is cancelled", async () => {
     await using trial = new Trial({ module: waits });
     trial.give("late");
     await trial.until(() => trial.started.length === 1);
     trial.cancel(0, 32, 10_000);
     await trial.until(() => trial.ends.length === 1);
-    expect(trial.ends[0]).toMatchObject({ reason: "succeeded", value: "late" });
+    expect(trial.ends[0]).toMatchObject({ reason: "cancelled" });
   });
 
   test("a busy loop that is cancelled is killed after its grace; the others are given back", async () => {

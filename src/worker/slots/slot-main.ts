@@ -19,7 +19,7 @@ import { killSlot } from "./common/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
 import { loadApp, takeAppOrder } from "./child/slot-app.ts";
 import { skeinOf } from "./child/slot-attempt.ts";
-import { CommandPerformer } from "./child/slot-command.ts";
+import { CommandPerformer } from "./commands/slot-command.ts";
 import { processScope, slotEnd } from "./child/process-scope.ts";
 import { Unanswered } from "./child/slot-files.ts";
 import { FunctionPerformer, type PreparedTasks } from "./child/slot-function.ts";
@@ -178,7 +178,9 @@ function replaceIfUnfit({ isSpoiled }: Runner): void {
 }
 
 /** The signal may also end the attempt or its children. The worker decides whether that is a failure. */
-function interrupted(): void {
+function interrupted(signal?: string): void {
+  // There is no `signal` if it is withheld from an app.
+  if (signal && process.listenerCount(signal) > 1) slotEnd.signalledAt = performance.now();
   // In a shared slot, the signal has hit all attempts.
   const seq = isShared ? 0 : runner.running?.seq;
   if (seq !== undefined) outbox.send({ kind: "interrupted", seq });

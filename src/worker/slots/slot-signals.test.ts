@@ -27,10 +27,11 @@ describe("when its service is told to end", () => {
   test.each([
     ["throws", `fail(new Error("its browser is gone"))`],
     ["ends its process", `process.exit(143)`],
+    ["returns", `done("half")`],
   ])("a function that %s for that reason is given back", async (_, reaction) => {
     await using trial = new Trial({
       executor: { isLeaving: () => true },
-      module: `export const t = task("t", () => new Promise((_, fail) =>
+      module: `export const t = task("t", () => new Promise((done, fail) =>
         process.on("SIGTERM", () => ${reaction})));`,
     });
     trial.give(1);
@@ -43,6 +44,7 @@ describe("when its service is told to end", () => {
   test.each([
     ["dies of it", "true"],
     ["ends with a code of its own", "trap 'exit 255' TERM"],
+    ["exits with 0 after a long run", "trap 'exit 0' TERM; sleep 1"],
   ])("a command that %s is given back; the next one that fails is not", async (_, prepare) => {
     const script = `cd ../../../..; [ -e pid ] && exit 3; ${prepare}
       echo $$ > draft; mv draft pid; while :; do sleep 0.02; done`;

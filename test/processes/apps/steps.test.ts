@@ -66,11 +66,12 @@ export const mails = task("mails", async (ctx, note, until) => {
   await ctx.step("second", () => note("second by " + ctx.worker));
 });
 
-export const sale = task("sale", async (ctx, note) => {
+export const sale = task("sale", async (ctx, note, until) => {
+  ctx.waitFor("never", { timeout: "1d" }).catch(() => note("aborted"));
   try {
     await ctx.step("charge", async () => {
       note("charge");
-      await new Promise((resolve) => ctx.signal.addEventListener("abort", resolve));
+      await until("charged");
       return "x".repeat(100_000);
     });
     await ctx.step("ship", () => note("ship"));
@@ -205,12 +206,14 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
   });
 
   test("a cancel begins no step, and keeps the value of the one that was running", async () => {
-    const { job, ledger } = await enqueue("sale");
+    const { job, ledger, release } = await enqueue("sale");
     await expect.poll(ledger).toEqual(["charge"]);
     await job.cancel();
+    await expect.poll(ledger).toContain("aborted");
+    await release("charged");
     await job.retry();
     await job.result();
-    expect(await ledger()).toEqual(["charge", "ship"]);
+    expect(await ledger()).toEqual(["charge", "aborted", "ship"]);
   });
 
   test("an event is late once the task has stopped waiting for it", async () => {

@@ -71,7 +71,7 @@ const trapping = shell(
   `mark=$(tr -d '"' < $SKEIN_INPUT); test -e $mark && exec echo whole; trap 'exit 0' TERM; touch $mark; while :; do sleep 0.1; done`,
 );
 
-test("what functions and commands return when a drain stops them is not reused", async () => {
+test("what functions and commands return when a drain stops them is neither delivered nor reused", async () => {
   await using own = await startTestCluster({ workers: 1, cpus: 3 });
   const at = await folderWith({});
   const runAll = () =>
@@ -83,8 +83,16 @@ test("what functions and commands return when a drain stops them is not reused",
   const stopped = runAll();
   await expect.poll(() => readdirSync(at("."))).toHaveLength(3);
   await own.skein.client.drainWorker("worker-1", { deadlineMs: 1, exit: false });
-  expect(await stopped).toEqual(["half", "half", ""]);
+  const reasons = async () => {
+    const { client } = own.skein;
+    const tasks = await Promise.all(
+      (await client.jobs()).items.map(({ id }) => client.task(id, 0)),
+    );
+    return tasks.map(({ attempts }) => attempts[0]?.reason);
+  };
+  await expect.poll(reasons).toEqual(["drained", "drained", "drained"]);
   await own.skein.client.drainWorker("worker-1", { undo: true });
+  expect(await stopped).toEqual(["whole", "whole", "whole\n"]);
   expect(await runAll()).toEqual(["whole", "whole", "whole\n"]);
   const again = await own.skein.map(cutShort, [at("alone")]);
   await again.results();

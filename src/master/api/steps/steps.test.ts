@@ -265,3 +265,16 @@ test("a retry marks the steps that it has inherited, and puts them in none of it
     [undefined, [expect.objectContaining({ attempt: 1, runMs: 1 })]],
   ]);
 });
+
+test("an interrupted step is shown without its value, and does not count as a failure", async () => {
+  const call = { code: "v1", after: 0, unusable: "its worker was drained" };
+  await add(0, { type: "began", name: "answer", value: '"half"', call });
+  const error = { name: "Interrupted", message: expect.stringContaining("drained") };
+  const [interrupted] = await stepsOf(id);
+  expect(interrupted).toMatchObject({ state: "failed", error });
+  expect([interrupted?.value, interrupted?.failures]).toEqual([undefined, undefined]);
+  await add(1, value("answer", '"all"'));
+  expect(await stepsOf(id)).toMatchObject([
+    { state: "done", value: "all", tries: [{ error }, {}] },
+  ]);
+});

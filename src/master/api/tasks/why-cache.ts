@@ -25,7 +25,8 @@ const obstacles: Record<UnstoredReason, string> = {
   skein: "its function used ctx.skein, a step or a checkpoint. Cache its children instead",
   stdout:
     "its stdout was larger than 4 KiB or was not text. Write the output to a file in $SKEIN_OUT",
-  stopped: "it was asked to stop while running, so it may not have finished its work",
+  stopped:
+    "it was asked to stop while running, or left processes that were killed, so it may not have finished its work",
 };
 
 export function withCache(view: WhyView, facts: readonly AttemptFacts[]): WhyView {

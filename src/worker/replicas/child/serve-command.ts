@@ -8,7 +8,7 @@ import { existsSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { statFields } from "../../../lib/proc.ts";
 import { endReasons } from "../../../protocol/model.ts";
-import { commandEnvironment, startFailure } from "../../slots/child/command-start.ts";
+import { commandEnvironment, startFailure } from "../../slots/commands/command-start.ts";
 import { slotFolder } from "../../slots/child/own-folder.ts";
 import { cookieName, killGroup, listPids, processesOf } from "../../slots/common/process-tree.ts";
 import { tryKill } from "../../slots/common/process-tree.ts";
@@ -31,7 +31,7 @@ export async function serveCommand(
   writeFileSync(join(slotFolder, "input.json"), "null\n");
   if (code.files) {
     host.send({ kind: "step", step: "files" });
-    const { placeFiles } = await import("../../slots/child/command-inputs.ts");
+    const { placeFiles } = await import("../../slots/commands/command-inputs.ts");
     const placed = await placeFiles(await host.files(), work, code.files, "null");
     if (placed.kind === "failed") return host.fail(placed.reason, placed.error);
   }

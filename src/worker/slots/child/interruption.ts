@@ -14,6 +14,8 @@ export function interruptionOf({ scope }: AttemptHost, attempt: RunnerAttempt): 
   if (attempt.abort && attempt.canSeeAbort) return abortError(attempt.abort);
   // An app that is stopped during an attempt is told so through the signal of `setup` and SIGTERM.
   if (scope.end.signal.aborted) return asError(scope.end.signal.reason);
+  if (scope.end.signalledAt > attempt.startedAt)
+    return new Error("its process was told to terminate");
   return attempt.skein?.interruption;
 }
 

@@ -90,6 +90,8 @@ export class SharedSetups {
 export class SlotEnd {
   /** Whether a `setup` has asked for the signal. */
   isWatched = false;
+  /** When the process last got a termination signal for which its tasks have a listener, by performance.now(). */
+  signalledAt = -1;
   readonly #controller = new AbortController();
 
   get signal(): AbortSignal {

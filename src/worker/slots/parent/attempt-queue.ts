@@ -40,7 +40,10 @@ export const bystander: Verdict = {
   reason: "its slot was killed because the previous task used too much memory",
 };
 
-/** An attempt that must run again may have caught the error that ended it, so its success does not count. */
+/**
+ * A slot reports no success of code that could see the abort (K14), so a late success is finished work. But a parent
+ * that starts over and a gang's member may have caught the error that ended them before the abort arrived.
+ */
 export function cancelVerdict(code: number, graceMs: number): Verdict {
   const overSuccess = code === endReasons.startsOver.code || code === endReasons.roundOver.code;
   return { code, reason: endReason(code).text, graceMs, overSuccess };

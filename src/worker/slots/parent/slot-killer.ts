@@ -117,7 +117,8 @@ export class SlotKiller {
         const entry = this.#queue.head;
         const reason = `it used ${usedMiB} MiB, more than its ${limitMiB} MiB (needs.memory)`;
         const code = endReasons.outOfMemory.code;
-        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: false };
+        // A command may have exited with 0 already, while the processes that write its output are killed here.
+        if (entry) entry.verdict = { code, reason, graceMs: 0, overSuccess: command };
         else onIdleKill(`while idle ${reason}`);
         this.killedFor = entry;
         if (command) killGroup(this.#commandGroup());

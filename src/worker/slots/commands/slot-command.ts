@@ -7,10 +7,13 @@
 import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { systemClock } from "../../../lib/clock.ts";
 import { commandArguments } from "../../../protocol/data/command-input.ts";
 import { mayHaveLayout } from "../../../protocol/data/layout.ts";
 import { mayHaveTags } from "../../../protocol/data/values.ts";
+import { limits } from "../../../protocol/limits.ts";
 import { type CommandResult, type EndReason, endReasons } from "../../../protocol/model.ts";
+import { duration, listed } from "../../../protocol/text.ts";
 import { ProgressScanner, OutputTail } from "../common/command-output.ts";
 import { cookieName, killGroup, killStrays, listPids } from "../common/process-tree.ts";
 import { PassMask } from "../common/pass-mask.ts";
@@ -20,22 +23,27 @@ import { removeTree } from "../common/remove-tree.ts";
 import { phase } from "../common/rows.ts";
 import { errorJson } from "../common/task-errors.ts";
 import type { SlotAbort, SlotCode, SlotJob } from "../common/wire.ts";
+import { awaitLeftovers, findLeftovers, type Leftovers } from "./command-leftovers.ts";
 import { findOutputs, handOver, type Outputs } from "./command-outputs.ts";
 import { commandEnvironment, startFailure } from "./command-start.ts";
 import { watchForWrites } from "./discarded-files.ts";
 import type { AttemptMirrors } from "./mirror-input.ts";
-import { slotFolder } from "./own-folder.ts";
-import { sendProgress } from "./slot-context.ts";
-import type { Print } from "./slot-print.ts";
-import { endWithText } from "./slot-result.ts";
-import type { RunnerAttempt } from "./slot-attempt.ts";
-import type { AttemptPerformer, Runner } from "./slot-runner.ts";
-import { traceAttempt } from "./slot-trace.ts";
+import { slotFolder } from "../child/own-folder.ts";
+import { sendProgress } from "../child/slot-context.ts";
+import type { Print } from "../child/slot-print.ts";
+import { endWithText } from "../child/slot-result.ts";
+import type { RunnerAttempt } from "../child/slot-attempt.ts";
+import type { AttemptPerformer, Runner } from "../child/slot-runner.ts";
+import { traceAttempt } from "../child/slot-trace.ts";
 
 const tailBytes = 4 * 1_024;
 const backlogMax = 1_024 * 1_024;
 /** Stopping a service signals its processes one by one, so the slot's signal may follow the command's. */
 const signalMs = 20;
+/** That wait would slow down shorter commands noticeably, so they notice only a signal that has already arrived. */
+const shortRunMs = 1_000;
+const waitAdvice =
+  "Have the command wait for its background processes, or stop them, before it exits";
 
 type Command = Extract<SlotCode, { kind: "command" }>;
 
@@ -128,7 +136,10 @@ class CommandRun {
   #mirrors: AttemptMirrors | undefined;
   #hasFiles = false;
   #isBuild = false;
+  /** An abort has sent SIGTERM to its processes. */
   #wasSignalled = false;
+  /** The processes that were killed after it had exited. */
+  #left: Leftovers | undefined;
   #ended = false;
 
   constructor(
@@ -196,13 +207,34 @@ class CommandRun {
     });
     stderr.on("data", (chunk: Buffer) => this.#printed(stderr, "stderr", chunk));
     child.on("exit", (exitCode, signal) => {
-      this.#wasSignalled = this.#attempt.abort !== undefined;
-      this.#killRest(pid);
       const closed = () => this.#closed(exitCode, signal);
-      // A command may trap the signal and exit with any code, so failures and builds wait for the slot's signal.
-      const waits = (exitCode !== 0 || this.#isBuild) && !this.#attempt.abort;
-      onceAllRead([stdout, stderr], () => (waits ? setTimeout(closed, signalMs) : closed()));
+      this.#endRest(pid, exitCode, () =>
+        onceAllRead([stdout, stderr], () => this.#awaitSlotSignal(exitCode, closed)),
+      );
     });
+  }
+
+  #endRest(pid: number, exitCode: number | null, done: () => void): void {
+    const find = () => {
+      const left = findLeftovers(pid, this.#before, this.#folder);
+      // A failure has no outputs, so it waits only briefly, for the last lines of its log.
+      return exitCode === 0 ? left : { ...left, writers: [] };
+    };
+    const isOver = () => this.#attempt.abort !== undefined;
+    awaitLeftovers({ clock: systemClock, find, isOver }, (left) => {
+      this.#left = left;
+      this.#wasSignalled = isOver();
+      this.#killRest(pid);
+      done();
+    });
+  }
+
+  /** A command may trap a service manager's signal and exit with any code, so only the slot's own signal tells. */
+  #awaitSlotSignal(exitCode: number | null, done: () => void): void {
+    const isShort = performance.now() - this.#attempt.startedAt < shortRunMs;
+    const isQuickSuccess = exitCode === 0 && isShort && !this.#isBuild;
+    if (isQuickSuccess || this.#attempt.abort) setImmediate(done);
+    else setTimeout(done, signalMs);
   }
 
   #printed(from: Readable, stream: "stdout" | "stderr", chunk: Uint8Array): void {
@@ -229,12 +261,29 @@ class CommandRun {
     clearTimeout(this.#killTimer);
     this.#options.onGroup(0);
     if (this.#ended) return;
-    if (exitCode === 0 && this.#wasSignalled)
-      return this.fail(endReasons.exit, "it was stopped", { tail: this.#tail.toString() });
-    if (exitCode === 0) return this.#succeed();
+    if (exitCode === 0) return this.#succeedUnlessCut();
     const end = exitCode === null ? { signal: signal ?? "unknown" } : { exitCode };
     const message = exitCode === null ? `killed by ${signal}` : `exit code ${exitCode}`;
     this.fail(endReasons.exit, message, { ...end, tail: this.#tail.toString() });
+  }
+
+  #succeedUnlessCut(): void {
+    const failWith = (message: string) =>
+      this.fail(endReasons.error, message, { tail: this.#tail.toString() });
+    // A command that traps SIGTERM may exit with 0 halfway (K14). The worker reports the abort's reason instead.
+    if (this.#wasSignalled) return failWith("it was stopped before it had finished");
+    const { writers = [], isAnyLeft } = this.#left ?? {};
+    if (writers.length > 0) {
+      return failWith(
+        `its output is incomplete: ${listed(writers)} had not finished writing ${duration(limits.outputWritersMs)} after the command exited. ${waitAdvice}`,
+      );
+    }
+    if (isAnyLeft) {
+      const note = `[skein] Killed the processes that the command left running, so any further output of theirs is missing. ${waitAdvice}.\n`;
+      this.#options.print("stderr", Buffer.from(note));
+      if (this.#attempt.job.isCached) this.#runner.outbox.uncacheable(this.#attempt.seq, "stopped");
+    }
+    this.#succeed();
   }
 
   #succeed(): void {

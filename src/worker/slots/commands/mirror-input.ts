@@ -12,7 +12,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FileRef } from "../../../protocol/data/values.ts";
 import { eachLimited } from "../common/each-limited.ts";
 import { removeTree } from "../common/remove-tree.ts";
-import { slotFolder } from "./own-folder.ts";
+import { slotFolder } from "../child/own-folder.ts";
 
 const mib = 1_024 * 1_024;
 /** Each new hard link changes a file's ctime, for which the tar of a concurrent task may fail. A copy does not. */

@@ -8,7 +8,7 @@ import { assignedVariables } from "../common/device-variables.ts";
 import { defaultPath, keptEnvironment, namesCluster } from "../common/kept-environment.ts";
 import { cookieName } from "../common/process-tree.ts";
 import { shortPathTo } from "../common/short-folder.ts";
-import type { RunnerAttempt } from "./slot-attempt.ts";
+import type { RunnerAttempt } from "../child/slot-attempt.ts";
 
 /**
  * Builds a command's environment.

@@ -10,7 +10,7 @@ import { innerTarget } from "../../../lib/tar/pack.ts";
 import type { LayoutEntry } from "../../../protocol/data/layout.ts";
 import { usualFileMode } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { slotFolder } from "./own-folder.ts";
+import { slotFolder } from "../child/own-folder.ts";
 
 export interface Output {
   readonly name: string;

@@ -22,7 +22,7 @@ import type { CommandFile, EndReason, TaskError } from "../../../protocol/model.
 import { endReasons } from "../../../protocol/model.ts";
 import { eachLimited } from "../common/each-limited.ts";
 import { AttemptMirrors, mirrorInput, tryLink } from "./mirror-input.ts";
-import type { SlotFiles } from "./slot-files.ts";
+import type { SlotFiles } from "../child/slot-files.ts";
 
 /** Copying this much costs about as much as starting a command. Some programs, such as gzip, refuse links. */
 const copyBytesMax = 16 * 1_024 * 1_024;

@@ -1,0 +1,23 @@
+import { expect, test } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { checkDelivered } from "./cut-output.ts";
+
+const max = limits.logBytesMax;
+
+test.each([
+  ["exactly fills its log", "x", { stdout: max, stderr: 0 }, 0],
+  ["has its stdout cut at the limit", "x", { stdout: max, stderr: 70 }, 1],
+  ["has lost part of its log", "x", { stdout: 5, stderr: 0 }, 1],
+  ["prints too much, but only to stderr", "", { stdout: 0, stderr: max + 70 }, 0],
+])(
+  "the exit code says whether stdout is complete if a command %s",
+  (_, stdout, delivered, code) => {
+    const said: string[] = [];
+    const cli = { exitCode: 0, err: { symbols: {} }, say: (text: string) => said.push(text) };
+    const outcome = { state: "succeeded", task: 0, logBytes: max, value: { stdout } };
+    checkDelivered(outcome as Outcome<unknown>, delivered, cli as unknown as Cli);
+    expect([cli.exitCode, said.join().includes("--out")]).toEqual([code, code === 1]);
+  },
+);

@@ -1,0 +1,32 @@
+// Keeps `skein run` and `skein map` from exiting with 0 if they have delivered only part of a command's stdout (K15).
+
+import { limits } from "../../protocol/limits.ts";
+import type { CommandResult } from "../../protocol/model.ts";
+import { sizeText } from "../../protocol/text.ts";
+import type { Outcome } from "../../sdk/results/outcomes.ts";
+import type { Cli } from "../invocation/cli.ts";
+import { exitCodes } from "../process/exit-codes.ts";
+
+/** How many bytes of each stream were read from an attempt's log. */
+export type Delivered = Record<"stdout" | "stderr", number>;
+
+export function checkDelivered(
+  outcome: Outcome<unknown>,
+  delivered: Delivered | undefined,
+  cli: Cli,
+): void {
+  // A function, or a task that an operator has marked as succeeded, may have any value.
+  const result = outcome.state === "succeeded" ? (outcome.value as CommandResult | null) : null;
+  if (!result?.stdout || !delivered) return;
+  const bytes = delivered.stdout + delivered.stderr;
+  // Only the worker's note about a cut takes a log past its limit.
+  const isCut = bytes > limits.logBytesMax;
+  if (!isCut && bytes >= (outcome.logBytes ?? 0)) return;
+  const why = isCut
+    ? `an attempt's log is limited to ${sizeText(limits.logBytesMax)}`
+    : "part of its log is lost";
+  cli.exitCode = exitCodes.failed;
+  cli.say(
+    `${cli.err.symbols.fail} Task ${outcome.task} exited with 0, but its output is incomplete, because ${why}. Write it to a file in $SKEIN_OUT, and save that with --out.`,
+  );
+}
