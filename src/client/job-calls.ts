@@ -244,9 +244,13 @@ export function jobCalls(ask: AskRoute, keys: IdempotencyKeys) {
       const { waitMs } = options;
       return ask("job", { params: { job }, query: { wait: waitMs }, waitMs }, options);
     },
-    retryJob: (job, { fromStart, again, from, later, ...options } = {}) =>
+    retryJob: (job, { fromStart, again, from, later, unlessSuperseded, ...options } = {}) =>
       keys.use(options.signal, (key) =>
-        ask("retryJob", { params: { job }, json: { fromStart, again, from, later }, key }, options),
+        ask(
+          "retryJob",
+          { params: { job }, json: { fromStart, again, from, later, unlessSuperseded }, key },
+          options,
+        ),
       ),
     cancelJobs: (body, options) => ask("cancelJobs", { json: body, waitMs: bulkMs }, options),
     retryJobs: (body, options = {}) =>

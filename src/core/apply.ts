@@ -48,6 +48,7 @@ import { applyMemoryRaised } from "./memory/raise.ts";
 import { applyUnassigned } from "./jobs/give-back.ts";
 import { applySuspensionsSet } from "./steps/suspensions.ts";
 import { applyUndosWaived } from "./undos/waive.ts";
+import { applyJobBlocked } from "./settling/retried-undos.ts";
 
 export function apply(state: State, entry: Entry, effects: Effect[]): void {
   switch (entry.kind) {
@@ -59,6 +60,8 @@ export function apply(state: State, entry: Entry, effects: Effect[]): void {
       return applyMemoryRaised(state, entry);
     case "jobChanged":
       return applyJobChanged(state, entry);
+    case "jobBlocked":
+      return applyJobBlocked(state, entry);
     case "jobRetried":
     case "idReused":
       return applyTakeover(state, entry, effects);

@@ -17,6 +17,7 @@ import { isSuspended } from "./steps/steps.ts";
 import { hasOutgrown } from "./memory/outgrown.ts";
 import { armForgetting } from "./workers/forget-worker.ts";
 import { isAway } from "./workers/worker.ts";
+import { keyBlockerOf } from "./settling/held-keys.ts";
 
 /** A heap smaller than this is never rebuilt. */
 const staleMin = 10_000;
@@ -84,7 +85,8 @@ function armPacked({ timers, wallTimers, time: now }: State, packed: PackedJob):
 function armJob(state: State, job: Job): void {
   const { timers } = state;
   // The timer is needed even after the delay has passed, because the tasks may not have been woken yet.
-  if (job.wakeTime > state.time || (job.tasks.counts[taskState.waiting] ?? 0) > 0)
+  const mayWake = (job.tasks.counts[taskState.waiting] ?? 0) > 0 && !keyBlockerOf(state, job);
+  if (job.wakeTime > state.time || mayWake)
     addTimer(timers, { at: job.wakeTime, kind: "wake", job: job.number });
   armTasks(state, job);
   armWallWaits(state, job);

@@ -153,6 +153,7 @@ function hashJob(job: Job): readonly [number, number] {
     job.flow ??
     job.outgrown ??
     job.cached ??
+    job.overtakenBy ??
     job.raisedMemory;
   const lists = job.waitsFor.size + job.pairedWith.length + job.deaths.size;
   if (!isLean(job) || isRare || lists > 0) return hashOf(describeJob(job));
@@ -165,6 +166,7 @@ function hashJob(job: Job): readonly [number, number] {
     job.attemptsLost, job.runMicros, job.runCount,
   ];
   for (const count of tasks.counts) numbers.push(count);
+  if (job.holdsKey) numbers.push(-1);
   if (job.ticket > 0) numbers.push(job.ticket);
   for (const number of numbers) {
     a = Math.imul(a ^ (a >>> 15) ^ number, 0x2c1b3c6d);
@@ -227,6 +229,8 @@ function describeJob(job: Job): string {
     ...(job.outgrown ? [job.outgrown.tasks.size, job.outgrown.halts] : []),
     ...(job.cached ? [job.cached] : []),
     ...(job.waivesUndos ? ["waived"] : []),
+    ...(job.holdsKey ? ["holds its key"] : []),
+    ...(job.overtakenBy === undefined ? [] : [job.overtakenBy]),
     ...(job.gang ? [describeGang(job.gang)] : []),
     ...(job.callerId === "" ? [] : [describeEnqueued(job)]),
     ...(job.saves?.common ? [job.saves.common.attempt, job.saves.common.step] : []),

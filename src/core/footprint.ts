@@ -109,6 +109,7 @@ function bytesAsObjects(state: State): number {
   let timers = state.timers.heap.length + state.overdue.length;
   for (const { heap } of state.overdueDelays.values()) timers += heap.length;
   const entries = state.keyPaces.size + state.keyPauses.size + state.unique.size + state.kept.size;
+  const settling = state.outstanding.size + state.predecessors.size + state.heldKeys.size;
   return (
     state.bytes +
     state.footprint.extra +
@@ -116,7 +117,7 @@ function bytesAsObjects(state: State): number {
     state.queues.size * bytesPerQueue +
     state.classes.size * bytesPerClass +
     state.concurrency.size * bytesPerConcurrencyKey +
-    entries * bytesPerMapEntry +
+    (entries + settling) * bytesPerMapEntry +
     timers * bytesPerTimer
   );
 }

@@ -44,6 +44,11 @@ export function* lastToFirst({ blocks }: JobLine): Generator<Job> {
   for (let at = blocks.length - 1; at >= 0; at--) yield* blocks[at]?.toReversed() ?? [];
 }
 
+export function hasJob({ blocks }: JobLine, job: Job, order: Order): boolean {
+  const block = blocks[blockOf(blocks, job, order)];
+  return block?.[placeIn(block, job, order)] === job;
+}
+
 export function insertJob(line: JobLine, job: Job, order: Order): void {
   const { blocks } = line;
   line.size++;

@@ -31,3 +31,10 @@ export function ownPayloads(job: Job): Map<PayloadHash, number> {
   if (job.payloads === job.kind.payloads) job.payloads = new Map(job.payloads);
   return job.payloads as Map<PayloadHash, number>;
 }
+
+/** Adds a job to an index or removes it. The index keeps no empty set. */
+export function setMember(index: Map<string, Set<Job>>, key: string, job: Job, is: boolean): void {
+  const jobs = index.get(key);
+  if (is) index.set(key, (jobs ?? new Set<Job>()).add(job));
+  else if (jobs?.delete(job) && jobs.size === 0) index.delete(key);
+}

@@ -9,7 +9,7 @@ import { readyChanged, reserve, setApart } from "./classes.ts";
 import { isParked } from "./columns.ts";
 import { present } from "./invariants.ts";
 import { noteRetirable } from "./jobs/end-job.ts";
-import { countPhase, noteUpstream } from "./jobs/phases.ts";
+import { countPhase } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
@@ -46,6 +46,7 @@ import { deriveSteps, deriveUndo, levelOfSteps } from "./steps/snapshot.ts";
 import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 import { owesUndo } from "./undos/status.ts";
 import { countJob, countKeys, packedJobs } from "./footprint.ts";
+import { deriveSettling } from "./settling/track.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -149,6 +150,9 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     rested: _rested,
     undosReady: _undosReady,
     failedUndos: _failedUndos,
+    outstanding: _outstanding,
+    predecessors: _predecessors,
+    heldKeys: _heldKeys,
     unique: _unique,
     readers: _readers,
     deleting,
@@ -279,6 +283,7 @@ function versionFor(state: State): number {
     if (job.waivesUndos) needs(levelOf("undosWaived"));
     for (const one of job.suspects?.values() ?? []) if (one.hostLosses) needs(hostedLevel);
     if (job.idReusedBy) needs(levelOf("idReused"));
+    if (job.overtakenBy) needs(levelOf("jobBlocked"));
     if (job.saves) needs(levelOf("stepSaved"));
     if (job.ignoresWall ?? job.backoffWalls) needs(levelOf("delayEnded"));
   }
@@ -351,6 +356,7 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
   state.jobNumbers.reserve(ids);
   state.callerIds.reserve(callerIds);
   restoreJobs(state, jobs ?? (loose["jobs"] as Plain[]));
+  deriveSettling(state);
   for (const number of state.finished) noteRetirable(state, state.jobs.get(number));
   for (const job of state.jobs.unpacked()) if (job.ended === "") pairUp(state, job);
   for (const worker of state.workers.values()) deriveSlots(state, worker);
@@ -378,7 +384,6 @@ function restoreJob(state: State, job: Job): void {
   state.jobs.add(job);
   state.touched.jobs.add(job.number);
   indexJob(state, job);
-  if (job.waitsFor.size > 0) noteUpstream(state, job);
   noteUnderway(state, job);
   recomputeSums(job);
   derive(state, job);

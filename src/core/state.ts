@@ -133,6 +133,12 @@ export interface State {
   readonly undosReady: Map<TaskSteps, Job>;
   /** Derived: the latest job of each undo that has failed or was cancelled, until a retry succeeds. They stay in the state (Q19). */
   readonly failedUndos: Set<JobNumber>;
+  /** Derived: the id of a job → its outstanding children and undos (see settling/settled.ts). */
+  readonly outstanding: Map<string, Set<Job>>;
+  /** Derived: the unsuccessful jobs that are outstanding, by each name that a successor may share. */
+  readonly predecessors: Map<string, Set<Job>>;
+  /** Derived: the line of each held key (see settling/held-keys.ts). */
+  readonly heldKeys: Map<string, HeldKey>;
   /** Derived: the unfinished jobs of each unique name (see flows/unique.ts). */
   readonly unique: Map<string, Set<Job>>;
   /** Derived: the tasks of all kept versions of apps, by their names. */
@@ -271,6 +277,10 @@ export interface Job {
   retriedBy?: string;
   /** The id of the job that was enqueued with `reuseId`, and has taken over this one's caller's id. */
   idReusedBy?: string;
+  /** The id of the first successor that started while this job was outstanding (F12). */
+  overtakenBy?: string;
+  /** Its turn with its held key has begun, and it is not settled yet (F13). */
+  holdsKey?: true | undefined;
   readonly classKey: string;
   /** Derived: equal for jobs whose attempts can share a slot. It is empty without `perSlot`. */
   readonly shareKey: string;
@@ -291,10 +301,10 @@ export interface Job {
   ended: "" | EndState;
   /** Once this is set, no more tasks are assigned, and a sweep ends the unfinished ones from `next` on. */
   stopping: null | (Stopped & { next: number });
-  /** Jobs that must end before any task starts: those in mode `all`, and an earlier one of its unique name. */
+  /** Jobs that must end before any task starts: those in mode `all`, and its predecessors. */
   waitsFor: ReadonlySet<JobNumber>;
-  /** Derived: all jobs in `waitsFor` have ended. */
-  hasUpstreamEnded?: true;
+  /** Derived: it has `waitsFor` or a held key, and neither blocks it anymore. */
+  hasUpstreamEnded?: true | undefined;
   /** Jobs whose task with the same number must succeed before a task starts (mode `each`). */
   pairedWith: readonly JobNumber[];
   /** Unfinished jobs that wait for this one. */
@@ -499,6 +509,11 @@ export interface KeyLine extends JobLine {
   readonly own: TaskClass;
   /** The job that represents this line in the class's `open` list. */
   shown: Job | undefined;
+}
+
+/** The unsettled jobs with one held key, oldest first. */
+export interface HeldKey extends JobLine {
+  holder: Job | undefined;
 }
 
 export interface Queue {
@@ -797,6 +812,9 @@ function createDerived() {
     rested: new Set(),
     undosReady: new Map(),
     failedUndos: new Set(),
+    outstanding: new Map(),
+    predecessors: new Map(),
+    heldKeys: new Map(),
     unique: new Map(),
     definitions: new Map(),
     readers: new Map(),

@@ -38,6 +38,7 @@ import { noteUnderway } from "./jobs/underway.ts";
 import { dropSteps, endSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
 import { markUndoDue, noteUndoReady } from "./undos/due.ts";
 import { countTasks } from "./footprint.ts";
+import { overtakePredecessors } from "./settling/successors.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -112,7 +113,7 @@ export function wantTask(state: State, job: Job, task: number): void {
   runOf(state, job).since[task] = state.time - job.createdTime;
 }
 
-/** A replica that does not run becomes a free task again. */
+/** A task that does not run waits again. For a replica, that means that its number is free. */
 export function freeTask(state: State, job: Job, task: number): void {
   const before = stateOf(job.tasks, task);
   const isIdle = before === taskState.ready || before === taskState.backoff;
@@ -173,7 +174,10 @@ export function assign(
   addTasksOn(state, worker, { job: job.number, first: range.first, count: range.count });
   job.attempts += range.count;
   state.totals.attempts += range.count;
-  if (job.startedWall === 0) job.startedWall = state.wall;
+  if (job.startedWall === 0) {
+    job.startedWall = state.wall;
+    overtakePredecessors(state, job);
+  }
   touch(state, job, worker);
 }
 

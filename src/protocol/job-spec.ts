@@ -139,7 +139,13 @@ export const jobSpecSchema = z.strictObject({
   onFailure: z.enum(failureModes).default("continue"),
   /** Limits the attempts of all jobs that use the same key. */
   concurrency: z
-    .strictObject({ key: name, limit: z.int().min(1).max(1_000_000), rate: rateSchema.optional() })
+    .strictObject({
+      key: name,
+      limit: z.int().min(1).max(1_000_000),
+      rate: rateSchema.optional(),
+      hold: z.boolean().optional(),
+    })
+    .refine(({ hold, limit }) => !hold || limit === 1, "a held key must have a limit of 1")
     .nullable()
     .default(null),
   /** Only the latest attempt's outcome counts. */

@@ -41,6 +41,8 @@ export interface Concurrency {
   readonly key: string;
   readonly limit: number;
   readonly rate?: Rate | undefined;
+  /** One job at a time holds the key until it is settled. The limit is then 1. */
+  readonly hold?: boolean | undefined;
 }
 
 /** At most `count` attempts start in `perMs`, evenly spread. */
@@ -263,7 +265,7 @@ export interface JobSpec {
   readonly undo?: boolean | undefined;
   /** The task that this job undoes. Only the core sets this. */
   readonly undoOf?: { readonly job: JobId; readonly task: number } | undefined;
-  /** The leader sets this for a retry and for an invoked child. Any other job's seed is its id. */
+  /** The leader sets this for a retry, an invoked child and an undo. Any other job's seed is its id. */
   readonly origin?: Origin | undefined;
   /** For a job that was enqueued with `reuseId`: the key by which a resend of that call recognizes it. */
   readonly callKey?: string | undefined;

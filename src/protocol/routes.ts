@@ -64,6 +64,13 @@ const bulkRange = {
       "Examines only this many jobs, newest first. To continue, pass the response's next as upTo.",
   }),
 };
+const after = z.int().min(0).optional().meta({
+  description:
+    "Makes limit examine the oldest jobs first. Begin with 0. To continue, pass the response's after, and the same upTo.",
+});
+const unlessSuperseded = z.boolean().optional().meta({
+  description: "Refuses a job that a later one has superseded, as a retry by filter does.",
+});
 const ownJobs = "A submitter may change only its own jobs.";
 const keep = z.int().min(limits.keepMsMin).max(limits.archiveMs);
 const workerPath = z.object({ worker: workerId });
@@ -185,7 +192,7 @@ export const routes = {
     summary:
       "Create a new job from the inputs of unsuccessful tasks; if the job is unfinished, retry its held tasks",
     params: jobPath,
-    body: z.strictObject(namedRetryFields).default({}),
+    body: z.strictObject({ ...namedRetryFields, unlessSuperseded }).default({}),
     answer: jobSchema,
   },
   cancelJobs: {
@@ -204,7 +211,12 @@ export const routes = {
     only: ownJobs,
     summary:
       "Retry all jobs that match a filter and either failed, were cancelled or have held tasks",
-    body: z.strictObject({ ...bulkBody, fromStart: namedRetryFields.fromStart, ...bulkRange }),
+    body: z.strictObject({
+      ...bulkBody,
+      fromStart: namedRetryFields.fromStart,
+      ...bulkRange,
+      after,
+    }),
     answer: bulkSchema,
   },
   deleteJob: {

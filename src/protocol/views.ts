@@ -349,6 +349,8 @@ export const bulkSchema = z.object({
   upTo: z.int().optional(),
   /** With `limit`: the `upTo` of the next request. Absent after the last one. */
   next: z.int().optional(),
+  /** For a retry with `limit`: the `after` of the next request. */
+  after: z.int().optional(),
   items: z.array(
     z.object({
       id: z.string(),

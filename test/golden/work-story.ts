@@ -38,6 +38,7 @@ export function tellOfWork(state: State, append: (entries: readonly Entry[]) => 
   tellOfSteps(cluster);
   tellOfSuspensions(cluster);
   tellOfUndos(cluster);
+  tellOfHeldKeys(cluster);
   tellOfSchedules(cluster);
 }
 
@@ -126,6 +127,18 @@ function tellOfUndos(cluster: GangCluster): void {
   const among = new Set([doomed.number]);
   cluster.ask({ kind: "deleteJobs", step: "cancel", jobs: [doomed], among, asked: doomed.number });
   cluster.end(doomed, endReasons.cancelled.code);
+}
+
+/** It leaves a held key whose line has a retried undo, and a successor that waits for that again. */
+function tellOfHeldKeys(cluster: GangCluster): void {
+  const concurrency = { key: "seat", limit: 1, hold: true };
+  const spec = { ...here, task: "trip", undo: true, unique: "seat", concurrency };
+  const job = cluster.submit({ spec });
+  cluster.end(job, error);
+  const undo = cluster.job(job.number + 1);
+  cluster.end(undo, error);
+  cluster.submit({ spec: { ...spec, delayMs: 1 } });
+  cluster.submit({ spec: { ...undo.spec, retryOf: undo.id, delayMs: limits.stepWaitMaxMs } });
 }
 
 function tellOfGangs(cluster: GangCluster): void {

@@ -80,6 +80,8 @@ function wordsOf(names: Names, entry: Entry, time: number): string {
       return `${names.job(entry.job)}/${entry.task}: ${entry.records.map(({ type, name }) => `${type} ${name}`).join(", ")}`;
     case "suspensionsSet":
       return entry.tasks.map(([job, task]) => `${names.job(job)}/${task}`).join(", ");
+    case "jobBlocked":
+      return `${names.job(entry.job)} by ${names.job(entry.by)}`;
     case "undosWaived":
       return entry.jobs.map((job) => names.job(job)).join(", ");
     case "nameSet":

@@ -41,6 +41,7 @@ import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
 import { allSteps, stepsOf } from "../../src/core/steps/steps.ts";
 import { suspectsKey, waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 import type { Timer } from "../../src/core/timers.ts";
+import { recountSettling } from "./check-settling.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -64,7 +65,11 @@ export function assertState(state: State): void {
   same(state.bytes, counted.bytes + recountApps(state), "bytes");
   checkFinished(state);
   const timers = timersOf(state);
-  for (const job of state.jobs.values()) checkProgress(state, job, timers);
+  const { outstanding, blocked } = recountSettling(state);
+  for (const job of state.jobs.values()) {
+    checkRetirable(state, job, outstanding.has(job.number));
+    checkProgress(state, job, timers, blocked.has(job.number));
+  }
 }
 
 // ── jobs ─────────────────────────────────────────────────────────────────────────────────
@@ -159,9 +164,6 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
     over || isUnderway || isParked(job) || !hasBegun,
     `job ${job.number} has begun and is not under way`,
   );
-  const isNeeded = job.tasks.held > 0 || job.dependents.size > 0 || hasFamily(state, job);
-  const retirable = over && !isNeeded && !isKeptForUndo(state, job);
-  holds(state.retirable.has(job.number) === retirable, `job ${job.number} in retirable`);
   if (over) {
     holds(!state.sweeping.has(job.number), `job ${job.number} has ended and is swept`);
     const failed = counts[taskState.failed] ?? 0;
@@ -169,6 +171,12 @@ function checkEnd(state: State, job: Job, counts: readonly number[]): void {
     if (failed > 0) same(job.ended, "failed", `job ${job.number} ended`);
     else if (cancelled > 0) same(job.ended, "cancelled", `job ${job.number} ended`);
   }
+}
+
+function checkRetirable(state: State, job: Job, isOutstanding: boolean): void {
+  const isNeeded = job.dependents.size > 0 || hasFamily(state, job) || isKeptForUndo(state, job);
+  const retirable = !isOutstanding && !isNeeded;
+  holds(state.retirable.has(job.number) === retirable, `job ${job.number} in retirable`);
 }
 
 function isKeptForUndo(state: State, job: Job): boolean {
@@ -377,7 +385,7 @@ function checkFinished(state: State): void {
 
 // ── progress ─────────────────────────────────────────────────────────────────────────────
 
-function checkProgress(state: State, job: Job, timers: readonly Timer[]): void {
+function checkProgress(state: State, job: Job, timers: readonly Timer[], isBlocked: boolean): void {
   if (job.ended !== "") return;
   const name = `job ${job.number}`;
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
@@ -418,7 +426,7 @@ function checkProgress(state: State, job: Job, timers: readonly Timer[]): void {
   // A gang waits for its close, and the members that have ended wait for those that run.
   if (job.gang && (job.open || (job.tasks.counts[taskState.assigned] ?? 0) > 0)) return;
   const waits = [...job.waitsFor].some((number) => state.jobs.get(number)?.ended === "");
-  if (waits || job.pairedWith.length > 0) return;
+  if (waits || isBlocked || job.pairedWith.length > 0) return;
   if (job.wakeTime > state.time) {
     holds(timers.some(isWake(job.number)), `${name} is delayed without a timer`);
     return;

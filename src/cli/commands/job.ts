@@ -175,6 +175,7 @@ function defineRetry(retry: Command, cli: Cli): void {
     "Retry the tasks that did not succeed, as a new job.\n" +
     "If the job is unfinished, its held tasks get another attempt in the same job.\n" +
     "The retry reuses completed steps, including those of invoked children, and replays errors that were caught.\n" +
+    "A filter retries the oldest job first, and skips jobs that a later one with the same id or unique name has superseded.\n" +
     "A named job can be retried only once. The retry inherits its caller's id.";
   described(retry, about, [
     "skein job retry 4f2a",
@@ -196,7 +197,10 @@ function defineRetry(retry: Command, cli: Cli): void {
                 "with --from: what to do with later steps that succeeded",
               ).choices(["keep", "repeat"]),
             )
-            .option("--from-start", "also rerun completed steps, with new keys")
+            .option(
+              "--from-start",
+              "also rerun completed steps, with new keys; after an undo, drop events",
+            )
             .option("--again", "for a named job: rerun it from the start even if it succeeded"),
         ),
       ),

@@ -25,6 +25,7 @@ export interface JobOptions extends PlainOptions, EnvironmentFlags {
   readonly require?: Readonly<Record<string, string>>;
   readonly prefer?: Readonly<Record<string, string>>;
   readonly concurrency?: KeyLimit;
+  readonly holdKey?: string;
   readonly rate?: KeyRate;
   readonly attempts?: number;
   readonly backoff?: string;
@@ -68,6 +69,7 @@ export function jobOptions(command: Command): Command {
         keyAndLimit,
       ),
     )
+    .addOption(option("--hold-key <key>", "run the jobs with this key one at a time, in order"))
     .addOption(
       option("--rate <key=n/time>", "rate limit for tasks with this key: api=100/1m").argParser(
         keyAndRate,
@@ -199,12 +201,19 @@ function keyAndRate(text: string): KeyRate {
   throw new InvalidArgumentError("Specify a key and a rate, such as api=100/1m.");
 }
 
-function concurrencyOf({ concurrency, rate }: JobOptions): TaskConcurrency | undefined {
+function concurrencyOf(options: JobOptions): TaskConcurrency | undefined {
+  const { holdKey, rate } = options;
+  if (holdKey !== undefined && options.concurrency) {
+    const hint = "A job has one key, and a held key needs no limit.";
+    throw usageError("--hold-key and --concurrency cannot be combined.", hint);
+  }
+  const flag = holdKey === undefined ? "--concurrency" : "--hold-key";
+  const concurrency = holdKey === undefined ? options.concurrency : { key: holdKey, hold: true };
   if (!rate) return concurrency;
   parseRate(rate.rate, "--rate");
   if (!concurrency || concurrency.key === rate.key) return { ...concurrency, ...rate };
   throw usageError(
-    `--concurrency uses the key "${concurrency.key}", but --rate uses "${rate.key}".`,
+    `${flag} uses the key "${concurrency.key}", but --rate uses "${rate.key}".`,
     "A job has one key. Use the same key in both, or set the rate on its queue: skein queue set --rate",
   );
 }

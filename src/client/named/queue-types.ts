@@ -23,15 +23,17 @@ export interface NamedQueue {
   /** Changes the settings that are given, and creates the queue if necessary. */
   set(settings: QueueChange, options?: NamedCallOptions): Promise<void>;
   /**
-   * Retries the failed or cancelled jobs that exist now and have no retry yet. A child is left to the retry of its
-   * parent. `callTimeout` applies to each request of up to 200 jobs.
+   * Retries the failed or cancelled jobs that exist now and have no retry yet, oldest first. It refuses a job that a
+   * later one with the same id or unique name has superseded. A child is left to the retry of its parent.
+   * `callTimeout` applies to each request of up to 200 jobs.
    */
   retry(
     filter?: Partial<QueueFilter<"failed" | "cancelled">>,
     options?: NamedCallOptions,
   ): Promise<QueueBulkResult>;
   /**
-   * Cancels and deletes the jobs that exist now and match. Deleting a retry also deletes its original.
+   * Cancels and deletes the jobs that exist now and match. Deleting a retry also deletes its original. It refuses
+   * an ended job whose children have not finished, or whose undo has not succeeded.
    * `callTimeout` applies to each request of up to 200 jobs.
    */
   delete(filter: QueueFilter, options?: NamedCallOptions): Promise<QueueBulkResult>;

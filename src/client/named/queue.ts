@@ -33,17 +33,18 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
   const changeAll = async (to: string, json: object, options: NamedCallOptions | undefined) => {
     const ask = (more: object) => change<BulkView>("POST", to, { ...json, ...more }, options);
     // The dry run finds the newest job, so that no later request takes a job that was created after it.
-    const { upTo: newest, note } = await ask({ dryRun: true, limit: 1 });
+    const plan = await ask({ dryRun: true, limit: 1 });
     let done = 0;
     const refused: QueueBulkResult["refused"] = [];
-    for (let upTo = newest; upTo;) {
-      const part = await ask({ upTo, limit: jobsAtOnce });
+    for (let { upTo, after } = plan; upTo;) {
+      const part = await ask({ upTo, after, limit: jobsAtOnce });
       done += part.done;
       for (const { id: jobId, code, message = "" } of part.items)
         if (code) refused.push({ jobId, code, message });
       upTo = part.next;
+      after = part.after;
     }
-    return { done, refused, ...(note && { note }) };
+    return { done, refused, ...(plan.note && { note: plan.note }) };
   };
   return {
     name,

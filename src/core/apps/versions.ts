@@ -5,7 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { Manifest } from "../../protocol/model/apps.ts";
 import type { WorkerInfo } from "../../protocol/model/workers.ts";
 import { frontOf } from "../job-line.ts";
-import { checkLevel, stepsLevel } from "../masters/feature-level.ts";
+import { checkLevel, ninthLevel, stepsLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
@@ -14,9 +14,7 @@ import { hasHosted, isLive, type App, type AppVersion, type NewVersion } from ".
 
 /** Refuses the registration of the worker `id` with this manifest. */
 export function checkManifest(state: State, id: string, manifest: Manifest): Refusal | undefined {
-  const early = manifest.tasks.some(({ undo }) => undo)
-    ? checkLevel(state, stepsLevel, "tasks with an undo")
-    : checkLevel(state, levelOf("appSet"), "apps");
+  const early = checkManifestLevel(state, manifest);
   if (early) return early;
   for (const { name } of manifest.tasks) {
     const owner = state.definitions.get(name);
@@ -36,6 +34,13 @@ export function checkManifest(state: State, id: string, manifest: Manifest): Ref
   return refuse("conflict", `${limits.appsMax} other apps already have workers.`, {
     hint: "Stop the workers of one of them. `skein app list` shows them.",
   });
+}
+
+function checkManifestLevel(state: State, { tasks }: Manifest): Refusal | undefined {
+  if (tasks.some(({ concurrency }) => concurrency?.hold))
+    return checkLevel(state, ninthLevel, "held concurrency keys");
+  if (tasks.some(({ undo }) => undo)) return checkLevel(state, stepsLevel, "tasks with an undo");
+  return checkLevel(state, levelOf("appSet"), "apps");
 }
 
 /** Whether the version that the worker runs has a task of this name. */

@@ -19,6 +19,7 @@ import type { Effect } from "../effect.ts";
 import type { JobsDeleted } from "../entry.ts";
 import { dropCallerId } from "../ids/caller-ids.ts";
 import { forgetCommand, removeRetired } from "./deleted.ts";
+import { unfinishedIn } from "../settling/settled.ts";
 
 /** The most jobs in one request, and the most deleted jobs that leave the state in one turn (K7). */
 export const deletedAtOnce = 1_000;
@@ -39,6 +40,8 @@ export interface DeleteJobsRequest {
   readonly asked: JobNumber;
   /** Refuses the request unless that job is in this phase. */
   readonly phase?: JobPhase | undefined;
+  /** Set for a cleanup, which must destroy no unfinished work. It has the ids of the jobs above the one asked for. */
+  readonly cleanup?: { readonly above: readonly string[] } | undefined;
   readonly actor?: Actor | undefined;
 }
 
@@ -80,10 +83,12 @@ function checkPhase({ jobs }: State, { asked, phase }: DeleteJobsRequest): Refus
 
 export function checkDeletion(
   state: State,
-  { jobs, among }: Pick<DeleteJobsRequest, "jobs" | "among">,
+  { jobs, among, cleanup }: Pick<DeleteJobsRequest, "jobs" | "among" | "cleanup">,
 ): Refusal | undefined {
   const tooEarly = checkLevel(state, levelOf("jobsDeleted"), "job deletions");
   if (tooEarly) return tooEarly;
+  const spared = cleanup && checkCleanup(state, jobs, cleanup.above);
+  if (spared) return spared;
   for (const name of jobs) {
     const job = state.jobs.get(name.number);
     if (job?.spec.serves) return refuseVersion(job);
@@ -101,6 +106,31 @@ export function checkDeletion(
     });
   }
   return undefined;
+}
+
+/** A cleanup spares what is not settled (F11), and what an undo above it may still read or retry. */
+function checkCleanup(
+  state: State,
+  jobs: readonly JobName[],
+  above: readonly string[],
+): Refusal | undefined {
+  for (const { number } of jobs) {
+    const job = state.jobs.get(number);
+    const unfinished = job && unfinishedIn(state, job);
+    if (unfinished) return refuseCleanup(unfinished);
+  }
+  for (const id of above) {
+    const job = state.jobs.get(state.jobNumbers.get(id) ?? 0);
+    if (job && owesUndo(job)) return refuseCleanup(job);
+  }
+  return undefined;
+}
+
+function refuseCleanup({ id, spec, ended }: Job): Refusal {
+  const job = `job ${id} (${spec.task})`;
+  const why = ended === "" ? `${job} has not finished` : `the undo of ${job} has not succeeded`;
+  const message = `The job was not deleted, because ${why}. To abandon that work, delete job ${id} by its id.`;
+  return refuse("conflict", message);
 }
 
 function refuseUndo({ id }: JobName, original: Job): Refusal {
@@ -162,7 +192,7 @@ export function expireJobs(turn: Turn, request: ExpireJobsRequest): Answer<{ cha
   const { state } = turn;
   const jobs = request.jobs.filter((name) => {
     const job = state.jobs.get(name.number);
-    if (job && (job.ended === "" || owesUndo(job) || state.deleting.has(job.number))) return false;
+    if (job && (unfinishedIn(state, job) || state.deleting.has(job.number))) return false;
     return !checkDeletion(state, { jobs: [name], among: nobody });
   });
   emitDeleted(turn, jobs);

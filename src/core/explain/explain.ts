@@ -34,6 +34,7 @@ import { isSuspended } from "../steps/steps.ts";
 import { waitTexts, type WaitWords } from "./steps.ts";
 import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
+import { heldKeyText, predecessorTexts } from "./settling.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -258,6 +259,9 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
     if (isNamed) reasons.push(reason("dependency", `${text}.`));
     else reasons.push(reason("unique", `${text}, because they share a unique name.`));
   }
+  for (const text of predecessorTexts(state, job)) reasons.push(reason("predecessor", text));
+  const held = heldKeyText(state, job);
+  if (held !== undefined) reasons.push(reason("heldKey", held));
   for (const number of job.pairedWith) {
     const upstream = state.jobs.get(number);
     const done = upstream && stateOf(upstream.tasks, task) >= taskState.succeeded;

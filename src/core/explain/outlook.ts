@@ -17,6 +17,7 @@ import { waitLeft } from "./wait-left.ts";
 import { pauseForecast } from "./retry-later.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { awaitsRaise } from "./memory.ts";
+import { keyBlockerOf } from "../settling/held-keys.ts";
 
 export interface Outlook {
   /** The tasks that go first. Null unless the task is ready. */
@@ -38,7 +39,7 @@ export function outlook(
 ): Outlook {
   const byte = stateOf(job.tasks, task);
   if (job.stopping !== null || isAsking(job, task) || isSuspended(job, task)) return nothing;
-  if (awaitsRaise(job, task)) return nothing;
+  if (awaitsRaise(job, task) || keyBlockerOf(state, job)) return nothing;
   if (byte === taskState.backoff || (byte === taskState.waiting && job.waitsFor.size === 0)) {
     const left = waitLeft(state, job, task, { time, wall });
     if (left === "unconfirmed" || (left === 0 && byte === taskState.waiting)) return nothing;

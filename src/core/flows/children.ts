@@ -13,6 +13,7 @@ import { labelsOf } from "../jobs/kinds.ts";
 import type { Job, JobSettings, State } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { AttemptName, Family, Parent } from "./flow.ts";
+import { checkChildKey } from "../settling/key-checks.ts";
 
 /** The job of an attempt that is assigned now (F1). */
 export function runningJob(state: State, { job: number, task, attempt }: AttemptName) {
@@ -69,7 +70,11 @@ export function checkChild(
     return refuse("too_large", `A task can have at most ${limits.childrenMax} children.`, { hint });
   }
   if (waits && job.spec.gang) return gangCannotWait(job);
-  return checkKept(state, spec, job, task) ?? checkAfter(state, spec, family);
+  return (
+    checkChildKey(state, spec, job) ??
+    checkKept(state, spec, job, task) ??
+    checkAfter(state, spec, family)
+  );
 }
 
 export function gangCannotWait({ id }: Job): Refusal {
@@ -97,12 +102,12 @@ function keeperFor(state: State, child: JobSpec, job: Job, task: number): string
 
 /** Whether an invoked child may be unable to start for as long as its parent is in its process. */
 export function isHeldUpBy(child: Job, parent: Job): boolean {
-  return unlendable(child.spec) !== undefined && unlendable(parent.spec) !== undefined;
+  return unlendable(child.spec) !== undefined && keptBy(parent.spec) !== undefined;
 }
 
 /** Says which task at or above this one keeps something, such as `4f2a/3 keeps key "db"`. */
 function keeperOf(state: State, job: Job, task: number): string | undefined {
-  const kept = unlendable(job.spec);
+  const kept = keptBy(job.spec);
   if (kept !== undefined) return `Task ${job.id}/${task} keeps ${kept}`;
   return keeperAbove(state, job);
 }
@@ -115,7 +120,15 @@ function keeperAbove(state: State, job: Job): string | undefined {
   return keeperOf(state, above, childOf.task);
 }
 
-function unlendable({ concurrency, needs }: JobSettings): string | undefined {
+/** A held key is not kept from descendants, because they run under it (F13). */
+function keptBy(spec: JobSettings): string | undefined {
+  return unlendable(spec.concurrency?.hold ? { concurrency: null, needs: spec.needs } : spec);
+}
+
+function unlendable({
+  concurrency,
+  needs,
+}: Pick<JobSettings, "concurrency" | "needs">): string | undefined {
   if (concurrency !== null) return `the key "${concurrency.key}"`;
   const [name] = sortedAmounts(needs).find(([one]) => !isLendable(one)) ?? [];
   return name === undefined ? undefined : `the amount "${name}"`;

@@ -1,4 +1,4 @@
-// The entries for children, sleeping tasks, tasks that ask, and unique names (feature level 5).
+// The entries for children, sleeping tasks, tasks that ask, unique names and successors.
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import type { AttemptName } from "./flow.ts";
@@ -62,6 +62,14 @@ export interface KeyNoted {
   readonly key: RequestKey;
   /** The job is somebody's earlier one with the same unique name (F10). */
   readonly skipped: boolean;
+}
+
+/** A successor that has not started waits for the ended job `by` again, because an undo is being retried (F12). */
+export interface JobBlocked {
+  readonly kind: "jobBlocked";
+  readonly v: 1;
+  readonly job: JobNumber;
+  readonly by: JobNumber;
 }
 
 export type FlowEntry =

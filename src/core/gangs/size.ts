@@ -5,6 +5,7 @@ import { limits } from "../../protocol/limits.ts";
 import type { JobSpec } from "../../protocol/model.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { JobSettings } from "../state.ts";
+import { attemptsMaxOf } from "../settling/held-keys.ts";
 
 /** `isOpen` says that more tasks may follow. */
 export function checkGangSize(
@@ -22,7 +23,7 @@ export function checkGangSize(
       hint: "Add tasks, or submit it as an ordinary job.",
     });
   }
-  if (spec.concurrency === null || size <= spec.concurrency.limit) return undefined;
+  if (spec.concurrency === null || size <= attemptsMaxOf(spec.concurrency)) return undefined;
   const { key, limit } = spec.concurrency;
   const text = `The ${size} tasks of a gang run concurrently, but key "${key}" allows only ${limit}.`;
   return refuse("invalid", text, { hint: "Raise the limit, or omit the key." });

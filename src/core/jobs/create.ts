@@ -38,6 +38,11 @@ import { addRecords } from "../steps/record.ts";
 import { awaitsInputs } from "../flows/children.ts";
 import { checkRetry } from "../undos/retries.ts";
 import { onlyWaitsForTime } from "../wall-waits.ts";
+import { keyBlockerOf, takeKey } from "../settling/held-keys.ts";
+import { checkKeyMode } from "../settling/key-checks.ts";
+import { blockSuccessors } from "../settling/retried-undos.ts";
+import { idAbove } from "../settling/settled.ts";
+import { undoingPredecessorsOf } from "../settling/successors.ts";
 
 export interface SubmitRequest extends NamesBlobs {
   readonly kind: "submit";
@@ -56,6 +61,8 @@ export interface SubmitRequest extends NamesBlobs {
   readonly due?: boolean | undefined;
   /** Set for an enqueue, and for a retry that must be its job's only one. */
   readonly enqueued?: Enqueued | undefined;
+  /** Refuses the retry of an undo whose successor has started (F12). */
+  readonly unlessSuperseded?: boolean | undefined;
 }
 
 export interface PartInput {
@@ -76,7 +83,10 @@ export function checkJob(turn: Turn, request: SubmitRequest): Refusal | undefine
     const hint = "Run `skein drill` again.";
     return refuse("conflict", "Only a drill can add a job to the drill queue.", { hint });
   }
-  const invalid = checkUnique(spec) ?? checkSpecLevel(state, spec) ?? checkRetry(state, spec);
+  const invalid =
+    checkUnique(spec) ??
+    checkSpecLevel(state, spec) ??
+    checkRetry(state, spec, request.unlessSuperseded);
   return (
     invalid ?? checkGang(request) ?? checkRoom(turn, request) ?? checkDependencies(state, request)
   );
@@ -91,10 +101,15 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   const { waitsFor, pairedWith, failed } = dependencies(state, request);
   if (follows) waitsFor.push(follows.number);
   const { id, key } = request;
+  const callerId = request.enqueued?.callerId ?? "";
+  // A parent has waited on behalf of its children, and nothing holds back an undo.
+  if (idAbove(spec) === undefined) {
+    for (const one of undoingPredecessorsOf(state, { id, spec, callerId }))
+      waitsFor.push(one.number);
+  }
   if (mayWrite(state, "jobAdded")) {
     const of = ensureKind(turn, spec);
     const [labels, rare, { delayMs }] = [labelsText(spec.labels), rareOf(spec), spec];
-    const callerId = request.enqueued?.callerId ?? "";
     // oxfmt-ignore
     emit(turn, {
       kind: "jobAdded", v: 1, job, id, of, labels, key, delayMs, rare, waitsFor, pairedWith, callerId,
@@ -106,6 +121,7 @@ export function createJob(turn: Turn, request: SubmitRequest, follows?: Job): nu
   for (const [part, input] of request.parts.entries()) addPart(turn, job, part, input, request);
   if (!request.open) emit(turn, { kind: "jobClosed", v: 1, job });
   if (spec.undoOf) recordUndo(turn, spec.undoOf, id);
+  if (spec.undoOf && spec.retryOf !== null) blockSuccessors(turn, spec);
   if (failed) stopJob(turn, job, "upstream");
   return job;
 }
@@ -160,6 +176,7 @@ function checkRoom(turn: Turn, request: SubmitRequest): Refusal | undefined {
   }
   const { spec, parts, due } = request;
   return (
+    checkKeyMode(state, spec) ??
     checkKeyChange(state, spec) ??
     checkKeyRate(state, spec) ??
     memoryForJob(turn, request) ??
@@ -336,9 +353,12 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   const perTask = stateBytesPerTask + (job.tasks.run === null ? 0 : runBytesPerTask);
   state.bytes += bytesOfPart(made) + entry.count * perTask;
   countInputs(state, made, 1);
-  const areReady = isFree(state, job);
+  // A job behind a held key is checked when its turn comes.
+  const awaitsKey = keyBlockerOf(state, job) !== undefined;
+  const areReady = !awaitsKey && isFree(state, job);
   addTasks(state, job, entry.count, areReady);
-  if (!areReady && !onlyWaitsForTime(state, job))
+  if (areReady) takeKey(state, job);
+  else if (!awaitsKey && !onlyWaitsForTime(state, job))
     state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
   if (job.spec.timeouts.queuedMs > 0) {
     const at = state.time + job.spec.timeouts.queuedMs;

@@ -19,7 +19,7 @@ import { present, broken, jobNumbered } from "../invariants.ts";
 import { familyAbove } from "../flows/families.ts";
 import { childEnded } from "../flows/sleep.ts";
 import { dropUnique } from "../flows/unique.ts";
-import { removeJobFrom } from "../lean.ts";
+import { removeJobFrom, withJob } from "../lean.ts";
 import { releaseKeyRate } from "../rates/rates.ts";
 import { gangEnded } from "../gangs/life.ts";
 import { noteRunEnded } from "../schedules/runs.ts";
@@ -37,6 +37,8 @@ import { invokedEnded } from "../steps/append.ts";
 import { setUndo } from "../steps/hold.ts";
 import { forgetUndo } from "../undos/due.ts";
 import { isUnwinding, originalOf, owesUndo } from "../undos/status.ts";
+import { isOutstanding, jobAbove } from "../settling/settled.ts";
+import { trackEnded, untrack } from "../settling/track.ts";
 
 /** Must be called when applying any entry that can end a job's last task. */
 export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
@@ -61,17 +63,13 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   }
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
     const other = state.jobs.get(upstream);
-    if (!other || !removeJobFrom(other.dependents, job.number)) continue;
-    removeJobFrom(other.paired, job.number);
-    sumDependent(other, job.number, -1);
-    state.touched.jobs.add(upstream);
-    noteRetirable(state, other);
+    if (other) dropDependent(state, other, job);
   }
   // An undo reads the same input, which may refer to the results of other jobs.
   if (job.spec.after.length > 0 && !owesUndo(job)) dropReader(state, job);
   if (job.spec.undoOf) undoEnded(state, job, job.spec.undoOf.task);
   if (job.gang) gangEnded(state, job, effects);
-  noteRetirable(state, job);
+  noteSettling(state, job);
   dropKey(state, job);
   if (job.spec.scheduled) noteRunEnded(state, job, effects);
   if (state.hooks.size > 0) noteJobForHooks(state, job, job.ended);
@@ -80,6 +78,21 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   if (job.spec.unique !== undefined) dropUnique(state, job);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "jobEnded", job: job.number });
+}
+
+export function addDependent(state: State, upstream: Job, { number }: Job): void {
+  if (!upstream.dependents.has(number)) sumDependent(upstream, number, 1);
+  upstream.dependents = withJob(upstream.dependents, number);
+  state.touched.jobs.add(upstream.number);
+  noteRetirable(state, upstream);
+}
+
+export function dropDependent(state: State, upstream: Job, { number }: Job): void {
+  if (!removeJobFrom(upstream.dependents, number)) return;
+  removeJobFrom(upstream.paired, number);
+  sumDependent(upstream, number, -1);
+  state.touched.jobs.add(upstream.number);
+  noteRetirable(state, upstream);
 }
 
 function undoEnded(state: State, undo: Job, task: number): void {
@@ -105,7 +118,7 @@ function dropKey(state: State, job: Job): void {
 export function dropIfUnused(state: State, job: Job): void {
   if (job.ended === "") return;
   dropKeyIfUnused(state, job);
-  noteRetirable(state, job);
+  noteSettling(state, job);
 }
 
 /** A concurrency key outlives its last job while the attempt of an ended task still holds it. */
@@ -129,9 +142,18 @@ function isRetirable(state: State, job: Job): boolean {
 /** Call whenever `isRetirable` may have changed. It can turn false again: a new job may depend on this one. */
 export function noteRetirable(state: State, job: Job | undefined): void {
   if (!job) return;
-  if (isRetirable(state, job)) state.retirable.add(job.number);
+  // `applyRetired` cannot assert the second condition, because leaders before 0.9.0 did not check it.
+  if (isRetirable(state, job) && !isOutstanding(state, job)) state.retirable.add(job.number);
   else state.retirable.delete(job.number);
   if (job.spec.childOf && mayLeaveEnded(state, job)) state.rested.add(job);
+}
+
+/** Call whenever an ended job may have become settled or unsettled, which also affects the ended jobs above it. */
+export function noteSettling(state: State, changed: Job | undefined): void {
+  for (let job = changed; job && job.ended !== ""; job = jobAbove(state, job.spec)) {
+    trackEnded(state, job);
+    noteRetirable(state, job);
+  }
 }
 
 /** Whether the child has come to rest in the family of a task that has ended. */
@@ -144,6 +166,10 @@ export function applyRetired(state: State, entry: Retired, effects: Effect[]): v
   const job = jobNumbered(state, entry.job);
   if (!isRetirable(state, job)) broken(`job ${job.id} cannot be retired`);
   effects.push({ kind: "retired", job: job.number });
+  if (isOutstanding(state, job)) {
+    untrack(state, job);
+    noteSettling(state, jobAbove(state, job.spec));
+  }
   keepForArchive(state, job);
   releaseKind(state, job.kind);
   state.finished.delete(job.number);

@@ -80,6 +80,7 @@ export function encodeJob(job: Job): Plain {
   else delete stored["steps"];
   for (const name of derived) delete stored[name];
   if (job.ticket === 0) delete stored["ticket"];
+  if (!job.holdsKey) delete stored["holdsKey"];
   if (!data) delete stored["data"];
   if (job.callerId !== "") stored["callerId"] = job.callerId;
   if (flow) stored["flow"] = encodeFlow(flow);
@@ -103,7 +104,7 @@ export function isSimple(job: Job): boolean {
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
-  if ((job.steps && !isParked(job)) || job.waivesUndos) return false;
+  if ((job.steps && !isParked(job)) || job.waivesUndos || job.holdsKey) return false;
   return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
 }
 

@@ -36,6 +36,7 @@ export function isCopyOf(a: JobSettings, b: JobSettings): boolean {
   const [one, other] = [a.concurrency, b.concurrency];
   // A job with a rate is rare, and slow anyway.
   if (one?.limit !== other?.limit || one?.rate !== other?.rate) return false;
+  if (one?.hold !== other?.hold) return false;
   return commonNames.every((name) => a[name] === b[name]);
 }
 

@@ -12,14 +12,14 @@ import { noDeaths, noJobs, noNumbers, setOf, withJob } from "../lean.ts";
 import { keyChanged } from "../open-jobs.ts";
 import { holdKeyRate } from "../rates/rates.ts";
 import type { Job, JobSettings, State } from "../state.ts";
-import { sumDependent, sumKey } from "../sums.ts";
+import { sumKey } from "../sums.ts";
 import { beginDelay } from "../wall-waits.ts";
-import { noteRetirable } from "./end-job.ts";
+import { addDependent, noteRetirable, noteSettling } from "./end-job.ts";
 import { rememberKey } from "./keys.ts";
 import { holdKind, keysOf, kindNumbered, takeApart } from "./kind-table.ts";
 import { labelsOf, withRare } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
-import { countPhase } from "./phases.ts";
+import { countPhase, noteUpstream } from "./phases.ts";
 import { noteUnderway } from "./underway.ts";
 import { holdCallerId } from "../ids/caller-ids.ts";
 import { addReader } from "../deletion/readers.ts";
@@ -27,6 +27,8 @@ import { dropInput } from "../parts.ts";
 import { setUndo } from "../steps/hold.ts";
 import { stepsOf } from "../steps/steps.ts";
 import { countJob } from "../footprint.ts";
+import { attemptsMaxOf } from "../settling/held-keys.ts";
+import { trackNew } from "../settling/track.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
@@ -72,9 +74,11 @@ function addJob(state: State, entry: JobAdded | JobCreated, split: HeldSpec, eff
   if (!spec.serves) state.totals.submitted++;
   (state.queues.get(spec.queue) ?? broken(`queue ${spec.queue} is missing`)).jobs++;
   if (spec.after.length > 0 || job.waitsFor.size > 0) followUpstream(state, job);
+  trackNew(state, job);
+  noteUpstream(state, job);
   if (spec.undoOf) takeOverUndo(state, job, spec.undoOf);
   if (spec.unique !== undefined) addUnique(state, job);
-  if (spec.concurrency !== null) holdKey(state, spec.concurrency);
+  if (spec.concurrency !== null) addKeyUse(state, spec.concurrency);
   useBundle(state, job);
   if (entry.key !== null) rememberKey(state, entry.key, job.number);
   if (job.wakeTime > state.time) beginDelay(state, job);
@@ -142,11 +146,7 @@ const noParts: Job["parts"] = [];
 function followUpstream(state: State, job: Job): void {
   addReader(state, job);
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {
-    const other = present(state.jobs.get(upstream), `job ${upstream}`);
-    if (!other.dependents.has(job.number)) sumDependent(other, job.number, 1);
-    other.dependents = withJob(other.dependents, job.number);
-    noteRetirable(state, other);
-    state.touched.jobs.add(upstream);
+    addDependent(state, jobNumbered(state, upstream), job);
   }
   pairUp(state, job);
   inheritData(state, job);
@@ -163,6 +163,7 @@ function takeOverUndo(
   setUndo(state, original, task, { kind: "running", job: job.number });
   if (before.kind === "due") dropInput(state, original, task);
   else noteRetirable(state, state.jobs.get(before.job));
+  noteSettling(state, original);
 }
 
 export function pairUp(state: State, job: Job): void {
@@ -172,7 +173,9 @@ export function pairUp(state: State, job: Job): void {
   }
 }
 
-function holdKey(state: State, { key, limit, rate }: NonNullable<JobSettings["concurrency"]>) {
+function addKeyUse(state: State, concurrency: NonNullable<JobSettings["concurrency"]>) {
+  const { key, rate } = concurrency;
+  const limit = attemptsMaxOf(concurrency);
   const known = state.concurrency.get(key);
   const use = known ?? { limit, active: 0, jobs: 0 };
   if (known) sumKey(state, key, use, -1);

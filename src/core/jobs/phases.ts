@@ -11,6 +11,9 @@ import { isAsking } from "../flows/asks.ts";
 import { isChild, isPacked } from "../packing/scanned.ts";
 import type { Job, JobSettings, Kind, Kinds, ScannedJob, State, Tally } from "../state.ts";
 import { isSuspended, suspendedIn } from "../steps/steps.ts";
+import { setOf } from "../lean.ts";
+import { keyBlockerOf } from "../settling/held-keys.ts";
+import { awaitedUndoIn } from "../settling/successors.ts";
 
 /** Unfinished jobs and their unfinished tasks. A running task is any that is assigned to a worker. */
 export interface Work {
@@ -96,9 +99,13 @@ function placeOf(job: ScannedJob): number {
 function isBlocked(job: ScannedJob): boolean {
   if (isPacked(job)) return false;
   if (job.pairedWith.length > 0) return true;
-  if (job.waitsFor.size > 0) return !job.hasUpstreamEnded || job.delayMs === 0;
-  // A gang waits for its members, and a child for its inputs.
-  return job.delayMs === 0 && (job.gang !== undefined || isChild(job));
+  if (hasUpstream(job)) return !job.hasUpstreamEnded || job.delayMs === 0;
+  // A gang waits for its members, a child for its inputs, and an undo for the key of a job above it.
+  return job.delayMs === 0 && ((job.gang ?? job.spec.undoOf) !== undefined || isChild(job));
+}
+
+function hasUpstream({ waitsFor, spec }: Job): boolean {
+  return waitsFor.size > 0 || spec.concurrency?.hold === true;
 }
 
 // ── counting ─────────────────────────────────────────────────────────────────────────────
@@ -116,12 +123,32 @@ export function countPhase(job: ScannedJob, sign: 1 | -1): void {
   }
 }
 
-/** Call this for a counted job when a job that it waits for may have ended. */
-export function noteUpstream({ jobs }: State, job: Job): void {
-  for (const upstream of job.waitsFor) if (jobs.peek(upstream)?.ended === "") return;
+/** Call this for a counted job when another job may have begun or ceased to block it. */
+export function noteUpstream(state: State, job: Job): void {
+  const isFree = hasUpstream(job) && !isBlockedByJob(state, job) ? true : undefined;
+  if (isFree === job.hasUpstreamEnded) return;
   countPhase(job, -1);
-  job.hasUpstreamEnded = true;
+  job.hasUpstreamEnded = isFree;
   countPhase(job, 1);
+}
+
+/** Whether it waits for the end of a job in `waitsFor`, for a predecessor's undo, or for a held key. */
+export function isBlockedByJob(state: State, job: Job): boolean {
+  for (const number of job.waitsFor) {
+    const upstream = state.jobs.peek(number);
+    if (!upstream) continue;
+    if (isPacked(upstream) || upstream.ended === "") return true;
+    if (awaitedUndoIn(state, job, upstream)) return true;
+  }
+  return keyBlockerOf(state, job) !== undefined;
+}
+
+export function setWaitsFor(state: State, job: Job, upstream: readonly number[]): void {
+  countPhase(job, -1);
+  job.waitsFor = setOf(upstream);
+  countPhase(job, 1);
+  noteUpstream(state, job);
+  state.touched.jobs.add(job.number);
 }
 
 function countTasks(tasks: number[], job: ScannedJob, sign: 1 | -1): void {

@@ -17,8 +17,11 @@ import type { Job, State } from "../state.ts";
 import { endTask, noteReady, wake } from "../tasks.ts";
 import { emit, type Turn } from "../turn.ts";
 import { wholeIfGang } from "../gangs/gang.ts";
-import { endJobIfDone } from "./end-job.ts";
+import { dropDependent, endJobIfDone } from "./end-job.ts";
 import { noteUnderway } from "./underway.ts";
+import { isBlockedByJob, setWaitsFor } from "./phases.ts";
+import { mayWrite } from "../masters/level-table.ts";
+import { takeKey } from "../settling/held-keys.ts";
 
 const noValue = new Uint8Array(0);
 
@@ -219,7 +222,7 @@ function settleGang(turn: Turn, job: Job): void {
     emit(turn, { kind: "woken", v: 1, job: job.number, first: 0, count });
 }
 
-/** The combined status of the job's dependencies in mode `all`. */
+/** The combined status of the job's dependencies in mode `all`, its predecessors and its held key. */
 function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
   let waits = false;
   for (const number of job.waitsFor) {
@@ -227,7 +230,7 @@ function waitsForJobs(state: State, job: Job): "free" | "waits" | "failed" {
     if (!upstream || upstream.ended === "") waits = true;
     else if (upstream.ended !== "succeeded" && needsSuccess(job, upstream, "all")) return "failed";
   }
-  return waits ? "waits" : "free";
+  return waits || isBlockedByJob(state, job) ? "waits" : "free";
 }
 
 /** Any end will do for a hook, and for a job that only follows another of its unique name. */
@@ -258,6 +261,20 @@ export function applyWoken(state: State, entry: Woken): void {
   inheritData(state, job);
   wake(state, job, entry.first, entry.count);
   if (job.spec.timeouts.queuedMs > 0) noteReady(state, job, entry.first, entry.count);
+  if (state.heldKeys.size > 0) takeKey(state, job);
+  if (job.waitsFor.size > 0 && mayWrite(state, "jobBlocked")) forgetPredecessors(state, job);
+}
+
+/** A successor reads nothing of its predecessors, so it must not delay their retirement or deletion while it runs. */
+function forgetPredecessors(state: State, job: Job): void {
+  const dependencies = new Set(job.spec.after.map((one) => one.job));
+  const kept: number[] = [];
+  for (const number of job.waitsFor) {
+    const upstream = jobNumbered(state, number);
+    if (dependencies.has(upstream.id)) kept.push(number);
+    else dropDependent(state, upstream, job);
+  }
+  if (kept.length < job.waitsFor.size) setWaitsFor(state, job, kept);
 }
 
 export function applyDelayEnded(state: State, entry: DelayEnded): void {

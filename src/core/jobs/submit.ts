@@ -63,7 +63,8 @@ export function submit(
 /** A submit of a running task. */
 function submitFrom(turn: Turn, request: SubmitRequest, job: Job, parent: Parent): Submitted {
   // Scripts submitted jobs before there were children, and they must keep working (F7).
-  const isCommand = job.spec.code.kind === "command";
+  // No such script used a held key, with which its wait could deadlock.
+  const isCommand = job.spec.code.kind === "command" && !request.spec.concurrency?.hold;
   if (parent.outlive) {
     return parent.waits && !isCommand
       ? strangerWait("a job with `detached`")

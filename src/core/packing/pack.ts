@@ -82,6 +82,7 @@ type OptionalName = Exclude<
 const optionalNames = Object.keys({
   retriedBy: 0, idReusedBy: 0, ignoresWall: 0, backoffWalls: 0, gang: 0, saves: 0, waivesUndos: 0,
   suspects: 0, laterRetries: 0, outgrown: 0, raisedMemory: 0, cached: 0, hasUpstreamEnded: 0,
+  overtakenBy: 0, holdsKey: 0,
 } satisfies Record<OptionalName, 0>) as OptionalName[];
 
 /**
@@ -91,6 +92,7 @@ const optionalNames = Object.keys({
 function mayPack(job: Job): boolean {
   if (!isSimple(job) || job.tasks.state[0] === taskState.ready) return false;
   if (optionalNames.some((name) => job[name] !== undefined) || stepsOf(job, 0)?.undo) return false;
-  const { after, unique, childOf, undoOf, retryOf } = job.spec;
+  const { after, unique, childOf, undoOf, retryOf, concurrency } = job.spec;
+  if (concurrency?.hold) return false;
   return after.length === 0 && (unique ?? childOf ?? undoOf ?? retryOf) === null;
 }

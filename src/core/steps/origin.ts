@@ -49,6 +49,12 @@ export function originOfRetry(
   };
 }
 
+/** An undo that is created again after a restore has another id, but must have the same keys. */
+export function originOfUndo(job: Seeded, task: number): Origin | undefined {
+  const { seed, task: original } = taskOrigin(job, task);
+  return seed === "" ? undefined : { seed: `${seed}/${original}/undo` };
+}
+
 /** The number of runs that begin at this task or before it. */
 function runsUpTo(runs: NonNullable<Origin["runs"]>, task: number): number {
   let [low, high] = [0, runs.length];

@@ -17,16 +17,19 @@ export interface TaskRetry {
   readonly isUndone?: boolean;
 }
 
+/** The undo was given the events too, and may have refunded the payment that one of them stands for. */
+export const afterUndo: Answer<TaskRetry> = { ok: true, records: [], renew: [], isUndone: true };
+
 /** `all` are the records of a task that has ended. */
 export function planTask(all: readonly StepRecord[], mode: RetryMode): Answer<TaskRetry> {
   const undo = all.findLast(({ type }) => type === "undo");
-  if (mode.kind === "fromStart" || (undo && mode.kind === "invoked")) {
-    const records = all.filter(({ type }) => type === "event");
-    return { ok: true, records, renew: [], ...(undo && { isUndone: true }) };
-  }
+  if (undo && (mode.kind === "fromStart" || mode.kind === "invoked")) return afterUndo;
+  if (mode.kind === "fromStart")
+    return { ok: true, records: all.filter(({ type }) => type === "event"), renew: [] };
   if (undo) {
     const message = `The task was undone by job ${undo.value}, so its finished steps are no longer valid.`;
-    const hint = "Retry it with --from-start, which reruns all steps with new keys.";
+    const hint =
+      "Retry it with --from-start, which reruns all steps with new keys and waits for new events.";
     return refuse("conflict", message, { hint });
   }
   if (mode.kind === "from") return rewind(all, mode);

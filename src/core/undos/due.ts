@@ -9,19 +9,21 @@ import type { Job, State } from "../state.ts";
 import { changeSteps, dropSteps, setUndo } from "../steps/hold.ts";
 import { stepsOf, type UndoStatus } from "../steps/steps.ts";
 import { hasUndo, owesUndo } from "./status.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
 
 const due: UndoStatus = { kind: "due" };
 
 /** Called just before a task ends without success. If it returns true, the task's input must stay. */
 export function markUndoDue(state: State, job: Job, task: number): boolean {
-  if (!hasUndo(state, job) || !mayHaveStarted(job, task)) return false;
+  if (!hasUndo(state, job) || !mayHaveEffects(state, job, task)) return false;
   setUndo(state, job, task, due);
   return true;
 }
 
-/** A retry that has taken over finished steps has effects before its first attempt. */
-function mayHaveStarted(job: Job, task: number): boolean {
-  const { unstarted = 0, used = 0 } = stepsOf(job, task) ?? {};
+/** Inherited steps, and an accepted event such as a payment, are effects even before the first attempt. */
+function mayHaveEffects(state: State, job: Job, task: number): boolean {
+  const { unstarted = 0, used = 0, events = [] } = stepsOf(job, task) ?? {};
+  if (events.length > 0 && state.featureLevel >= ninthLevel) return true;
   return attemptOf(job.tasks, task) > unstarted || used > 0;
 }
 
@@ -42,7 +44,7 @@ export function noteUnstarted(state: State, job: Job, task: number): void {
   const { unstarted = 0, undo } = stepsOf(job, task) ?? {};
   if (unstarted !== attempt - 1 || !(undo ?? hasUndo(state, job))) return;
   changeSteps(state, job, task, (steps) => void (steps.unstarted = attempt));
-  if (undo && !mayHaveStarted(job, task)) forgetUndo(state, job, task);
+  if (undo && !mayHaveEffects(state, job, task)) forgetUndo(state, job, task);
 }
 
 /** Call this whenever an ended task's attempt is released, or its last child has left. */

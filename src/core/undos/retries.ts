@@ -5,10 +5,20 @@ import { shortId } from "../../protocol/text.ts";
 import { refuse, type Refusal } from "../refusal.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps, stepsOf } from "../steps/steps.ts";
+import { overtakerOf, refuseOvertaken } from "../settling/retried-undos.ts";
 
-export function checkRetry(state: State, { retryOf, undoOf }: JobSpec): Refusal | undefined {
+export function checkRetry(
+  state: State,
+  spec: JobSpec,
+  unlessSuperseded = false,
+): Refusal | undefined {
+  const { retryOf, undoOf } = spec;
   if (retryOf === null) return undefined;
-  return undoOf ? checkRetryOfUndo(state, retryOf, undoOf) : checkUndone(state, retryOf);
+  if (!undoOf) return checkUndone(state, retryOf);
+  const refusal = checkRetryOfUndo(state, retryOf, undoOf);
+  if (refusal || !unlessSuperseded) return refusal;
+  const successor = overtakerOf(state, spec);
+  return successor === undefined ? undefined : refuseOvertaken(retryOf, successor);
 }
 
 /** Refuses to run a job again while one of its undos has not succeeded. Such a job is always in the state. */

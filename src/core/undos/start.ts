@@ -11,6 +11,7 @@ import { wholeSpec } from "../jobs/kinds.ts";
 import { inputsOf } from "../parts.ts";
 import type { Job } from "../state.ts";
 import type { Turn } from "../turn.ts";
+import { originOfUndo } from "../steps/origin.ts";
 
 /** An input has up to 16 KiB, and they all go into one batch. */
 const undosPerTurn = 200;
@@ -28,7 +29,7 @@ export function startUndos(turn: Turn): void {
   }
 }
 
-/** An undo runs where its task did, with the same policy. Nothing holds it back, replaces it or hides its failure. */
+/** An undo runs where its task did, with the same policy. Nothing delays it, replaces it or hides its failure. */
 function specOf(job: Job, task: number): JobSpec {
   const {
     undo: _undo,
@@ -42,10 +43,12 @@ function specOf(job: Job, task: number): JobSpec {
     labels: { [stepLabel]: _step, ...labels },
     ...spec
   } = wholeSpec(job);
+  const origin = originOfUndo(job, task);
   return {
     ...spec,
     task: undoName(spec.task),
     undoOf: { job: job.id, task },
+    ...(origin && { origin }),
     labels,
     timeouts: { ...spec.timeouts, queuedMs: 0 },
     onFailure: "continue",

@@ -4,11 +4,24 @@
 import { parentOf } from "../flows/families.ts";
 import type { Job, State } from "../state.ts";
 import { stepsOf, undosIn } from "../steps/steps.ts";
+import { undoName } from "../../protocol/apps/undos.ts";
+import { isLive } from "../apps/app.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
 
 /** Whether a task of this job gets an undo if it ends now. A named job follows the deploys of its app. */
-export function hasUndo({ definitions }: State, { spec, waivesUndos }: Job): boolean {
-  const { undo } = spec.code.kind === "app" ? (definitions.get(spec.task)?.task ?? spec) : spec;
-  return undo === true && !waivesUndos && !spec.gang;
+export function hasUndo(state: State, job: Job): boolean {
+  const { spec, waivesUndos } = job;
+  const isDefined = spec.code.kind === "app" ? isUndoDefined(state, job) : spec.undo === true;
+  return isDefined && !waivesUndos && !spec.gang;
+}
+
+/** A deploy that removes an undo may be a rollback, so it does not cancel what the earlier code may owe. */
+function isUndoDefined({ definitions, featureLevel }: State, job: Job): boolean {
+  const { spec, startedWall, createdWall } = job;
+  if ((definitions.get(spec.task)?.task ?? spec).undo) return true;
+  const earlier = featureLevel >= ninthLevel && definitions.get(undoName(spec.task))?.version;
+  if (!earlier) return false;
+  return isLive(earlier) || earlier.leftWall >= (startedWall || createdWall);
 }
 
 /** Whether one of its tasks has an undo that has not succeeded. */
@@ -36,5 +49,10 @@ export function isAwaited(state: State, child: Job): boolean {
 export function isUnwinding(job: Job): boolean {
   if (job.ended === "") return job.stopping !== null;
   if (job.tasks.held > 0 || job.flow?.families.size) return true;
+  return hasPendingUndo(job);
+}
+
+/** Whether one of its tasks has an undo that has not ended. */
+export function hasPendingUndo(job: Job): boolean {
   return undosIn(job, "due") + undosIn(job, "running") > 0;
 }

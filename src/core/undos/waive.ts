@@ -2,7 +2,7 @@
 
 import type { JobNumber } from "../../protocol/ids.ts";
 import { jobNumbered } from "../invariants.ts";
-import { noteRetirable } from "../jobs/end-job.ts";
+import { noteSettling } from "../jobs/end-job.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import type { Job, State } from "../state.ts";
 import { allSteps, undosIn, type UndosWaived } from "../steps/steps.ts";
@@ -30,7 +30,7 @@ export function applyUndosWaived(state: State, { jobs }: Pick<UndosWaived, "jobs
     for (const { task, undo } of allSteps(job)) {
       if (undo?.kind === "due") forgetUndo(state, job, task);
     }
-    noteRetirable(state, job);
+    noteSettling(state, job);
     state.touched.jobs.add(number);
   }
 }
@@ -46,5 +46,5 @@ export function undoJobsOf(state: State, job: Job | undefined): Job[] {
 export function abandonUndos(state: State, job: Job): void {
   const undos = undoJobsOf(state, job);
   for (const { task, undo } of allSteps(job)) if (undo) forgetUndo(state, job, task);
-  for (const one of [job, ...undos]) noteRetirable(state, one);
+  for (const one of [job, ...undos]) noteSettling(state, one);
 }

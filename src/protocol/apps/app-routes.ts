@@ -50,6 +50,7 @@ const taskSchema = z.object({
       key: z.string(),
       limit: z.int(),
       rate: z.object({ count: z.int(), perMs: z.int() }).optional(),
+      hold: z.boolean().optional(),
     })
     .nullable(),
   perSlot: z.int(),

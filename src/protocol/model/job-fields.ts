@@ -60,11 +60,14 @@ export const jobFields = {
     source: "policy",
     level: ({ retry }) => (retry.memoryMax === undefined ? 1 : 7),
   },
-  // Only the key is stored per job. The limit and the rate belong to the kind.
+  // Only the key is stored per job. The other fields belong to the kind.
   concurrency: {
     scope: "job",
     source: "policy",
-    level: ({ concurrency }) => (concurrency?.rate === undefined ? 1 : 5),
+    level: ({ concurrency }) => {
+      if (concurrency?.hold) return 9;
+      return concurrency?.rate === undefined ? 1 : 5;
+    },
   },
   onFailure: {
     scope: "kind",

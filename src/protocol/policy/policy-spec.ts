@@ -182,8 +182,9 @@ const anyNumber = 1_000_000;
 
 function toConcurrency(concurrency: TaskConcurrency | null): Concurrency | null {
   if (concurrency === null) return null;
-  checkNames("concurrency.", concurrency, ["key", "limit", "rate"]);
-  const { key, limit, rate } = concurrency;
+  checkNames("concurrency.", concurrency, ["key", "limit", "rate", "hold"]);
+  const { key, limit, rate, hold } = concurrency;
+  if ((hold ?? false) !== false) return toHeldKey(concurrency);
   if (rate !== undefined) {
     return { key, limit: limit ?? anyNumber, rate: parseRate(rate, "concurrency.rate") };
   }
@@ -191,6 +192,20 @@ function toConcurrency(concurrency: TaskConcurrency | null): Concurrency | null 
   throw new SkeinError("invalid", `The concurrency key "${key}" has neither a limit nor a rate.`, {
     hint: 'Add one, as in limit: 20 or rate: "500/1m".',
   });
+}
+
+function toHeldKey({ key, limit, rate, hold }: TaskConcurrency): Concurrency {
+  if (hold !== true) {
+    throw new SkeinError("invalid", "concurrency.hold must be true or false.", {
+      hint: 'For example: { key: "account-7", hold: true }.',
+    });
+  }
+  if ((limit ?? 1) !== 1) {
+    const message = `The held key "${key}" has a limit of ${limit}, but its jobs run one at a time.`;
+    throw new SkeinError("invalid", message, { hint: "Remove either limit or hold." });
+  }
+  const paced = rate !== undefined && { rate: parseRate(rate, "concurrency.rate") };
+  return { key, limit: 1, ...paced, hold };
 }
 
 function toNeeds(needs: TaskNeeds<Cores>): NonNullable<JobSpecInput["needs"]> {

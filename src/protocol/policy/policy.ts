@@ -53,10 +53,15 @@ export interface TaskRetry {
 export interface TaskConcurrency {
   /** Any name, such as that of the API that the tasks call. */
   readonly key: string;
-  /** The maximum number of concurrent attempts. Optional if there is a rate. */
+  /** The maximum number of concurrent attempts. Optional with `rate` or `hold`. */
   readonly limit?: number | undefined;
   /** The maximum number of attempts started per period, evenly spaced: "500/1m". Retries count. */
   readonly rate?: string | undefined;
+  /**
+   * Runs the jobs with this key one at a time, in the order in which they were enqueued. Each holds the key across its
+   * retries and waits, until its children and its undo have ended too. `limit` must be 1 or omitted.
+   */
+  readonly hold?: boolean | undefined;
 }
 
 /** The programs and packages that each worker installs once. Relative paths are resolved from the current directory. */

@@ -58,7 +58,9 @@ export const enqueuedJobSchema = z
     needs: option('For example, {"cpu": 2, "memory": "1GiB"}.'),
     timeouts: option('For example, {"run": "10m"}.'),
     retry: option('For example, {"attempts": 5, "backoff": "10s"}.'),
-    concurrency: option('For example, {"key": "stripe", "limit": 5, "rate": "100/1s"}.'),
+    concurrency: option(
+      'For example, {"key": "stripe", "limit": 5, "rate": "100/1s"} or {"key": "account-7", "hold": true}.',
+    ),
     onFailure: z.enum(["continue", "stop", "hold", "ask"]),
     fenced: z.boolean(),
     scratch: z.boolean(),
@@ -87,7 +89,7 @@ const changeSchema = z
 
 /** What a retry takes. Only a named job takes `again`. */
 export const namedRetryFields = {
-  /** The new job repeats the steps that the old one had finished. It still gets the events. */
+  /** The new job repeats the steps that the old one had finished. It still gets the events, unless it was undone. */
   fromStart: z.boolean().optional(),
   /** Also reruns a job that has succeeded, from the beginning. */
   again: z.boolean().optional(),

@@ -141,7 +141,7 @@ export const appMutants: readonly Mutant[] = [
   one(
     "undo: it does not wait for the undos of children",
     "src/core/undos/status.ts",
-    'return undosIn(job, "due") + undosIn(job, "running") > 0;',
+    "return hasPendingUndo(job);",
     "return false;",
     6_500_001,
   ),

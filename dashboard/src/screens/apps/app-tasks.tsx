@@ -91,7 +91,9 @@ function settingsOf(task: Task, { current }: AppView): string[] {
     plural(task.retry.attempts, "attempt"),
     timeouts.runMs === 0 ? [] : `timeout ${duration(timeouts.runMs)}`,
     task.perSlot > 1 && !hosted ? `${count(task.perSlot)} per slot` : [],
-    key ? `key ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}` : [],
+    key
+      ? `${key.hold ? "held key" : "key"} ${key.key}${key.rate ? `, ${rateText(key.rate)}` : ""}`
+      : [],
     hosted ? [] : Object.entries(needs.amounts).map(([name, n]) => `${name} ${amount(name, n)}`),
     task.version === current ? [] : `from version ${task.version}`,
   ].flat();

@@ -18,7 +18,7 @@ const fits: Readonly<Record<Verb, (job: JobView) => boolean>> = {
   cancel: (job) => job.ended === null,
 };
 const does: Readonly<Record<Verb, (id: string) => Promise<JobView>>> = {
-  retry: (id) => client.retryJob(id, untilDone),
+  retry: (id) => client.retryJob(id, { ...untilDone, unlessSuperseded: true }),
   cancel: (id) => client.cancelJob(id, { reason: "cancelled in the dashboard" }),
 };
 
@@ -171,17 +171,17 @@ function Confirm(props: Request & { readonly onClose: (begun: boolean) => void }
   );
 }
 
-/** Runs the action on four jobs at a time, and collects each outcome. */
+/** Runs the action on the oldest job first, and collects each outcome. Retries go one at a time, to keep that order. */
 async function doAll(verb: Verb, jobs: readonly JobView[]): Promise<Outcome[]> {
   const outcomes: Outcome[] = [];
-  const waiting = jobs.map(({ id }) => id);
+  const waiting = jobs.toSorted((a, b) => a.number - b.number).map(({ id }) => id);
   const work = async () => {
     for (let id = waiting.shift(); id !== undefined; id = waiting.shift()) {
       const trouble = await does[verb](id).then(() => undefined, messageOf);
       outcomes.push({ id, trouble });
     }
   };
-  await Promise.all([work(), work(), work(), work()]);
+  await Promise.all(Array.from({ length: verb === "retry" ? 1 : 4 }, work));
   return outcomes;
 }
 

@@ -2,11 +2,14 @@
 //
 // The job itself goes in the last request. So if the leader dies in between, a repeat still finds the rest by it.
 
-import { checkDeletion, deletedAtOnce } from "../../../core/deletion/delete.ts";
+import {
+  checkDeletion,
+  deletedAtOnce,
+  type DeleteJobsRequest,
+} from "../../../core/deletion/delete.ts";
 import { refuseVersion } from "../../../core/jobs/stop.ts";
 import type { DeletedView } from "../../../protocol/apps/deleted-view.ts";
 import { mayRemain } from "../../../protocol/apps/may-remain.ts";
-import type { JobPhase } from "../../../protocol/model.ts";
 import type { Bearer } from "../../access/bearer.ts";
 import { propose, readState, toError } from "../../deciding/loop/propose.ts";
 import { kinOf, type Relative } from "../../storage/archive/job-kin.ts";
@@ -40,20 +43,29 @@ function deleteJob(context: ApiContext, asked: number, actor: Bearer): Promise<D
   return holdingIdOf(context, asked, () => deleteWithKin(context, asked, actor));
 }
 
-/** Like `deleteJob`, for a caller that holds the job's id. With `phase`, a job that has left it is a `conflict`. */
+/** Like `deleteJob`, for a caller that holds the job's id. A condition that does not hold is a `conflict`. */
 export async function deleteWithKin(
   context: ApiContext,
   asked: number,
   actor: Bearer,
-  phase?: JobPhase,
+  { phase, cleanup }: Pick<DeleteJobsRequest, "phase" | "cleanup"> = {},
 ): Promise<DeletedView> {
   const { master } = context;
   const ask = async (step: "cancel" | "remove", kin: readonly Relative[]) => {
     const among = new Set(kin.map(({ number }) => number));
-    if (kin.length > deletedAtOnce) await checkAll(master, kin, among);
+    if (kin.length > deletedAtOnce) await checkAll(master, kin, { among, cleanup });
     let changed = 0;
     for (const jobs of slicesOf(step === "cancel" ? kin : kin.toReversed())) {
-      const request = { kind: "deleteJobs", step, jobs, among, asked, actor, phase } as const;
+      const request = {
+        kind: "deleteJobs",
+        step,
+        jobs,
+        among,
+        asked,
+        actor,
+        phase,
+        cleanup,
+      } as const;
       // The first request itself changes the phase.
       phase = undefined;
       changed += (await propose(master, request, 256 + 8 * jobs.length)).changed;
@@ -90,9 +102,13 @@ async function findKin(context: ApiContext, number: number): Promise<Relative[]>
 }
 
 /** Each request checks its own slice. That alone could refuse a large family when half of it is gone. */
-async function checkAll(master: Master, kin: readonly Relative[], among: ReadonlySet<number>) {
+async function checkAll(
+  master: Master,
+  kin: readonly Relative[],
+  rest: Pick<DeleteJobsRequest, "among" | "cleanup">,
+) {
   for (const jobs of slicesOf(kin)) {
-    const refusal = await readState(master, (state) => checkDeletion(state, { jobs, among }));
+    const refusal = await readState(master, (state) => checkDeletion(state, { jobs, ...rest }));
     if (refusal) throw toError(refusal);
   }
 }

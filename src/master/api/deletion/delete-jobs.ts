@@ -1,7 +1,10 @@
 // POST /v1/jobs:delete: deletes all jobs that match a filter, one by one, as ../jobs/bulk.ts describes.
+//
+// A filter that selects jobs by how or when they ended is a cleanup, which spares those that are not settled (F11).
+// Any other filter, such as a customer's label, also matches running jobs, and erases as a deletion by id does.
 
 import { checkDeletion } from "../../../core/deletion/delete.ts";
-import { jobPhases, jobStates } from "../../../protocol/model.ts";
+import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/views.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -9,10 +12,14 @@ import { changeAll, changed, fittingJobs, joined, planned } from "../jobs/bulk.t
 import type { Match } from "../jobs/list.ts";
 import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
-import { jobView, viewOfRow } from "../jobs/view.ts";
+import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import { deleteWithKin } from "./delete-job.ts";
+import { ancestorsOf } from "../jobs/ancestors.ts";
+import { parseFilter } from "../../../protocol/filter.ts";
+import { wholeSpec } from "../../../core/jobs/kinds.ts";
 
 const atOnce = 256;
+const cleanupFields = new Set(["state", "ended", "error"]);
 
 export async function handleDeleteJobs(
   context: ApiContext,
@@ -29,13 +36,16 @@ export async function handleDeleteJobs(
   const fitting = selected.fitting.filter(({ retriedBy }) => !(body.onlyUnchanged && retriedBy));
   const note = joined(selected.note, lackingPart(master.archive));
   if (body.dryRun) return { ...planned(fitting), note, upTo, next };
+  const terms = parseFilter("jobs", body.filter, context.clock.wall());
+  const isCleanup = terms.some(({ field }) => cleanupFields.has(field));
   const spared = new Set<string>();
   const deleteOne = async (job: Match) => {
     await holdingIdOf(context, job.number, async () => {
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
+      const cleanup = isCleanup ? await cleanupOf(context, job) : undefined;
       if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
-      else await deleteWithKin(context, job.number, bearer, phase);
+      else await deleteWithKin(context, job.number, bearer, { phase, cleanup });
     }).catch((error: unknown) => {
       // It has gone with its parent, or with the job that it retries.
       if (!isNotFound(error)) throw error;
@@ -52,6 +62,14 @@ export async function handleDeleteJobs(
   }
   for (const id of spared) items.delete(id);
   return { ...changed([...items.values()], body), note, next };
+}
+
+/** Whoever selects unfinished jobs by their state means to cancel them. */
+async function cleanupOf(context: ApiContext, { number, stage }: Match) {
+  if (!endStates.some((state) => state === stage)) return undefined;
+  const spec = await seeJob(context, number, wholeSpec, specOfRow);
+  const ancestors = await ancestorsOf(context.master.archive, spec);
+  return { above: ancestors.map(({ job }) => job.id) };
 }
 
 async function hasChanged(context: ApiContext, { number, stage }: Match): Promise<boolean> {

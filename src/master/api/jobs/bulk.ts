@@ -15,17 +15,22 @@ import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import type { ListPage } from "../http/list-query.ts";
 import { requestKey } from "./idempotency-key.ts";
-import { listJobs, liveStates, matchingJobs, type Match, type MatchRange } from "./list.ts";
+import {
+  listJobs,
+  liveStates,
+  matchingJobs,
+  orderOf,
+  type Match,
+  type MatchRange,
+} from "./list.ts";
 import { requireOwner } from "./owner.ts";
 import { retry, type KeyOf } from "./retry.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
+import { retryInOrder } from "./retrying/in-order.ts";
+import type { PlaceInOrder } from "./retrying/submit-retry.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 256;
-/** A retry reads its job's inputs, so few large jobs are retried at once. */
-const largeAtOnce = 4;
-const smallAtOnce = 64;
-const smallTasksMax = 100;
 
 /** A kind of job that a change applies to. */
 interface Eligible {
@@ -42,9 +47,10 @@ interface Selection extends MatchRange {
 interface Selected {
   readonly fitting: readonly Match[];
   readonly note: string | undefined;
-  /** The number of the newest job that was examined, and with a limit the `upTo` for those that were not. */
+  /** The number of the newest job that was examined, and with a limit the `upTo` and `after` for those that were not. */
   readonly upTo: number;
   readonly next: number | undefined;
+  readonly after?: number | undefined;
 }
 
 const retriable: readonly Eligible[] = [
@@ -86,10 +92,15 @@ export async function handleRetryJobs(
   context: ApiContext,
   { bearer: actor, body, request }: Call<"retryJobs">,
 ): Promise<BulkView> {
-  const { fitting, note, upTo, next } = await fittingJobs(context, actor, body, retriable);
-  if (body.dryRun) return { ...planned(fitting), note, upTo, next };
+  const { fitting, note, upTo, next, after } = await fittingJobs(context, actor, body, retriable);
+  const oldestFirst = fitting.toSorted((a, b) => a.number - b.number);
+  if (body.dryRun) {
+    // A client learns from this that it may send `after`, which masters before 0.9.0 reject.
+    const start = body.limit !== undefined && body.after === undefined ? 0 : after;
+    return { ...planned(oldestFirst), note, upTo, next, after: start };
+  }
   const { traceparent: trace } = request.headers;
-  const retryOne = async ({ id, number }: Match) => {
+  const retryOne = async ({ id, number }: Match, place: PlaceInOrder) => {
     const keyOf: KeyOf = (scope, content) => {
       const key = requestKey({ request, own: undefined, scope, content });
       // One request creates many jobs, so each gets its own key, derived from the request's key.
@@ -102,20 +113,21 @@ export async function handleRetryJobs(
       keyOf,
       trace,
       fromStart: body.fromStart,
+      unlessSuperseded: true,
+      place,
     });
     return { job };
   };
-  const small = fitting.filter(({ tasks }) => tasks <= smallTasksMax);
-  const large = fitting.filter(({ tasks }) => tasks > smallTasksMax);
-  const items = await changeAll(small, smallAtOnce, retryOne);
-  const all = items.concat(await changeAll(large, largeAtOnce, retryOne));
-  return { ...changed(all, body), note, next };
+  const items = await retryInOrder(context, oldestFirst, (job, place) =>
+    tried(job, () => retryOne(job, place)),
+  );
+  return { ...changed(items, body), note, next, after };
 }
 
 export async function fittingJobs(
   context: ApiContext,
   bearer: Bearer,
-  { filter, expectedCount, dryRun, upTo, limit }: Selection,
+  { filter, expectedCount, dryRun, upTo, after, limit }: Selection,
   eligible: readonly Eligible[],
 ): Promise<Selected> {
   if (filter.trim() === "") {
@@ -139,19 +151,19 @@ export async function fittingJobs(
   const found = new Map<number, Match>();
   for (const { states, terms } of eligible) {
     const whole = [...asked, ...ordinary, ...terms];
-    for (const job of await matchingJobs(context, whole, states, { upTo, limit }))
+    for (const job of await matchingJobs(context, whole, states, { upTo, after, limit }))
       found.set(job.number, job);
   }
   // Without a limit, the response lists the jobs of each eligible kind together.
   const all = [...found.values()];
-  if (limit !== undefined) all.sort((a, b) => b.number - a.number).splice(limit);
+  if (limit !== undefined) all.sort(orderOf({ after })).splice(limit);
   const fitting =
     eligible === retriable ? withoutInvoked(all.filter((job) => !job.retriedBy)) : all;
   checkCount(fitting.length, expectedCount);
   const last = limit === undefined ? undefined : all[limit - 1];
   const examined = limit === undefined ? fitting : all;
   const newest = examined.reduce((most, { number }) => Math.max(most, number), 0);
-  const range = { fitting, upTo: newest, next: last && last.number - 1 };
+  const range = { fitting, upTo: newest, ...restAfter(last, { upTo, after }) };
   // The note is about all parts, and the dry run has given it.
   if (limit !== undefined && !dryRun) return { ...range, note: undefined };
   const states = eligible.flatMap((kind) => (kind.terms.length === 0 ? kind.states : []));
@@ -166,6 +178,11 @@ export async function fittingJobs(
       ? 0
       : (await listJobs(context, { filter, limit: 1 }, { states, terms: ofOthers })).total;
   return { ...range, note: joined(leftAlone(versions), leftToOwners(others)) };
+}
+
+function restAfter(last: Match | undefined, { upTo, after }: MatchRange) {
+  if (!last) return { next: undefined };
+  return after === undefined ? { next: last.number - 1 } : { next: upTo, after: last.number };
 }
 
 /** The retry of a parent retries its invoked children, and would be refused while their own retries run (Q14). */

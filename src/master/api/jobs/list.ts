@@ -100,22 +100,29 @@ export type Match = Pick<JobView, "id" | "number" | "task" | "tasks" | "by" | "r
 export interface MatchRange {
   /** The highest number of a job. */
   readonly upTo?: number | undefined;
+  /** Selects the jobs with a higher number, oldest first. Without it, the newest comes first. */
+  readonly after?: number | undefined;
   readonly limit?: number | undefined;
+}
+
+export function orderOf({ after }: MatchRange): (a: Match, b: Match) => number {
+  return (a, b) => (after === undefined ? b.number - a.number : a.number - b.number);
 }
 
 /** The jobs that one read of the archive returns to `matchingJobs`. */
 const matchesAtOnce = 4_000;
 
-/** Returns the jobs that match, newest first. Without a limit, that is all of them, however many they are. */
+/** Returns the jobs that match. Without a limit, that is all of them, however many they are. */
 export async function matchingJobs(
   context: ApiContext,
   filter: readonly Term[],
   only: readonly JobState[],
-  { upTo = Number.MAX_SAFE_INTEGER - 1, limit = Infinity }: MatchRange = {},
+  { upTo = Number.MAX_SAFE_INTEGER - 1, after, limit = Infinity }: MatchRange = {},
 ): Promise<Match[]> {
   const { master } = context;
   const { terms, states } = splitStates(await resolveTerms(context, filter), only);
-  const asked = { terms, limit, order: "newest", beyond: upTo + 1 } as const;
+  const order = after === undefined ? "newest" : "oldest";
+  const asked = { terms, limit, order, beyond: after ?? upTo + 1 } as const;
   const live = await readState(master, (state) =>
     livePage(state, asked, states).map((job) => {
       const { id, number, tasks } = job;
@@ -126,8 +133,8 @@ export async function matchingJobs(
   // A job that ends meanwhile is in the archive too.
   const found = new Map<number, Match>(live.map((job) => [job.number, job]));
   const atOnce = Math.min(limit, matchesAtOnce);
-  const ended = { ...ofArchive(terms, states), order: "newest", limit: atOnce } as const;
-  for (let beyond = upTo + 1; ended.states.length > 0;) {
+  const ended = { ...ofArchive(terms, states), order, limit: atOnce } as const;
+  for (let { beyond } = asked; ended.states.length > 0;) {
     const { items } = await master.archive.jobs({ ...ended, beyond });
     for (const view of items.map(viewOfRow)) {
       const { id, number, task, tasks, by, retriedBy, labels, childOf } = view;
@@ -137,7 +144,8 @@ export async function matchingJobs(
     }
     if (items.length < matchesAtOnce || found.size >= live.length + limit) break;
   }
-  return [...found.values()].sort((a, b) => b.number - a.number).slice(0, limit);
+  const inRange = [...found.values()].filter(({ number }) => number <= upTo);
+  return inRange.sort(orderOf({ after })).slice(0, limit);
 }
 
 export function readJobsListing(query: ListQuery, wall: number): Listing {

@@ -27,12 +27,8 @@ export async function holdingIdOf<T>(
   return context.idLocks.holding([lockOf(job)], work);
 }
 
-/** For a retry. It also holds each job whose deletion takes this one along: its parent or original, and theirs. */
-export async function holdingLineOf<T>(
-  context: ApiContext,
-  number: number,
-  work: () => Promise<T>,
-): Promise<T> {
+/** The locks of a retry. They include each job whose deletion takes this one along: its parent or original, and theirs. */
+export async function locksOfLine(context: ApiContext, number: number): Promise<string[]> {
   const names: string[] = [];
   let job: JobView | undefined = await seeJob(context, number, jobView, viewOfRow);
   while (job) {
@@ -42,7 +38,7 @@ export async function holdingLineOf<T>(
       job.callerId === undefined ? (job.childOf?.job ?? job.retryOf) : null;
     job = above === null ? undefined : await viewIfKept(context, above);
   }
-  return context.idLocks.holding(names, work);
+  return names;
 }
 
 function lockOf({ id, task, callerId = id }: JobView): string {

@@ -25,11 +25,14 @@ import { findOwnJob } from "./owner.ts";
 import { traceSubmit, type TraceHeader } from "./submit-trace.ts";
 import { checkCapacity, newJobId } from "./submit.ts";
 import { jobView, specOfRow, viewOfRow } from "./view.ts";
-import { holdingLineOf, onlyRetryOf } from "./retry-named.ts";
+import { locksOfLine, onlyRetryOf } from "./retry-named.ts";
 import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/plan.ts";
 import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { whenStopped } from "./retrying/stopping.ts";
-import { submitRetry } from "./retrying/submit-retry.ts";
+import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
+import { ancestorsOf } from "./ancestors.ts";
+import { checkNotReversed, checkSuperseded } from "./retrying/superseded.ts";
+import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 
 interface RetrySource extends Source {
   readonly ended: boolean;
@@ -56,6 +59,8 @@ export interface RetryRequest extends NonNullable<Call<"retryJob">["body"]> {
   readonly keyOf: KeyOf;
   /** The new job belongs to this request's trace, not to the failed job's. */
   readonly trace: TraceHeader;
+  /** Set in a bulk retry, which already holds the locks of the job. */
+  readonly place?: PlaceInOrder;
 }
 
 export async function retry(
@@ -109,9 +114,9 @@ export async function retry(
     const message = `Job ${source.id} is not a named job, so only its failed tasks can be retried.`;
     throw new SkeinError("invalid", message, { hint: "Submit a new job." });
   }
-  return whenStopped(context.clock, () =>
-    holdingLineOf(context, number, () => retryEnded(context, source, { ...request, mode, key })),
-  );
+  const create = () => retryEnded(context, source, { ...request, mode, key });
+  const locked = async () => context.idLocks.holding(await locksOfLine(context, number), create);
+  return whenStopped(context.clock, request.place ? create : locked);
 }
 
 function modeOf({ fromStart, again, from, later }: RetryRequest): RetryMode {
@@ -137,7 +142,7 @@ async function retryEnded(
   request: RetryRequest & { readonly mode: RetryMode; readonly key: RequestKey | null },
 ): Promise<JobView> {
   const { master } = context;
-  const { mode, key, actor } = request;
+  const { key, actor, place, unlessSuperseded } = request;
   const see = (job: number) => seeJob(context, job, jobView, viewOfRow);
   const { term, isRepeat } = await readState(master, (state) => ({
     term: state.term,
@@ -147,19 +152,29 @@ async function retryEnded(
   const earlier = await onlyRetryOf(context, old);
   if (earlier && !isIncomplete(old, earlier) && !(isRepeat && earlier.open)) return earlier;
   const tasks = await tasksToRetry(context, source, old, request);
+  const ancestors = await ancestorsOf(master.archive, source.spec);
+  if (!isRepeat) await checkNotReversed(master, source, ancestors);
+  if (!isRepeat && unlessSuperseded)
+    await checkSuperseded(master, { ...old, ...source }, ancestors);
+  // Undone jobs need `fromStart`, and the same filter matches failed undos. With new keys, those would refund twice.
+  const isOfUndo = ancestors.some(({ isAboveUndo }) => isAboveUndo);
+  const mode: RetryMode = place && isOfUndo ? { kind: "resume" } : request.mode;
   const plan = await planRetry(master, source, tasks, mode);
   // The job that a repeat resumes may have begun to retry the children.
   if (!isRepeat) await checkParents(master, source);
   const restarting = isRepeat ? [] : await checkChildren(master, plan);
   const hasKeys = master.loop.peek(({ featureLevel }) => featureLevel >= stepsLevel);
-  const isOnly = isNamed(source) || (hasKeys && (isInvoked(source) || plan.invokes.length > 0));
+  // A second retry with the same keys would reuse them after the undo of the first.
+  const mayBeUndone = source.spec.undo === true && plan.origin !== undefined;
+  const isOnly =
+    isNamed(source) || mayBeUndone || (hasKeys && (isInvoked(source) || plan.invokes.length > 0));
   const atWall = isNamed(source) ? 0 : undefined;
   // A job whose id was reused has none to pass on (I10).
   const callerId = old.idReusedBy === undefined ? (old.callerId ?? "") : "";
   const id = newJobId();
   const { spec, span } = traceSubmit(request.trace, specOfRetry(source.spec), id);
   span?.end();
-  const { job, skipped } = await submitRetry(context, plan, {
+  const submit = {
     kind: "submit",
     id,
     spec: { ...spec, by: actor.name },
@@ -167,7 +182,9 @@ async function retryEnded(
     strictQueues: master.settings.strictQueues,
     enqueued: isOnly ? { callerId, term, atWall, retries: old.number } : undefined,
     actor,
-  });
+    unlessSuperseded,
+  } as const;
+  const { job, skipped } = await submitRetry(context, plan, submit, place);
   const view = await see(job);
   if (skipped) throw nameIsTaken(view);
   const warnings = await warningsOf(context, view, { plan, mode, restarting });
@@ -217,14 +234,20 @@ interface Retried {
 async function warningsOf(
   { master }: ApiContext,
   { id }: JobView,
-  { plan: { source, tasks, origin }, mode, restarting }: Retried,
+  { plan: { source, tasks, origin, lostEvents }, mode, restarting }: Retried,
 ): Promise<string[]> {
   const replays = mode.kind === "resume" && tasks.length === 1 && origin && !source.spec.gang;
   // The job exists now, so a failed read must not fail the request.
   const replayed =
     replays &&
     (await replayedBy(master.archive, source.number, tasks[0] ?? 0).catch(() => undefined));
+  const overtaker =
+    source.spec.undoOf && master.loop.peek((state) => overtakerOf(state, source.spec));
   return [
+    overtaker &&
+      `Job ${overtaker} has started since this undo failed, and the undo may reverse its work.`,
+    lostEvents.length > 0 &&
+      `It does not inherit the events that an undo may have reversed, and needs new ones: ${listed(lostEvents)}.`,
     replayed &&
       `It ${replayed.what}. If it fails again, use \`${fromCommand(id, replayed.name)}\`.`,
     restarting.length > 0 &&

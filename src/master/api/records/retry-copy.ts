@@ -35,12 +35,16 @@ export async function checkUndoRecords(
   { number, id }: { readonly number: number; readonly id: string },
 ): Promise<void> {
   const { archive } = master;
-  if (!(await mayHaveUndos(master, number))) return;
-  const [row] = await archive.job(number);
-  const isOlder = ({ last }: { readonly last: number }) => last < (row?.endedIndex ?? 0);
-  if (archive.lacks.every(isOlder)) return;
+  if (!(await mayLackUndo(master, number))) return;
   const message = `Job ${id} may have been undone: the archive is missing batches ${rangesText(archive.lacks)}.`;
   throw new SkeinError("archive_gone", message, { hint: fromStartHint });
+}
+
+export async function mayLackUndo(master: Master, number: number): Promise<boolean> {
+  const { archive } = master;
+  if (archive.lacks.length === 0 || !(await mayHaveUndos(master, number))) return false;
+  const [row] = await archive.job(number);
+  return archive.lacks.some(({ last }) => last >= (row?.endedIndex ?? 0));
 }
 
 export async function packedCopy(

@@ -7,7 +7,7 @@ import { offers } from "../../../../core/apps/versions.ts";
 import { checkLevel, stepsLevel } from "../../../../core/masters/feature-level.ts";
 import type { State, Worker } from "../../../../core/state.ts";
 import { originOfRetry } from "../../../../core/steps/origin.ts";
-import { planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
+import { afterUndo, planTask, unfinishedInvokes } from "../../../../core/steps/retry-plan.ts";
 import type { RetryMode, TaskRetry } from "../../../../core/steps/retry-plan.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import { stepsLabel, type JobSpec, type Origin } from "../../../../protocol/model.ts";
@@ -17,7 +17,7 @@ import { count } from "../../../../protocol/text.ts";
 import { readState, toError } from "../../../deciding/loop/propose.ts";
 import type { Archive } from "../../../storage/archive/archive.ts";
 import type { Master } from "../../../wiring/parts.ts";
-import { checkLastRecords, checkUndoRecords } from "../../records/retry-copy.ts";
+import { checkLastRecords, checkUndoRecords, mayLackUndo } from "../../records/retry-copy.ts";
 import { wholeRecords } from "../../records/whole-records.ts";
 import { StillStopping } from "./stopping.ts";
 import { checkUndone } from "../../../../core/undos/retries.ts";
@@ -38,6 +38,8 @@ export interface RetryPlan {
   readonly invokes: readonly StepRecord[];
   /** It has such children, but only workers of 0.7.0 serve it. Those invoke them from their start. */
   readonly restartsChildren: boolean;
+  /** The names of the events that it does not inherit, because an undo may have reversed them. */
+  readonly lostEvents: readonly string[];
   /** Returns undefined at once for a task without records. */
   recordsOf(task: number): Promise<readonly StepRecord[]> | undefined;
 }
@@ -63,9 +65,14 @@ export async function planRetry(
   });
   const hasSteps = !gang && code.kind !== "command";
   const stepped = new Set(hasSteps ? await master.archive.steppedTasks(source.number) : []);
+  const isInDoubt = !keeps && stepped.size > 0 && (await mayLackUndo(master, source.number));
+  const lostEvents = new Set<string>();
   const planOf = async (task: number): Promise<TaskRetry> => {
-    const plan = planTask(await recordsIn(master, source, task, mode), mode);
+    const all = await recordsIn(master, source, task, mode);
+    const plan = isInDoubt ? afterUndo : planTask(all, mode);
     if (!plan.ok) throw toError(plan);
+    for (const { type, name } of plan.isUndone ? all : [])
+      if (type === "event") lostEvents.add(name);
     if (hasLevel) return plan;
     return { ...plan, records: plan.records.filter(({ type }) => type !== "invoked") };
   };
@@ -89,6 +96,7 @@ export async function planRetry(
     origin: keeps && hasLevel ? originOfRetry(source, tasks, renew, undone) : undefined,
     invokes: isServed ? invokes : [],
     restartsChildren: !isServed && invokes.length > 0,
+    lostEvents: [...lostEvents],
     recordsOf: (task) =>
       stepped.has(task) ? planOf(task).then(({ records }) => records) : undefined,
   };

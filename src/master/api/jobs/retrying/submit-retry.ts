@@ -18,11 +18,19 @@ const partsAtOnce = 4;
 
 export type RetrySubmit = Omit<SubmitRequest & Request, "open" | "parts" | "archived">;
 
+/** Lets retries be planned concurrently, and still reach the loop in order. */
+export interface PlaceInOrder {
+  /** Resolves when each earlier retry is in the loop's inbox, or has failed. */
+  readonly reached: Promise<unknown>;
+  readonly leave: () => void;
+}
+
 /** The plan supplies the inputs, the dependencies and the origin, and `request` all the rest. */
 export async function submitRetry(
   context: ApiContext,
   plan: RetryPlan,
   request: RetrySubmit,
+  place?: PlaceInOrder,
 ): Promise<Accepted<Submitted>> {
   const { master } = context;
   const { source } = plan;
@@ -48,8 +56,10 @@ export async function submitRetry(
   const spec = { ...plannedSpec(request.spec, plan), after };
   const decision = { ...request, spec, open: !first.done, parts: first.items, archived };
   const bytes = first.items.reduce((sum, { size }) => sum + size, JSON.stringify(spec).length);
+  if (place) await place.reached;
   const answer = await new Promise<Submitted>((resolve) => {
     requestSubmit(context, decision, bytes, resolve);
+    place?.leave();
   });
   if (!answer.ok) throw toError(answer);
   if (!first.done && !answer.skipped) await addRest(context, plan, answer.job, parts);

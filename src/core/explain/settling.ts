@@ -1,0 +1,46 @@
+// The sentences about jobs that wait for a predecessor's undo, or for a held key.
+
+import { shortId } from "../../protocol/text.ts";
+import { jobNumbered } from "../invariants.ts";
+import { phaseOf } from "../jobs/phases.ts";
+import { heldKeyOf, keyBlockerOf } from "../settling/held-keys.ts";
+import { isSettled, outstandingBelow } from "../settling/settled.ts";
+import { awaitedUndoIn } from "../settling/successors.ts";
+import type { Job, State } from "../state.ts";
+
+export function predecessorTexts(state: State, job: Job): string[] {
+  return [...job.waitsFor].flatMap((number) => {
+    const earlier = jobNumbered(state, number);
+    const undoing = earlier.ended !== "" && awaitedUndoIn(state, job, earlier);
+    if (!undoing) return [];
+    const whose = undoing === earlier ? "" : `${nameOf(undoing)}, a descendant of `;
+    return `It is waiting for the undo of ${whose}its predecessor, ${nameOf(earlier)}: ${whyOf(undoing)}`;
+  });
+}
+
+export function heldKeyText(state: State, job: Job): string | undefined {
+  const blocker = keyBlockerOf(state, job);
+  if (!blocker) return undefined;
+  const has = blocker.holdsKey ? "is held by" : "goes first to";
+  const text = `It is waiting for the key "${heldKeyOf(blocker.spec)}", which ${has} ${nameOf(blocker)}.`;
+  const cause = causeIn(state, blocker);
+  const doing = phaseOf(cause) ?? "still stopping";
+  if (cause === blocker) return `${text} That job is ${doing}: ${whyOf(cause)}`;
+  return `${text} That job has ended, but ${nameOf(cause)} runs under its key and is ${doing}: ${whyOf(cause)}`;
+}
+
+/** The job that keeps this one from being settled. */
+function causeIn(state: State, job: Job): Job {
+  if (job.ended === "") return job;
+  const below = [...outstandingBelow(state, job)].filter((one) => !isSettled(state, one));
+  const [oldest] = below.sort((a, b) => a.number - b.number);
+  return oldest ? causeIn(state, oldest) : job;
+}
+
+function nameOf({ id, spec }: Job): string {
+  return `job ${id} (${spec.task})`;
+}
+
+function whyOf({ id }: Job): string {
+  return `skein why ${shortId(id)}`;
+}

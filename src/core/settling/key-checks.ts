@@ -1,0 +1,69 @@
+// Refuses the uses of a held key that could deadlock, or that would not keep its order (F14).
+//
+// A new job waits only for older ones: its dependencies, its predecessors, and those ahead of it in its key's line.
+// That alone cannot form a cycle. The exception is a child, which an older job waits for, so children are checked.
+
+import { jobNumbered } from "../invariants.ts";
+import { lastToFirst } from "../job-line.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { HeldKey, Job, JobSettings, State } from "../state.ts";
+import { heldKeyOf, keyOwnerOf, lineOf } from "./held-keys.ts";
+import { jobAbove } from "./settled.ts";
+
+/** A job without `hold` would run beside the holder. */
+export function checkKeyMode(state: State, { concurrency }: JobSettings): Refusal | undefined {
+  if (concurrency === null) return undefined;
+  const { key, hold = false } = concurrency;
+  const isHeld = state.heldKeys.has(key);
+  if (hold === isHeld || !(isHeld || state.concurrency.has(key))) return undefined;
+  const [others, own] = isHeld ? ["with", "without"] : ["without", "with"];
+  const message = `Unfinished jobs use the concurrency key "${key}" ${others} \`hold\`, and this job uses it ${own}.`;
+  return refuse("conflict", message, {
+    hint: "Give all jobs with this key the same `hold`. To change it, wait for them to finish, or use another key.",
+  });
+}
+
+export function checkChildKey(state: State, child: JobSettings, parent: Job): Refusal | undefined {
+  const key = heldKeyOf(child);
+  if (key === undefined) return undefined;
+  const owner = keyOwnerOf(state, parent);
+  if (owner) {
+    const held = heldKeyOf(owner.spec);
+    if (held === key) return undefined;
+    const message = `Job ${owner.id} holds the key "${held}" until its children have finished, and this child needs the held key "${key}". Two such jobs could wait for each other forever.`;
+    return refuse("cannot_wait", message, {
+      hint: "Use one key for both, or enqueue the job and do not wait for it.",
+    });
+  }
+  const line = state.heldKeys.get(key);
+  const waiter = line && waiterIn(state, line, parent);
+  if (!waiter) return undefined;
+  const message = `This child would wait for the held key "${key}" behind job ${waiter.id}, which is waiting for job ${parent.id}.`;
+  return refuse("cannot_wait", message, {
+    hint: "Give the parent the same held key, or enqueue the job and do not wait for it.",
+  });
+}
+
+/** Finds a job in the line that waits for `start`, directly or through others. */
+function waiterIn(state: State, wanted: HeldKey, start: Job): Job | undefined {
+  const waiters = new Set([start]);
+  /** For each other line, the oldest job whose followers have been added. */
+  const reached = new Map<HeldKey, number>();
+  // The loop also visits the jobs that it adds.
+  for (const job of waiters) {
+    const line = lineOf(state, job);
+    if (line === wanted) return job;
+    // Nothing waits for the children of a successful job, except for its key.
+    const dependents = job.ended === "succeeded" ? [] : job.dependents;
+    for (const dependent of dependents) waiters.add(jobNumbered(state, dependent));
+    const above = jobAbove(state, job.spec);
+    if (above) waiters.add(above);
+    if (!line || job.number >= (reached.get(line) ?? Infinity)) continue;
+    reached.set(line, job.number);
+    for (const behind of lastToFirst(line)) {
+      if (behind.number <= job.number) break;
+      waiters.add(behind);
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,78 @@
+// Orders the retry of a failed undo against the successors that its failure has released (F12). Those that have not
+// started wait for it again. Once one has started, only a retry by id may run the undo.
+
+import { limits } from "../../protocol/limits.ts";
+import { taskState } from "../../protocol/model.ts";
+import { shortId } from "../../protocol/text.ts";
+import { stateOf } from "../columns.ts";
+import type { JobBlocked } from "../flows/entries.ts";
+import { namesakesOf } from "../flows/unique.ts";
+import { jobOfCaller } from "../ids/caller-ids.ts";
+import { jobNumbered } from "../invariants.ts";
+import { addDependent } from "../jobs/end-job.ts";
+import { setWaitsFor } from "../jobs/phases.ts";
+import { mayWrite } from "../masters/level-table.ts";
+import { refuse, type Refusal } from "../refusal.ts";
+import type { Job, JobSettings, State } from "../state.ts";
+import { freeTask } from "../tasks.ts";
+import { emit, type Turn } from "../turn.ts";
+import { lineOf, ownKeyOf, releaseKey } from "./held-keys.ts";
+import { jobsAbove } from "./settled.ts";
+import { changeLine } from "./track.ts";
+
+/** The id of a job whose work this undo could reverse if it ran now. */
+export function overtakerOf(state: State, undo: JobSettings): string | undefined {
+  for (const job of jobsAbove(state, undo)) {
+    const id = job.overtakenBy ?? successorsOf(state, job).find((one) => !mayBlock(state, one))?.id;
+    if (id !== undefined) return id;
+  }
+  return undefined;
+}
+
+export function refuseOvertaken(undo: string, successor: string): Refusal {
+  const message = `Job ${undo} undoes earlier work, and could now reverse that of job ${successor}, which has started since.`;
+  return refuse("conflict", message, {
+    hint: `If that is safe, retry it by its id: \`skein job retry ${shortId(undo)}\`.`,
+  });
+}
+
+/** Call this when the retry of an undo has been added. */
+export function blockSuccessors(turn: Turn, undo: JobSettings): void {
+  const { state } = turn;
+  for (const job of jobsAbove(state, undo)) {
+    for (const successor of successorsOf(state, job)) {
+      if (!mayBlock(state, successor)) continue;
+      emit(turn, { kind: "jobBlocked", v: 1, job: successor.number, by: job.number });
+    }
+  }
+}
+
+/** The unfinished successors of an ended job, and the holder of its key. */
+function successorsOf(state: State, job: Job): Job[] {
+  const { spec, callerId, ended } = job;
+  const found = new Set<Job | undefined>();
+  if (ownKeyOf(state, job) !== undefined) found.add(lineOf(state, job)?.holder);
+  if (ended === "failed" || ended === "cancelled") {
+    if (callerId !== "") found.add(jobOfCaller(state, spec.task, callerId));
+    if (spec.unique !== undefined) for (const one of namesakesOf(state, spec)) found.add(one);
+  }
+  return [...found].filter((one): one is Job => one?.ended === "" && one.number > job.number);
+}
+
+/** A ready gang may have reserved workers, and a huge job cannot change in one turn (K7). Both count as started. */
+function mayBlock(state: State, { startedWall, gang, tasks }: Job): boolean {
+  const [waiting = 0, ready = 0] = [tasks.counts[taskState.waiting], tasks.counts[taskState.ready]];
+  if (!mayWrite(state, "jobBlocked") || startedWall !== 0) return false;
+  return waiting + ready === tasks.count && ready <= (gang ? 0 : limits.sliceTasksMax);
+}
+
+export function applyJobBlocked(state: State, entry: JobBlocked): void {
+  const job = jobNumbered(state, entry.job);
+  for (let task = 0; (job.tasks.counts[taskState.ready] ?? 0) > 0; task++) {
+    if (stateOf(job.tasks, task) === taskState.ready) freeTask(state, job, task);
+  }
+  addDependent(state, jobNumbered(state, entry.by), job);
+  setWaitsFor(state, job, [...job.waitsFor, entry.by]);
+  changeLine(state, job, releaseKey);
+  state.unsettled.set(job.number, 0);
+}

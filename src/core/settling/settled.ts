@@ -1,0 +1,81 @@
+// Defines when a job is settled: it has ended, its attempts have stopped, and all of its children and undos are
+// settled (F11). Successors, held keys, cleanup and retention all ask this file. track.ts maintains the index.
+//
+// A failed undo has ended, so it blocks no other job. But its work is still owed, and a retry of it makes its
+// original unsettled again. A job that is unsettled, or has a failed undo in or below it, is called outstanding.
+
+import { taskState } from "../../protocol/model.ts";
+import { stateOf } from "../columns.ts";
+import type { Job, JobSettings, State } from "../state.ts";
+import { nothing } from "../steps/steps.ts";
+import { hasPendingUndo, hasUndo, owesUndo } from "../undos/status.ts";
+
+export function isSettled(state: State, job: Job): boolean {
+  if (job.ended === "" || job.tasks.held > 0 || hasPendingUndo(job)) return false;
+  for (const below of outstandingBelow(state, job)) if (!isSettled(state, below)) return false;
+  return true;
+}
+
+/** An outstanding job stays in the state, so the archive cannot prune it. */
+export function isOutstanding({ outstanding }: State, job: Job): boolean {
+  if (job.ended === "" || job.tasks.held > 0 || owesUndo(job)) return true;
+  return outstanding.size > 0 && outstanding.has(job.id);
+}
+
+/**
+ * Returns a job, this one or one below it, that has not ended or still owes an undo. Cleanup and retention must spare
+ * this one meanwhile. An attempt that is only being stopped does not count, because a deletion waits for it anyway.
+ */
+export function unfinishedIn(state: State, job: Job): Job | undefined {
+  if (job.ended === "" || owesUndo(job)) return job;
+  for (const below of outstandingBelow(state, job)) {
+    const found = unfinishedIn(state, below);
+    if (found) return found;
+  }
+  return undefined;
+}
+
+/**
+ * For a job that has ended or is being stopped: returns a job, this one or one below it, whose undo a successor must
+ * wait for (F12). That is the part of being settled that could reverse the successor's work.
+ */
+export function undoingIn(state: State, job: Job): Job | undefined {
+  return job.ended === "succeeded" ? undefined : firstUndoing(state, job);
+}
+
+function firstUndoing(state: State, job: Job): Job | undefined {
+  if (hasPendingUndo(job) || (job.ended === "" && hasUndo(state, job))) return job;
+  for (const below of outstandingBelow(state, job)) {
+    const found = isLeftRunning(below, job) ? undefined : firstUndoing(state, below);
+    if (found) return found;
+  }
+  return undefined;
+}
+
+/** Any other unfinished child of such a parent is about to be cancelled (F3). */
+function isLeftRunning({ ended, spec: { childOf } }: Job, parent: Job): boolean {
+  if (ended !== "" || !childOf) return false;
+  return stateOf(parent.tasks, childOf.task) === taskState.succeeded;
+}
+
+/** The job's outstanding children and undos. Their order differs after a snapshot is loaded. */
+export function outstandingBelow({ outstanding }: State, { id }: Job): Iterable<Job> {
+  return outstanding.get(id) ?? nothing;
+}
+
+/** The id of a child's parent, or of the job that an undo reverses. */
+export function idAbove({ childOf, undoOf }: JobSettings): string | undefined {
+  return (childOf ?? undoOf)?.job;
+}
+
+export function jobAbove({ jobs, jobNumbers }: State, spec: JobSettings): Job | undefined {
+  const id = idAbove(spec);
+  return id === undefined ? undefined : jobs.get(jobNumbers.get(id) ?? 0);
+}
+
+/** All jobs above this one that are in the state, nearest first. */
+export function jobsAbove(state: State, spec: JobSettings): Job[] {
+  const all: Job[] = [];
+  for (let job = jobAbove(state, spec); job; job = jobAbove(state, job.spec)) all.push(job);
+  return all;
+}

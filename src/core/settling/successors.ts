@@ -1,0 +1,86 @@
+// Relates a job to its predecessors, whose undos it must wait for (F12). A successor is a later job with the same
+// unique name or caller's id, or a retry.
+//
+// Predecessors are found by name, and not through the job that the new one replaces. That job may have been cancelled
+// or deleted while it was itself waiting for an earlier undo.
+
+import { stoppingNamesakesOf, uniqueKeyOf } from "../flows/unique.ts";
+import { setMember } from "../lean.ts";
+import { mayWrite } from "../masters/level-table.ts";
+import type { Job, State } from "../state.ts";
+import { nothing } from "../steps/steps.ts";
+import { ownKeyOf } from "./held-keys.ts";
+import { isOutstanding, isSettled, undoingIn } from "./settled.ts";
+
+type Named = Pick<Job, "id" | "spec" | "callerId">;
+
+/** The jobs whose undos a new job must wait for, oldest first. */
+export function undoingPredecessorsOf(state: State, job: Named): readonly Job[] {
+  const isUnique = job.spec.unique !== undefined;
+  if (state.predecessors.size === 0 && !isUnique) return nothing;
+  const stopping = isUnique ? stoppingNamesakesOf(state, job.spec) : nothing;
+  return [...stopping, ...predecessorsNamed(state, namesOf(job))]
+    .filter((one) => undoingIn(state, one))
+    .sort((a, b) => a.number - b.number);
+}
+
+/** For an ended job in `job.waitsFor`: the job whose undo it still waits for. A mere dependent waits for none. */
+export function awaitedUndoIn(state: State, job: Job, upstream: Job): Job | undefined {
+  const undoing = undoingIn(state, upstream);
+  if (!undoing) return undefined;
+  const names = namesOf(job);
+  return namesOf(upstream).some((name) => names.includes(name)) ? undoing : undefined;
+}
+
+/**
+ * Called when a job gets its first attempt. From now on, the retry of an earlier job's failed undo could reverse this
+ * job's work. The mark is on the earlier job, because this one may be deleted long before that retry.
+ */
+export function overtakePredecessors(state: State, job: Job): void {
+  if (state.predecessors.size === 0 || !mayWrite(state, "jobBlocked")) return;
+  for (const earlier of predecessorsNamed(state, namesAndKeyOf(state, job))) {
+    if (earlier.number >= job.number || earlier.overtakenBy !== undefined) continue;
+    earlier.overtakenBy = job.id;
+    state.touched.jobs.add(earlier.number);
+    indexPredecessor(state, earlier);
+  }
+}
+
+/** Keeps an unsuccessful job in the index for as long as a successor may have to wait for it, or to mark it. */
+export function indexPredecessor(state: State, job: Job): void {
+  if (job.ended === "" || job.ended === "succeeded") return;
+  const matters =
+    job.overtakenBy === undefined ? isOutstanding(state, job) : !isSettled(state, job);
+  if (!matters) return dropPredecessor(state, job);
+  for (const name of namesAndKeyOf(state, job)) setMember(state.predecessors, name, job, true);
+}
+
+export function dropPredecessor(state: State, job: Job): void {
+  if (!isPredecessor(state, job)) return;
+  for (const name of namesAndKeyOf(state, job)) setMember(state.predecessors, name, job, false);
+}
+
+export function isPredecessor({ predecessors }: State, job: Job): boolean {
+  return predecessors.get(job.id)?.has(job) === true;
+}
+
+function predecessorsNamed({ predecessors }: State, names: readonly string[]): Set<Job> {
+  const found = new Set<Job>();
+  for (const name of names) for (const job of predecessors.get(name) ?? nothing) found.add(job);
+  return found;
+}
+
+/** A successor shares at least one of these with its predecessor. */
+function namesOf({ id, spec, callerId }: Named): string[] {
+  const names = [id];
+  if (spec.retryOf !== null) names.push(spec.retryOf);
+  if (callerId !== "") names.push(`id ${spec.task} ${callerId}`);
+  if (spec.unique !== undefined) names.push(`unique ${uniqueKeyOf(spec)}`);
+  return names;
+}
+
+/** The next holder of a key overtakes too. It needs no dependency, because it waits in the key's line. */
+function namesAndKeyOf(state: State, job: Job): string[] {
+  const key = ownKeyOf(state, job);
+  return key === undefined ? namesOf(job) : [...namesOf(job), `key ${key}`];
+}

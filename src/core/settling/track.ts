@@ -1,0 +1,69 @@
+// Maintains what is derived from whether jobs are settled, and has the jobs that waited for that checked again.
+
+import { noteUpstream } from "../jobs/phases.ts";
+import { setMember } from "../lean.ts";
+import { jobNumbered } from "../invariants.ts";
+import type { Job, State } from "../state.ts";
+import { lineOf, turnOf, updateLine } from "./held-keys.ts";
+import { idAbove, isOutstanding, outstandingBelow } from "./settled.ts";
+import { dropPredecessor, indexPredecessor, isPredecessor } from "./successors.ts";
+
+/** Called when a job is added. */
+export function trackNew(state: State, job: Job): void {
+  linkAbove(state, job, true);
+  if (job.spec.concurrency?.hold) updateLine(state, job);
+}
+
+/** Called when an ended job, or one below it, has changed. Use `noteSettling`, which also covers the jobs above it. */
+export function trackEnded(state: State, job: Job): void {
+  linkAbove(state, job, isOutstanding(state, job));
+  if (job.spec.concurrency?.hold) changeLine(state, job, updateLine);
+  if (job.ended === "succeeded") return;
+  const wasPredecessor = isPredecessor(state, job);
+  indexPredecessor(state, job);
+  if (!wasPredecessor && !isPredecessor(state, job)) return;
+  for (const dependent of job.dependents) recheck(state, jobNumbered(state, dependent));
+}
+
+/** Called when an outstanding job retires, which only leaders before 0.9.0 allow. */
+export function untrack(state: State, job: Job): void {
+  linkAbove(state, job, false);
+  dropPredecessor(state, job);
+}
+
+/** Called when all jobs of a snapshot are loaded. No job that this concerns is ever packed. */
+export function deriveSettling(state: State): void {
+  const jobs = [...state.jobs.unpacked()];
+  // A job is younger than those above it, which depend on whether it is outstanding.
+  for (const job of jobs.toReversed()) linkAbove(state, job, isOutstanding(state, job));
+  for (const job of jobs) {
+    updateLine(state, job);
+    indexPredecessor(state, job);
+  }
+  for (const job of jobs) noteUpstream(state, job);
+}
+
+function linkAbove({ outstanding }: State, job: Job, isLinked: boolean): void {
+  const id = idAbove(job.spec);
+  if (id !== undefined) setMember(outstanding, id, job, isLinked);
+}
+
+/** Applies a change to the line of the job's key, and passes the turn on. */
+export function changeLine(state: State, job: Job, change: typeof updateLine): void {
+  const before = turnOf(lineOf(state, job));
+  change(state, job);
+  const after = turnOf(lineOf(state, job));
+  if (before === after) return;
+  if (before) noteUpstream(state, before);
+  if (after) recheck(state, after);
+}
+
+/** If the job has ended, it is an undo below it that was waiting. */
+function recheck(state: State, job: Job): void {
+  if (job.ended !== "") {
+    for (const below of outstandingBelow(state, job)) recheck(state, below);
+    return;
+  }
+  noteUpstream(state, job);
+  state.unsettled.set(job.number, 0);
+}

@@ -1,0 +1,77 @@
+// Runs the retries of a bulk request so that their jobs are created in the given order (I14).
+//
+// One at a time, each would cost a batch of the journal. So a group is planned concurrently, and only the submits are
+// ordered. The group takes all its locks at once. Otherwise a retry could wait for its turn while it holds a lock that
+// an earlier one needs.
+
+import type { ApiContext } from "../../http/handler.ts";
+import type { Match } from "../list.ts";
+import { isNotFound } from "../lookup.ts";
+import { locksOfLine } from "../retry-named.ts";
+import type { PlaceInOrder } from "./submit-retry.ts";
+
+const jobsAtOnce = 64;
+/** A retry reads its job's inputs, so few large jobs are retried at once. */
+const largeAtOnce = 4;
+const smallTasksMax = 100;
+
+interface Group {
+  readonly jobs: Match[];
+  readonly locks: Set<string>;
+}
+
+type RetryOne<Item> = (job: Match, place: PlaceInOrder) => Promise<Item>;
+
+export async function retryInOrder<Item>(
+  context: ApiContext,
+  all: readonly Match[],
+  retryOne: RetryOne<Item>,
+): Promise<Item[]> {
+  const items: Item[] = [];
+  for (let from = 0; from < all.length; from += jobsAtOnce) {
+    for (const { jobs, locks } of await groupsOf(context, all.slice(from, from + jobsAtOnce))) {
+      items.push(...(await context.idLocks.holding([...locks], () => retryGroup(jobs, retryOne))));
+    }
+  }
+  return items;
+}
+
+/** Splits the jobs into consecutive groups in which no two need the same lock. */
+async function groupsOf(context: ApiContext, jobs: readonly Match[]): Promise<Group[]> {
+  const locksOf = ({ number }: Match) =>
+    locksOfLine(context, number).catch((error: unknown) => {
+      // Its retry reports that it is gone.
+      if (isNotFound(error)) return [];
+      throw error;
+    });
+  const needed = await Promise.all(jobs.map(locksOf));
+  const groups: Group[] = [];
+  for (const [i, job] of jobs.entries()) {
+    const locks = needed[i] ?? [];
+    const last = groups.at(-1);
+    if (last && hasRoom(last, locks)) {
+      last.jobs.push(job);
+      for (const lock of locks) last.locks.add(lock);
+    } else groups.push({ jobs: [job], locks: new Set(locks) });
+  }
+  return groups;
+}
+
+function hasRoom({ jobs, locks }: Group, more: readonly string[]): boolean {
+  const large = jobs.filter(({ tasks }) => tasks > smallTasksMax);
+  return large.length < largeAtOnce && !more.some((lock) => locks.has(lock));
+}
+
+async function retryGroup<Item>(jobs: readonly Match[], retryOne: RetryOne<Item>): Promise<Item[]> {
+  const retries: Promise<Item>[] = [];
+  let reached = Promise.resolve();
+  for (const job of jobs) {
+    let leave = () => {};
+    const left = new Promise<void>((resolve) => (leave = resolve));
+    retries.push(retryOne(job, { reached, leave }).finally(leave));
+    reached = reached.then(() => left);
+  }
+  // The locks must outlast all of them, even if one throws.
+  await Promise.allSettled(retries);
+  return Promise.all(retries);
+}

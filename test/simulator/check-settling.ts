@@ -1,0 +1,99 @@
+// Recounts which jobs are settled, from their tasks and undos alone, and checks the indexes and held keys against that.
+
+import { jobsIn } from "../../src/core/job-line.ts";
+import type { Job, State } from "../../src/core/state.ts";
+import { allSteps } from "../../src/core/steps/steps.ts";
+import { taskState } from "../../src/protocol/model.ts";
+import { holds, same } from "./counted.ts";
+
+/** The numbers of jobs. */
+export interface Settling {
+  readonly outstanding: ReadonlySet<number>;
+  /** They have a reason to wait: a held key, or an unsettled predecessor. */
+  readonly blocked: ReadonlySet<number>;
+}
+
+export function recountSettling(state: State): Settling {
+  const jobs = [...state.jobs.values()];
+  const byId = new Map(jobs.map((job) => [job.id, job]));
+  const lineOf = (job: Job | undefined): Job[] =>
+    job ? [job, ...lineOf(byId.get(above(job)))] : [];
+  const withThoseAbove = (some: Job[]) => new Set(some.flatMap(lineOf).map(({ number }) => number));
+  const failed = jobs.filter((job) => undosOf(job).includes("failed"));
+  const unsettled = withThoseAbove(jobs.filter(isBusy));
+  const outstanding = new Set([...unsettled, ...withThoseAbove(failed)]);
+  sameJobs(state.failedUndos, failed, "failedUndos");
+  sameJobs(
+    [...state.outstanding.values()].flatMap((below) => [...below]),
+    jobs.filter((job) => above(job) !== "" && outstanding.has(job.number)),
+    "outstanding",
+  );
+  const predecessors = jobs
+    .filter(({ ended }) => ended === "failed" || ended === "cancelled")
+    .filter(({ number, overtakenBy }) => (overtakenBy ? unsettled : outstanding).has(number));
+  const indexed = new Set([...state.predecessors.values()].flatMap((named) => [...named]));
+  sameJobs(indexed, predecessors, "predecessors");
+  const ownerOf = (job: Job) => lineOf(job).findLast(({ spec }) => spec.concurrency?.hold);
+  const blocked = checkHeldKeys(
+    state,
+    jobs.filter(({ number }) => unsettled.has(number)),
+    ownerOf,
+  );
+  for (const { number, waitsFor } of jobs) {
+    const mayUndo = (one: Job) => waitsFor.has(one.number) && unsettled.has(one.number);
+    if (predecessors.some(mayUndo)) blocked.add(number);
+  }
+  return { outstanding, blocked };
+}
+
+/** Returns the jobs that wait for their turn. */
+function checkHeldKeys(
+  { heldKeys }: State,
+  unsettled: readonly Job[],
+  ownerOf: (job: Job) => Job | undefined,
+): Set<number> {
+  const owners = unsettled.filter((job) => ownerOf(job) === job);
+  same(heldKeys.size, new Set(owners.map(keyOf)).size, "heldKeys");
+  const turns = new Set<Job | undefined>();
+  for (const [key, line] of heldKeys) {
+    const own = owners.filter((job) => keyOf(job) === key);
+    sameJobs(jobsIn(line), own, `the line of key ${key}`);
+    const holders = own.filter(({ holdsKey }) => holdsKey);
+    sameJobs(line.holder ? [line.holder] : [], holders, `the holder of key ${key}`);
+    turns.add(holders[0] ?? own[0]);
+  }
+  const blocked = new Set<number>();
+  for (const job of unsettled) {
+    const owner = ownerOf(job);
+    if (!owner || owner.holdsKey) continue;
+    const { counts, held } = job.tasks;
+    const isActive = held > 0 || counts.slice(taskState.ready, taskState.succeeded).some(Boolean);
+    holds(!isActive, `F13: job ${job.number} runs without holding the key ${keyOf(owner)}`);
+    if (!turns.has(owner)) blocked.add(job.number);
+  }
+  return blocked;
+}
+
+function isBusy(job: Job): boolean {
+  return job.ended === "" || job.tasks.held > 0 || undosOf(job).some((kind) => kind !== "failed");
+}
+
+function undosOf(job: Job): string[] {
+  return [...allSteps(job)].flatMap(({ undo }) => undo?.kind ?? []);
+}
+
+function above({ spec }: Job): string {
+  return spec.childOf?.job ?? spec.undoOf?.job ?? "";
+}
+
+function keyOf({ spec }: Job): string | undefined {
+  return spec.concurrency?.key;
+}
+
+function sameJobs(kept: Iterable<Job>, counted: readonly Job[], what: string): void {
+  const text = (jobs: Iterable<Job>) =>
+    Array.from(jobs, ({ number }) => number)
+      .sort((a, b) => a - b)
+      .join();
+  same(text(kept), text(counted), what);
+}
