@@ -6,7 +6,13 @@ import type { Entry } from "../../src/core/entry.ts";
 import type { StoredBatch } from "../../src/journal/journal.ts";
 import type { Log, LogFields } from "../../src/lib/log.ts";
 import { SimApps } from "./apps/apps.ts";
-import { firstAppSeed, firstReuseSeed, firstUndoSeed, withApps } from "./apps/knobs.ts";
+import {
+  firstAppSeed,
+  firstHeldKeySeed,
+  firstReuseSeed,
+  firstUndoSeed,
+  withApps,
+} from "./apps/knobs.ts";
 import { Checker } from "./checker.ts";
 import { SimClient } from "./clients.ts";
 import type { SimInput } from "./executor.ts";
@@ -187,7 +193,10 @@ export class World {
     this.builds = hasBuilds ? new SimBuilds(this) : undefined;
     const hasUndos = hasHosts ? seed % 4 === 0 : seed >= firstUndoSeed;
     this.apps = hasApp ? new SimApps(this, hasUndos) : undefined;
-    if (this.apps) this.apps.reusesIds = seed >= firstReuseSeed && seed < firstUndoSeed;
+    if (this.apps) {
+      this.apps.holdsKeys = seed >= firstHeldKeySeed && seed < firstObjectSeed;
+      this.apps.reusesIds = this.apps.holdsKeys || (seed >= firstReuseSeed && seed < firstUndoSeed);
+    }
     this.hosts = hasHosts && this.apps ? new SimHosts(this.apps) : undefined;
     this.objects = hasObjects ? new SimObjects(this) : undefined;
   }

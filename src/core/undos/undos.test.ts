@@ -15,6 +15,7 @@ import { decodeState, encodeState } from "../snapshot.ts";
 import type { Job } from "../state.ts";
 import { undoable, UndoCluster } from "./undos.fixture.ts";
 import { masterWithRoom } from "../cluster.fixture.ts";
+import { taskOrigin } from "../steps/origin.ts";
 
 const { error, cancelled, badInput, givenBack } = endReasons;
 const sleep = { type: "sleep", name: "nap", ms: 60_000 } as const;
@@ -151,6 +152,27 @@ describe("which tasks get an undo", () => {
     expect([...cluster.state.jobs.keys()]).toEqual([]);
   });
 
+  test.each([
+    [8, 0],
+    [9, 1],
+  ])("at level %i, a task that has only accepted an event gets %i", (level, undos) => {
+    const { cluster, job } = running({ delayMs: 1_000 });
+    cluster.state.featureLevel = level;
+    cluster.send(job, "paid");
+    cluster.cancel(job);
+    expect(cluster.undosOf(job)).toHaveLength(undos);
+  });
+
+  test("an undo that is created again after a restore has the same keys, which no other task has", () => {
+    const [before = [], after] = [0, 60_000].map((ms) => {
+      const { cluster, job } = running({}, 2);
+      cluster.wait(ms);
+      for (const task of [0, 1]) cluster.end(job, error.code, task);
+      return [job, ...cluster.undosOf(job)].map((one) => taskOrigin(one, 0).seed);
+    });
+    expect([after, new Set(before).size]).toEqual([before, 3]);
+  });
+
   test("a full queue and a full memory refuse no undo", () => {
     const { cluster, job } = running();
     cluster.setQueue({ queuedMax: 1 }, true);
@@ -187,6 +209,22 @@ describe("named jobs", () => {
     cluster.resting = new Set();
     cluster.wait(1);
     expect(cluster.letters(undo)).toBe("a");
+  });
+
+  test("after a rollback to code without the undo, only the jobs that ran before it still owe one", () => {
+    const cluster = new UndoCluster();
+    const fresh = appWorker(cluster, "new", withUndo);
+    const job = enqueue(cluster, "trip");
+    cluster.record(job, sleep);
+    cluster.suspend(job);
+    cluster.lose(fresh);
+    cluster.wait(1);
+    appWorker(cluster, "old", manifestOf(["trip"]));
+    const later = enqueue(cluster, "trip");
+    cluster.end(later, error.code);
+    cluster.cancel(job);
+    expect(cluster.undosOf(later)).toEqual([]);
+    expect(cluster.why(cluster.undoOf(job))).toContain("trip/undo");
   });
 
   test("an undo is not among the tasks to enqueue, and a gang cannot have one", () => {

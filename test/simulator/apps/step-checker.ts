@@ -190,7 +190,12 @@ export class StepChecker {
     this.#copies.push(() => {
       const stale = [...flow.records.values()].find(({ type }) => forgottenTypes.includes(type));
       this.#check(!stale, `Q9: job ${to} begins with a record of type ${stale?.type}`);
-      const wanted = [...kept(from, "event"), ...(isAnew ? [] : kept(from, "step"))];
+      // An undo has reversed the events too (Q19).
+      const isUndone = this.#apps.undos?.checker.isUndone(from);
+      const wanted = [
+        ...(isUndone ? [] : kept(from, "event")),
+        ...(isAnew ? [] : kept(from, "step")),
+      ];
       const same = wanted.join() === [...kept(to, "event"), ...kept(to, "step")].join();
       this.#check(
         same || this.#apps.hasReadGap,

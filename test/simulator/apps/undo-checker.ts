@@ -1,10 +1,11 @@
-// Checks who gets an undo and when (Q16 to Q19), by its own record of starts, ends and families. Named jobs have one
-// task here.
+// Checks who gets an undo and when (Q16 to Q19), and that successors and held keys wait for it (F12, F13), by its own
+// record of starts, ends and families. Named jobs have one task here.
 
 import type { Effect } from "../../../src/core/effect.ts";
 import type { Entry } from "../../../src/core/entry.ts";
 import type { Job } from "../../../src/core/state.ts";
 import type { SimApps } from "../world.ts";
+import { ninthLevel } from "../../../src/core/masters/feature-level.ts";
 
 interface Seen {
   readonly number: number;
@@ -12,9 +13,9 @@ interface Seen {
   /** Its undo, and the retries of that. */
   readonly undos: Seen[];
   ended: Job["ended"];
-  /** Its definition had an undo when it ended. */
+  /** Its definition had an undo when it ended, or at some time while it ran. */
   hadUndo: boolean;
-  /** Its function has begun, or it has taken over the steps of a function that has. */
+  /** Its function has begun, or it has inherited steps or accepted an event. */
   hasStarted: boolean;
   /** An attempt has ended in a way that does not show whether it had started. */
   isInDoubt: boolean;
@@ -25,9 +26,18 @@ interface Seen {
 export class UndoChecker {
   readonly undoIds: string[] = [];
   /** How often each situation arose. */
-  readonly counts = { undos: 0, undosAfterUndos: 0, retriedUndos: 0, retriedOriginals: 0 };
+  readonly counts = {
+    undos: 0,
+    undosAfterUndos: 0,
+    retriedUndos: 0,
+    retriedOriginals: 0,
+    keysAfterUndos: 0,
+    idsAfterUndos: 0,
+  };
   readonly #apps: SimApps;
   readonly #jobs = new Map<string, Seen>();
+  /** The jobs of each held key and of each caller's id, oldest first. */
+  readonly #lines = new Map<string, Seen[]>();
 
   constructor(apps: SimApps) {
     this.#apps = apps;
@@ -37,7 +47,12 @@ export class UndoChecker {
     this.#seen(job).hasStarted = true;
   }
 
+  isUndone(job: number): boolean {
+    return this.#seen(job).undos.length > 0;
+  }
+
   after(entry: Entry): void {
+    if (entry.kind === "assigned" && entry.attempt === 1) this.#checkStart(this.#live(entry.job));
     if (entry.kind === "jobAdded") this.#added(this.#live(entry.job));
     else if (entry.kind === "attemptFailed" || (entry.kind === "released" && entry.v === 1))
       this.#seen(entry.job).isInDoubt = true;
@@ -45,7 +60,7 @@ export class UndoChecker {
       this.#seen(entry.job).isDeleted = true;
     else if (
       entry.kind === "stepsAdded" &&
-      entry.records.some(({ type }) => type !== "event" && type !== "undo")
+      entry.records.some(({ type }) => (type === "event" ? this.#hasLevel : type !== "undo"))
     )
       this.began(entry.job);
     else if (entry.kind === "workerLost" || entry.kind === "workerChanged") {
@@ -59,14 +74,47 @@ export class UndoChecker {
 
   effect(effect: Effect): void {
     if (effect.kind !== "jobEnded") return;
-    const { spec, ended } = this.#live(effect.job);
+    const { spec, ended, startedWall, createdWall } = this.#live(effect.job);
     const { definitions } = this.#apps.world.checker.shadow;
-    const hadUndo = spec.code.kind === "app" && definitions.get(spec.task)?.task.undo === true;
+    const { app, task } = definitions.get(spec.task) ?? {};
+    const wasOffered = [...(app?.versions.values() ?? [])]
+      .filter(({ leftWall }) => leftWall === 0 || leftWall >= (startedWall || createdWall))
+      .some(({ byName }) => byName.get(spec.task)?.undo);
+    const hadUndo =
+      spec.code.kind === "app" && (task?.undo === true || (this.#hasLevel && wasOffered));
     Object.assign(this.#seen(effect.job), { ended, hadUndo });
   }
 
-  #added({ id, number, spec: { childOf, undoOf, retryOf } }: Job): void {
+  get #hasLevel(): boolean {
+    return this.#apps.world.checker.shadow.featureLevel >= ninthLevel;
+  }
+
+  #checkStart(job: Job): void {
+    const earlier = (name = "") =>
+      (this.#lines.get(name) ?? []).filter((one) => one.number < job.number);
+    const { key, id } = linesOf(job);
+    for (const one of earlier(key)) {
+      const isSettled = treeOf(one).every(
+        (part) => part.ended !== "" && !this.#isHeld(part) && !this.#isOwed(part),
+      );
+      this.#check(isSettled, `F13: job ${job.number} starts before job ${one.number} is settled`);
+      if (one.undos.length > 0) this.counts.keysAfterUndos++;
+    }
+    for (const one of this.#hasLevel ? earlier(id) : []) {
+      const isUndoing = this.#isOwed(one) || one.undos.some(({ ended }) => ended === "");
+      const what = `F12: job ${job.number} starts before the undo of job ${one.number} has ended`;
+      // An archive with a gap lets an id in twice.
+      this.#check(!isUndoing || this.#apps.hasReadGap, what);
+      if (one.undos.length > 0) this.counts.idsAfterUndos++;
+    }
+  }
+
+  #added(job: Job): void {
+    const { id, number } = job;
+    const { childOf, undoOf, retryOf } = job.spec;
     const seen = this.#seen(number);
+    for (const name of Object.values(linesOf(job)))
+      this.#lines.set(name, [...(this.#lines.get(name) ?? []), seen]);
     this.#jobs.get(childOf?.job ?? "")?.children.push(seen);
     const original = this.#jobs.get(undoOf?.job ?? retryOf ?? "");
     if (!original) return;
@@ -145,4 +193,18 @@ export class UndoChecker {
   #check(condition: boolean, what: string): void {
     this.#apps.world.check(condition, what);
   }
+}
+
+function linesOf({ spec: { task, concurrency, undoOf }, callerId }: Job): {
+  key?: string;
+  id?: string;
+} {
+  return {
+    ...(concurrency?.hold && !undoOf && { key: concurrency.key }),
+    ...(callerId !== "" && { id: `${task} ${callerId}` }),
+  };
+}
+
+function treeOf(seen: Seen): Seen[] {
+  return [seen, ...[...seen.children, ...seen.undos].flatMap(treeOf)];
 }

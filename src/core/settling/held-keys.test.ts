@@ -1,0 +1,185 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import { Random } from "../../../test/simulator/random.ts";
+import { taskState, type JobSpec } from "../../protocol/model.ts";
+import { manifestOf } from "../apps/apps.fixture.ts";
+import { armTimers } from "../arm-timers.ts";
+import { stateOf } from "../columns.ts";
+import { command } from "../flows/flows.fixture.ts";
+import type { Job } from "../state.ts";
+import { undoable, UndoCluster } from "../undos/undos.fixture.ts";
+import { held, SettlingCluster } from "./settling.fixture.ts";
+
+let cluster: SettlingCluster;
+beforeEach(() => void (cluster = new SettlingCluster()));
+
+const submit = (more: Partial<JobSpec> = {}) => cluster.submit({ spec: { ...held(), ...more } });
+const after = ({ id }: Job) => ({ after: [{ job: id, mode: "all", on: "ended" } as const] });
+const plain = { concurrency: { key: "k", limit: 1 } };
+
+test("a job keeps its key through a delay, a backoff and a suspension, whatever the priority of the next", () => {
+  const retry = { attempts: 2, backoffMs: 100, backoffMaxMs: 100, finalErrors: [] };
+  const [first, second] = [submit({ retry, delayMs: 100 }), submit({ priority: 9, queue: "b" })];
+  expect(cluster.why(second)).toContain(
+    `goes first to job ${first.id} (noop). That job is delayed`,
+  );
+  cluster.wait(100);
+  cluster.fail(first);
+  expect(cluster.why(second)).toContain(`is held by job ${first.id} (noop). That job is retrying`);
+  cluster.wait(200);
+  cluster.record(first, { type: "wait", name: "paid", ms: 60_000 });
+  cluster.suspend(first);
+  cluster.reload();
+  expect(cluster.phases(first, second)).toBe("suspended blocked");
+  cluster.send(first, "paid");
+  cluster.end(first);
+  expect(cluster.phases(second)).toBe("running");
+});
+
+test("descendants run under the key, and keep it after their parent has succeeded", () => {
+  const [first, second] = [submit(), submit()];
+  const child = cluster.child(first, { spec: held() });
+  const leaf = cluster.child(child, { spec: { concurrency: { key: "api", limit: 1 } } });
+  for (const one of [child, first]) cluster.end(one);
+  expect(cluster.why(second)).toContain(`job ${leaf.id} (noop) runs under its key and is running`);
+  cluster.end(leaf);
+  expect(cluster.phases(second)).toBe("running");
+});
+
+test("a cancelled job keeps the key until its attempt has stopped", () => {
+  const [first, second] = [submit(), submit()];
+  cluster.cancel(first);
+  expect(cluster.phases(second)).toBe("blocked");
+  cluster.fail(first);
+  expect(cluster.phases(second)).toBe("running");
+});
+
+test("the undo of a job that was cancelled in line runs in that job's turn", () => {
+  const [first, second, third] = [submit(), submit(undoable), submit()];
+  cluster.send(second, "paid");
+  cluster.cancel(second);
+  expect(cluster.phases(cluster.undoOf(second))).toBe("blocked");
+  cluster.end(first);
+  expect(cluster.phases(cluster.undoOf(second), third)).toBe("running blocked");
+});
+
+test("a retried undo waits for a holder that has started, and precedes all others", () => {
+  const [first, second, third] = [submit(undoable), submit(), submit()];
+  cluster.fail(first);
+  cluster.fail(cluster.undoOf(first));
+  cluster.tryRetry(cluster.undoOf(first));
+  cluster.reload();
+  expect(cluster.phases(cluster.undoOf(first), second)).toBe("blocked running");
+  cluster.end(second);
+  expect(cluster.phases(cluster.undoOf(first), third)).toBe("running blocked");
+});
+
+test("the children of a parent without a key line up like any other job", () => {
+  const [first, parent] = [submit(), cluster.submit()];
+  const children = ["a", "b"].map((step) => cluster.invoked(parent, step, held()));
+  cluster.end(first);
+  expect(cluster.phases(...children)).toBe("running blocked");
+});
+
+describe("refusals", () => {
+  const cannotWait = { code: "cannot_wait" };
+
+  test.each([{}, command])("no descendant of a holder may need another held key: %j", (spec) => {
+    const child = cluster.child(submit(), { spec });
+    expect(cluster.tryChild(child, { spec: held("other") })).toMatchObject(cannotWait);
+    expect(cluster.tryChild(child, { spec: held("other"), outlive: true, waits: false }).ok).toBe(
+      true,
+    );
+  });
+
+  test("no child may line up behind a job that waits for its parent, even through another key", () => {
+    const parent = cluster.submit();
+    submit({ ...held("other"), ...after(parent) });
+    submit();
+    expect(cluster.tryChild(parent, { spec: held() }).ok).toBe(true);
+    submit(after(submit(held("other"))));
+    expect(cluster.tryChild(parent, { spec: held() })).toMatchObject(cannotWait);
+  });
+
+  test("no parent may sleep on a plain key, which the holder may need, while its child lines up", () => {
+    expect(cluster.tryChild(submit(plain), { spec: held("other") })).toMatchObject(cannotWait);
+  });
+
+  test.each([
+    [held(), plain],
+    [plain, held()],
+  ])("a key is not held and plain at the same time: %j first", (one, other) => {
+    const first = submit(one);
+    expect(cluster.trySubmit({ spec: other })).toMatchObject({ code: "conflict" });
+    cluster.end(first);
+    expect(submit(other).spec.concurrency).toEqual(other.concurrency);
+  });
+
+  test("below level 9, a job or an app with a held key gets not_yet", () => {
+    cluster.state.featureLevel = 8;
+    const refusal = { code: "not_yet", message: expect.stringContaining("held concurrency keys") };
+    expect(cluster.trySubmit({ spec: held() })).toMatchObject(refusal);
+    const manifest = manifestOf([{ name: "deposit", ...held() }]);
+    expect(cluster.register({ id: "app" }, { manifest })).toMatchObject(refusal);
+  });
+});
+
+test.each([1, 20])("a backlog behind %i held keys is not visited while other jobs run", (keys) => {
+  const uncounted = new UndoCluster();
+  uncounted.join("w", { cpu: 64_000 });
+  const add = (i: number) => uncounted.submit({ spec: held(`k${i % keys}`) });
+  const jobs = Array.from({ length: 1_000 }, (_, i) => add(i));
+  armTimers(uncounted.state);
+  const visited = new Set<Job>();
+  for (const job of jobs.slice(keys)) {
+    const { spec } = job;
+    Object.defineProperty(job, "spec", { get: () => visited.add(job) && spec });
+  }
+  for (let i = 0; i < 20; i++) {
+    uncounted.end(uncounted.submit({ spec: { queue: "other" } }));
+    add(i);
+    uncounted.wait(1_000);
+  }
+  expect(visited.size).toBe(0);
+  uncounted.end(uncounted.job(1));
+  expect([...visited].map(({ number }) => number)).toEqual([keys + 1]);
+});
+
+test.each([1, 2, 3, 4, 5, 6])("whatever is accepted can finish: seed %i", (seed) => {
+  const random = new Random(`held keys ${seed}`);
+  const all = () => [...cluster.state.jobs.values()];
+  const running = () => all().filter(({ tasks }) => stateOf(tasks, 0) === taskState.assigned);
+  const hasChild = ({ id }: Job) =>
+    all().some(({ spec, ended }) => spec.childOf?.job === id && !ended);
+  const mayEnd = () => [
+    ...running().filter((job) => !hasChild(job)),
+    ...all().filter(({ tasks }) => tasks.held),
+  ];
+  const draw = () => ({ undo: random.chance(0.7), ...random.pick([{}, held("a"), held("b")]) });
+  const onAny = (jobs: Job[], act: (job: Job) => unknown) =>
+    jobs.length > 0 && act(random.pick(jobs));
+  const acts = [
+    () =>
+      cluster.trySubmit({
+        spec: { ...draw(), unique: "u", overlap: random.pick(["follow", "replace"] as const) },
+      }),
+    () => cluster.reuse(draw()),
+    () => onAny(all(), (job) => cluster.trySubmit({ spec: { ...draw(), ...after(job) } })),
+    () => onAny(running(), (job) => cluster.tryChild(job, { spec: draw() })),
+    () => onAny(running(), (job) => cluster.end(job)),
+    () => onAny(mayEnd(), (job) => cluster.fail(job)),
+    () => onAny(all(), (job) => cluster.cancel(job)),
+    () => onAny(all(), (job) => cluster.send(job, "paid")),
+    () => onAny([...cluster.state.failedUndos], (job) => cluster.tryRetry(cluster.undoOf(job))),
+    () => cluster.setQueue({}, random.chance(0.3)),
+  ];
+  for (let i = 0; i < 80; i++) random.pick(acts)();
+  if (seed % 2 === 0) cluster.reload();
+  cluster.setQueue({}, false);
+  while (mayEnd().length > 0) cluster.end(random.pick(mayEnd()));
+  expect(
+    all()
+      .filter(({ ended }) => ended === "")
+      .map((job) => cluster.why(job)),
+  ).toEqual([]);
+  expect(cluster.state.heldKeys.size).toBe(0);
+});

@@ -1,0 +1,150 @@
+import { beforeEach, describe, expect, test } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import type { JobSpec } from "../../protocol/model.ts";
+import { apply } from "../apply.ts";
+import { undoable } from "../undos/undos.fixture.ts";
+import { held, SettlingCluster } from "./settling.fixture.ts";
+
+let cluster: SettlingCluster;
+beforeEach(() => void (cluster = new SettlingCluster()));
+
+const submit = (spec: Partial<JobSpec> = {}) => cluster.submit({ spec });
+const ways = {
+  follow: (more = {}) => submit({ ...undoable, unique: "u", ...more }),
+  replace: (more = {}) => submit({ ...undoable, unique: "u", overlap: "replace", ...more }),
+  skip: (more = {}) => submit({ ...undoable, unique: "u", overlap: "skip", ...more }),
+  reuseId: (more = {}) => cluster.reuse({ ...undoable, ...more }),
+  "a held key": (more = {}) => submit({ ...undoable, ...held(), ...more }),
+};
+
+describe.each(Object.entries(ways))("a successor by %s", (_, next) => {
+  test("waits for the undo, even if the job between them was deleted", () => {
+    const first = next();
+    cluster.cancel(first);
+    cluster.delete("remove", next());
+    const last = next({ delayMs: 10 });
+    expect(cluster.why(last)).toContain(first.id);
+    cluster.wait(10);
+    cluster.fail(first);
+    cluster.reload();
+    expect(cluster.phases(cluster.undoOf(first), last)).toBe("running blocked");
+    cluster.end(cluster.undoOf(first));
+    expect(cluster.phases(last)).toBe("running");
+    cluster.delete("remove", first);
+    expect(cluster.has(first)).toBe(false);
+  });
+
+  test("waits for the undo of a grandchild, although its predecessor has none", () => {
+    const first = next({ undo: false });
+    const child = cluster.invoked(first, "child");
+    const leaf = cluster.invoked(child, "leaf", undoable);
+    cluster.fail(first);
+    const second = next();
+    for (const one of [child, leaf]) cluster.fail(one);
+    cluster.wait(limits.finishedMs + 1);
+    expect(cluster.phases(second)).toBe("blocked");
+    cluster.end(cluster.undoOf(leaf));
+    expect(cluster.phases(second)).toBe("running");
+  });
+
+  test("is released by a failed undo, which a bulk retry then skips even if the successor is gone", () => {
+    const first = next();
+    cluster.fail(first);
+    const second = next();
+    cluster.fail(cluster.undoOf(first));
+    cluster.end(second);
+    cluster.delete("remove", second);
+    cluster.reload();
+    const message = expect.stringContaining(second.id);
+    expect(cluster.retryInBulk(cluster.undoOf(first))).toMatchObject({ code: "conflict", message });
+    expect(cluster.tryRetry(cluster.undoOf(first)).ok).toBe(true);
+    expect(cluster.phases(cluster.undoOf(first), next())).toBe("running blocked");
+  });
+
+  test("waits again if a failed undo is retried before it has started", () => {
+    const first = next();
+    cluster.fail(first);
+    cluster.fail(cluster.undoOf(first));
+    cluster.setQueue({}, true);
+    const second = next();
+    expect(cluster.retryInBulk(cluster.undoOf(first)).ok).toBe(true);
+    cluster.setQueue({}, false);
+    expect(cluster.phases(cluster.undoOf(first), second)).toBe("running blocked");
+    cluster.end(cluster.undoOf(first));
+    expect(cluster.phases(second)).toBe("running");
+  });
+});
+
+test.each(["follow", "replace"] as const)(
+  "with %s, a job that came while the first ran waits for its undo",
+  (way) => {
+    const [first, second] = [ways[way](), ways[way]()];
+    cluster.fail(first);
+    expect(cluster.why(second)).toContain(`the undo of its predecessor, job ${first.id} (trip)`);
+    cluster.end(cluster.undoOf(first));
+    expect(cluster.phases(second)).toBe("running");
+  },
+);
+
+test("a successor does not wait for the children of a successful job", () => {
+  const first = ways.follow();
+  const child = cluster.invoked(first, "child", undoable);
+  const second = ways.follow();
+  cluster.end(first);
+  expect(cluster.phases(child, second)).toBe("running running");
+});
+
+test("a job that merely comes after another does not wait for its undo", () => {
+  const first = submit(undoable);
+  const second = submit({ after: [{ job: first.id, mode: "all", on: "ended" }] });
+  cluster.fail(first);
+  expect(cluster.phases(second)).toBe("running");
+});
+
+test("a retry waits for the undos of its original's children", () => {
+  const first = submit();
+  const child = cluster.invoked(first, "child", undoable);
+  for (const one of [child, first]) cluster.fail(one);
+  const retry = submit({ retryOf: first.id });
+  expect(cluster.phases(retry)).toBe("blocked");
+  cluster.end(cluster.undoOf(child));
+  expect(cluster.phases(retry)).toBe("running");
+});
+
+describe("a successful job with an unfinished grandchild", () => {
+  function family() {
+    const job = submit();
+    const child = cluster.invoked(job, "child");
+    const leaf = cluster.invoked(child, "leaf", undoable);
+    for (const one of [child, job]) cluster.end(one);
+    return { job, child, leaf };
+  }
+
+  test("is spared by cleanup, retention and a crowded archive until no undo is owed", () => {
+    const { job, leaf } = family();
+    const expectSpared = () => {
+      cluster.reload();
+      expect(cluster.cleanUp(job)).toMatchObject({ message: expect.stringContaining(leaf.id) });
+      expect(cluster.ask({ kind: "expireJobs", jobs: [job] })).toMatchObject({ changed: 0 });
+      expect(cluster.has(job)).toBe(true);
+    };
+    cluster.isArchiveCrowded = true;
+    expectSpared();
+    cluster.fail(leaf);
+    expectSpared();
+    cluster.fail(cluster.undoOf(leaf));
+    expectSpared();
+    cluster.tryRetry(cluster.undoOf(leaf));
+    cluster.end(cluster.undoOf(leaf));
+    expect(cluster.has(job)).toBe(false);
+  });
+
+  test("may have lost its child to an older leader, which retired unsettled jobs", () => {
+    const { job, child, leaf } = family();
+    apply(cluster.state, { kind: "retired", v: 1, job: child.number }, []);
+    cluster.wait(limits.finishedMs + 1);
+    expect(cluster.has(job)).toBe(false);
+    cluster.end(leaf);
+    expect(cluster.state.outstanding.size).toBe(0);
+  });
+});

@@ -1,0 +1,79 @@
+// A cluster for the tests of settling. It has one large worker, and recounts its state after each turn.
+
+import { assertState } from "../../../test/simulator/check-state.ts";
+import { endReasons, type JobSpec } from "../../protocol/model.ts";
+import { lines, plainSpec } from "../cluster.fixture.ts";
+import { digestOf } from "../digest.ts";
+import { jobOfCaller } from "../ids/caller-ids.ts";
+import { assert } from "../invariants.ts";
+import type { SubmitRequest } from "../jobs/create.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
+import { phaseOf } from "../jobs/phases.ts";
+import type { AnswerOf, Request } from "../machine.ts";
+import { packPages } from "../packing/pack.ts";
+import { decodeState, encodeState } from "../snapshot.ts";
+import type { Job } from "../state.ts";
+import { UndoCluster } from "../undos/undos.fixture.ts";
+
+export function held(key = "k"): Pick<JobSpec, "concurrency"> {
+  return { concurrency: { key, limit: 1, hold: true } };
+}
+
+export class SettlingCluster extends UndoCluster {
+  constructor() {
+    super();
+    this.join("w", { cpu: 64_000 });
+  }
+
+  override ask<R extends Request>(request: R): AnswerOf<R> {
+    const answer = super.ask(request);
+    assertState(this.state);
+    return answer;
+  }
+
+  /** Continues from a snapshot with packed jobs, as a new leader may. */
+  reload(): void {
+    const digest = digestOf(this.state);
+    packPages(this.state, Infinity, () => true);
+    this.state = decodeState(structuredClone(encodeState(this.state)));
+    assert(digestOf(this.state) === digest, "the snapshot has another digest");
+    this.wait(0);
+  }
+
+  /** Unlike the job's object, its number survives a reload. */
+  override end({ number }: Job, code = 0, task = 0): void {
+    super.end(this.job(number), code, task);
+  }
+
+  fail(job: Job): void {
+    this.end(job, endReasons.error.code);
+  }
+
+  phases(...jobs: Job[]): string {
+    const current = jobs.map(({ number }) => this.job(number));
+    return current.map((job) => phaseOf(job) ?? job.ended).join(" ");
+  }
+
+  /** Enqueues with `reuseId`. */
+  reuse(given: Partial<JobSpec>): Job {
+    const spec = { ...plainSpec, ...given };
+    const reuses = jobOfCaller(this.state, spec.task, "7")?.number ?? 0;
+    const answer = this.#submit({ spec, enqueued: { callerId: "7", term: 1, reuses } });
+    return this.job(answer.ok ? answer.job : 0);
+  }
+
+  retryInBulk(job: Job) {
+    return this.#submit({ spec: { ...wholeSpec(job), retryOf: job.id }, unlessSuperseded: true });
+  }
+
+  cleanUp(job: Job) {
+    const rest = { among: new Set([job.number]), asked: job.number, cleanup: { above: [] } };
+    return this.ask({ kind: "deleteJobs", step: "remove", jobs: [job], ...rest });
+  }
+
+  #submit(given: Pick<SubmitRequest, "spec" | "enqueued" | "unlessSuperseded">) {
+    const id = (++this.ids).toString(16).padStart(16, "0");
+    const rest = { open: false, key: null, archived: new Map(), strictQueues: false };
+    return this.ask({ kind: "submit", id, parts: [lines(1)], ...rest, ...given });
+  }
+}
