@@ -16,7 +16,6 @@ import { freePayloads } from "./data/payloads.ts";
 import { dueOf, isParked, stateOf } from "./columns.ts";
 import { noteHolders } from "./data/holders.ts";
 import { releaseOrphans } from "./flows/orphans.ts";
-import { mayAwaitSweep } from "./flows/families.ts";
 import { isAsking } from "./flows/asks.ts";
 import { resumeKey } from "./rates/key-pauses.ts";
 import { fireRate } from "./rates/rates.ts";
@@ -255,7 +254,6 @@ function retireSome(turn: Turn, fresh: ReadonlySet<number>): void {
       // A job with many tasks may be pruned as soon as it retires, so its caller first gets time to read it.
       if (job.tasks.count > 1 && turn.time - job.endedTime <= limits.keepMsMin) continue;
     }
-    if (mayAwaitSweep(state, job)) return;
     if (fresh.has(number)) continue;
     emit(turn, { kind: "retired", v: 1, job: number });
     retired++;

@@ -22,7 +22,6 @@ export function recountSettling(state: State): Settling {
   const failed = jobs.filter((job) => undosOf(job).includes("failed"));
   const unsettled = withThoseAbove(jobs.filter(isBusy));
   const outstanding = new Set([...unsettled, ...withThoseAbove(failed)]);
-  sameJobs(state.failedUndos, failed, "failedUndos");
   sameJobs(
     [...state.outstanding.values()].flatMap((below) => [...below]),
     jobs.filter((job) => above(job) !== "" && outstanding.has(job.number)),

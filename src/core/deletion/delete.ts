@@ -5,7 +5,7 @@ import type { JobNumber } from "../../protocol/ids.ts";
 import type { JobPhase } from "../../protocol/model.ts";
 import { noteAsked, type Actor } from "../audit.ts";
 import { isEnded } from "../columns.ts";
-import { familyAbove, mayAwaitSweep, parentOf } from "../flows/families.ts";
+import { familyAbove, parentOf } from "../flows/families.ts";
 import { phaseOf } from "../jobs/phases.ts";
 import { refuseVersion, stopJob } from "../jobs/stop.ts";
 import { checkLevel } from "../masters/feature-level.ts";
@@ -208,7 +208,7 @@ export function finishDeletions(turn: Turn, fresh: ReadonlySet<JobNumber>): bool
   let [left, more] = [deletedAtOnce, false];
   for (const job of state.deleting) {
     if (!state.retirable.has(job)) continue;
-    if (left === 0 || fresh.has(job) || mayAwaitSweep(state, state.jobs.get(job))) more = true;
+    if (left === 0 || fresh.has(job)) more = true;
     else {
       emit(turn, { kind: "retired", v: 1, job });
       left--;

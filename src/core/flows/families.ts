@@ -34,14 +34,6 @@ export function isOfApp(state: State, job: Job): boolean {
   return parent !== undefined && isOfApp(state, parent);
 }
 
-/**
- * Whether a child of this job may be stopping without having ended. The job must not retire then, because only
- * its end tells whether the child's end fires hooks (C7).
- */
-export function mayAwaitSweep({ sweeping }: State, job: Job | undefined): boolean {
-  return sweeping.size > 0 && (job?.flow?.children ?? 0) > 0;
-}
-
 /** The family that a child belongs to. A child leaves it when its parent's task has ended. */
 export function familyAbove(state: State, child: Job): Family | undefined {
   const family = parentOf(state, child)?.flow?.families.get(child.spec.childOf?.task ?? 0);

@@ -287,7 +287,7 @@ describe("no hook is fired by", () => {
     decide(turn, { kind: "report", ...from, blocks: [], returned });
     expire(turn);
     cluster.wait(1);
-    cluster.wait(1);
+    cluster.end(child, failed);
     expect([child.ended, cluster.state.jobs.has(parent.number)]).toEqual(["cancelled", false]);
     expect(cluster.state.hooks.get("refund")).toMatchObject({ jobs: 1, waiting: [] });
   });
@@ -303,7 +303,7 @@ describe("no hook is fired by", () => {
     cluster.end(bad, failed);
     cluster.end(present(soon, "a child"), failed);
     cluster.wait(limits.finishedMs + 1);
-    expect(cluster.state.jobs.has(good.number)).toBe(false);
+    expect(cluster.state.jobs.has(good.number)).toBe(true);
     cluster.end(present(late, "a child"), failed);
     expect(named(cluster.jobsOf("refund"))).toEqual([bad.id, soon?.id, late?.id]);
   });

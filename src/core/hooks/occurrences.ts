@@ -45,7 +45,7 @@ function isLeftToParent(state: State, job: Job): boolean {
   if (!childOf) return false;
   const parent = parentOf(state, job);
   if (parent) return stateOf(parent.tasks, childOf.task) !== taskState.succeeded;
-  // A parent retires only after it has stopped its children, unless it has succeeded.
+  // Only leaders before 0.9.0 retired such a parent. It had either succeeded, or stopped its children.
   return job.stopping?.reason === endReasons.parentEnded.code;
 }
 

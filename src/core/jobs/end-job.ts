@@ -100,7 +100,6 @@ function undoEnded(state: State, undo: Job, task: number): void {
   if (!original) return;
   if (undo.ended === "succeeded") forgetUndo(state, original, task);
   else setUndo(state, original, task, { kind: "failed", job: undo.number });
-  noteRetirable(state, original);
 }
 
 function dropKey(state: State, job: Job): void {
@@ -149,11 +148,12 @@ export function noteRetirable(state: State, job: Job | undefined): void {
 }
 
 /** Call whenever an ended job may have become settled or unsettled, which also affects the ended jobs above it. */
-export function noteSettling(state: State, changed: Job | undefined): void {
-  for (let job = changed; job && job.ended !== ""; job = jobAbove(state, job.spec)) {
-    trackEnded(state, job);
-    noteRetirable(state, job);
-  }
+export function noteSettling(state: State, job: Job | undefined): void {
+  if (!job || job.ended === "") return;
+  trackEnded(state, job);
+  // Those above come first, because they have usually ended earlier, and jobs retire in this order.
+  noteSettling(state, jobAbove(state, job.spec));
+  noteRetirable(state, job);
 }
 
 /** Whether the child has come to rest in the family of a task that has ended. */

@@ -169,7 +169,11 @@ test.each([1, 2, 3, 4, 5, 6])("whatever is accepted can finish: seed %i", (seed)
     () => onAny(mayEnd(), (job) => cluster.fail(job)),
     () => onAny(all(), (job) => cluster.cancel(job)),
     () => onAny(all(), (job) => cluster.send(job, "paid")),
-    () => onAny([...cluster.state.failedUndos], (job) => cluster.tryRetry(cluster.undoOf(job))),
+    () =>
+      onAny(
+        all().filter(({ spec, ended }) => spec.undoOf && ended),
+        (job) => cluster.tryRetry(job),
+      ),
     () => cluster.setQueue({}, random.chance(0.3)),
   ];
   for (let i = 0; i < 80; i++) random.pick(acts)();
