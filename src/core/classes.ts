@@ -3,6 +3,9 @@
 //
 // Placement tries only the first jobs of a class, because the others would fit no better. That is not true of
 // parents that a worker has enough of (F8). So they are set apart, in a class that lasts while any of them is ready.
+//
+// Nor is it true of jobs that may not use an older version (U11), or of retries that avoid workers (S16). Those are split
+// off into one class per restriction. Its key extends their `parentKey`, so they never need to be set apart as well.
 
 import type { WorkerNumber } from "../protocol/ids.ts";
 import { taskState, type Needs, environmentHash } from "../protocol/model.ts";
@@ -16,6 +19,8 @@ import { sharingOf } from "./sharing.ts";
 import type { Amount, Job, JobSettings, State, TaskClass } from "./state.ts";
 import { dropTicket, extendTicket, noteServed, takeTicket } from "./tenants.ts";
 import { raisedSpec } from "./memory/outgrown.ts";
+import { hasOlderVersion } from "./apps/ranks.ts";
+import { groupsKey } from "./retries/groups.ts";
 
 /** Compares strings by code unit, so the order is the same on every machine and in every locale. */
 export function byText(a: string, b: string): number {
@@ -70,6 +75,7 @@ function makeClass(job: Job): TaskClass {
     depth: job.spec.childOf?.depth ?? 0,
     belowKeeper: job.spec.childOf?.keeps ?? false,
     shape: shapeOf(job),
+    splitFrom: isSplit(job) ? job.parentKey : null,
     ...makeLine(),
     open: makeLine(),
     ready: 0,
@@ -81,7 +87,16 @@ function makeClass(job: Job): TaskClass {
 /** Classes of one shape share their candidate workers. A drill and a class of suspects share them with nobody. */
 function shapeOf(job: Job): string {
   if (job.spec.queue === drillQueue) return job.classKey;
-  return waitsAsSuspect(job) ? keyOfClass(job) : JSON.stringify(needsOf(raisedSpec(job)));
+  if (waitsAsSuspect(job)) return keyOfClass(job);
+  const needs = JSON.stringify(needsOf(raisedSpec(job)));
+  return isSplit(job, versionMark) ? `${needs} ${job.versionRank}` : needs;
+}
+
+const splitMark = "\n+";
+const versionMark = `${splitMark}version `;
+
+function isSplit({ apartKey, parentKey }: Job, mark = splitMark): boolean {
+  return apartKey !== null && apartKey.startsWith(mark, parentKey.length);
 }
 
 function classOf(state: State, job: Job): TaskClass {
@@ -122,7 +137,8 @@ export function readyChanged(
     if (job.ticket === 0) takeTicket(state, job, now, isBack);
   } else if (job.ticket > 0 && change > 0 && !isBack) extendTicket(state, job, change);
   changeClass(state, job, change, now);
-  if (now > 0 && job.suspects) regroup(state, job, now);
+  if (now > 0 && change !== now && (job.suspects ?? job.retries ?? job.apartKey))
+    regroup(state, job);
   if (now > 0) return;
   job.apartKey = null;
   if (job.ticket > 0) dropTicket(state, job);
@@ -130,12 +146,25 @@ export function readyChanged(
 
 function apartKeyOf(state: State, job: Job): string | null {
   const key = job.parentKey;
-  return suspectsKey(job) ?? (state.classes.has(key) || isCrowded(state, job) ? key : null);
+  return (
+    restrictedKey(state, job) ?? (state.classes.has(key) || isCrowded(state, job) ? key : null)
+  );
 }
 
-/** Moves the job when only suspects are left among its ready tasks, or when another task joins them. */
-function regroup(state: State, job: Job, ready: number): void {
-  if (waitsAsSuspect(job) === (suspectsKey(job) !== undefined)) return;
+/** The key of the class for a job with ready tasks, if their past restricts where they may run. */
+export function restrictedKey(state: State, job: Job): string | undefined {
+  const version = hasOlderVersion(state, job) ? `${versionMark}${job.versionRank}` : "";
+  const groups = groupsKey(job);
+  const split = groups === "" ? version : `${version}${splitMark}failed on ${groups}`;
+  if (split === "") return suspectsKey(job, job.classKey);
+  return suspectsKey(job, job.parentKey + split) ?? job.parentKey + split;
+}
+
+/** Moves the job to another class if the restrictions of its ready tasks have changed. */
+export function regroup(state: State, job: Job): void {
+  const ready = job.tasks.counts[taskState.ready] ?? 0;
+  const before = isSplit(job) || waitsAsSuspect(job) ? job.apartKey : undefined;
+  if (ready === 0 || restrictedKey(state, job) === before) return;
   changeClass(state, job, -ready, 0);
   job.apartKey = apartKeyOf(state, job);
   changeClass(state, job, ready, ready);

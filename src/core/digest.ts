@@ -15,6 +15,7 @@ import { describeTickets } from "./tenants.ts";
 import { hasRetention } from "./jobs/queue.ts";
 import type { Hook } from "./hooks/hook.ts";
 import { isStoreUsed } from "./store/list.ts";
+import { describeStreaks } from "./retries/streaks.ts";
 
 /** The last hash of each object, kept so that it can be subtracted when the object changes. A job keeps its own. */
 export interface DigestMemory {
@@ -347,6 +348,7 @@ function describeRest(state: State): string {
     ...storedPaces(state),
     ...(state.deleting.size === 0 ? [] : [["deleting", ...state.deleting]]),
     ...state.keyPauses,
+    ...[...state.streaks.values()].map(describeStreaks),
     ...(isStoreUsed(state.store) ? [[state.store.bucket, state.store.sum]] : []),
     ...(state.copiesWanted === 0 ? [] : [state.copiesWanted]),
     ...[...state.services.values()].map(({ record, replicas }) => [record, [...replicas.values()]]),

@@ -21,6 +21,7 @@ import type { StepsAdded, SuspensionsSet, UndosWaived } from "./steps/steps.ts";
 import type { StoreEntry } from "./store/list.ts";
 import type { AttemptFacts } from "../protocol/outcome-block.ts";
 import type { AppScope } from "../protocol/access/app-scope.ts";
+import type { WorkerProbed } from "./retries/records.ts";
 
 export type { RequestKey };
 
@@ -585,6 +586,7 @@ export type Entry =
   | EnvironmentFailed
   | EnvironmentResumed
   | Reserved
+  | WorkerProbed
   | TokenMade
   | TokenEnded
   | Keyed

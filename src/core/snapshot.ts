@@ -15,7 +15,7 @@ import { decodeJob, encodeJob, isSimple } from "./jobs/job-snapshot.ts";
 import { addKind, holdKind, kindNumbered } from "./jobs/kind-table.ts";
 import { noteKindRuns } from "./jobs/kinds.ts";
 import { pairUp } from "./jobs/new-job.ts";
-import { featureLevels, appsLevel, ninthLevel, stepsLevel } from "./masters/feature-level.ts";
+import { featureLevels, appsLevel, ninthLevel } from "./masters/feature-level.ts";
 import { levelOf, roleLevel, scheduleLevel, specLevel } from "./masters/level-table.ts";
 import { packWaiting } from "./packing/pack.ts";
 import { joinRows, RowRun, type ReadRows } from "./packing/rows.ts";
@@ -37,8 +37,7 @@ import type { Election, Job, ScannedJob, State, Worker } from "./state.ts";
 import { isWallDoubted, onlyWaitsForTime } from "./wall-waits.ts";
 import type { StoredPace } from "./rates/pace-state.ts";
 import type { Schedule } from "./schedules/schedule.ts";
-import { hasHosted } from "./apps/app.ts";
-import { restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
+import { levelOfApp, restoreApps, storedApps, type StoredApp } from "./apps/records.ts";
 import { holdCallerId } from "./ids/caller-ids.ts";
 import { addReader } from "./deletion/readers.ts";
 import { hasRetention } from "./jobs/queue.ts";
@@ -47,6 +46,7 @@ import { isStoreUsed, places, type StoreList } from "./store/list.ts";
 import { owesUndo } from "./undos/status.ts";
 import { countJob, countKeys, packedJobs } from "./footprint.ts";
 import { deriveSettling } from "./settling/track.ts";
+import { decodeStreaks } from "./retries/streaks.ts";
 
 /**
  * Version 2 adds tokens, the pin and `moved`. Version 3 adds names, blobs and scratch jobs. Version 4 adds
@@ -141,6 +141,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     keyLines: _keyLines,
     keyPaces: _keyPaces,
     keyPauses,
+    streaks,
     reserved: _reserved,
     passedOver: _passedOver,
     away: _away,
@@ -187,6 +188,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     ...(isWallDoubted(state) && { wallDoubtedUntil }),
     ...encodePaces(state),
     ...(keyPauses.size > 0 && { keyPauses }),
+    ...(streaks.size > 0 && { streaks }),
     ...(kinds.next > 1 && { kinds: encodeKinds(kinds) }),
     ...encodeJobFields(state),
     workers: encodeWorkers(state),
@@ -239,11 +241,12 @@ function encodeServices(state: State) {
 function versionFor(state: State): number {
   const hostedLevel = levelOf("workerRegistered", 2);
   const hasRows = storesRows(state);
-  let version = hasRows ? stepsLevel : 1;
+  // Rows are not searched for the ranks that level 9 has added to them.
+  let version = hasRows ? Math.min(state.featureLevel, ninthLevel) : 1;
   const needs = (level: number) => (version = Math.max(version, level));
   for (const { role, shared } of state.tokens.values())
     needs(shared ? levelOf("tokenMade", 2) : roleLevel(role));
-  for (const app of state.apps.values()) needs(hasHosted(app) ? hostedLevel : levelOf("appSet"));
+  for (const app of state.apps.values()) needs(levelOfApp(app));
   if (state.pin !== null) needs(levelOf("keyed"));
   if (state.moved !== null) needs(levelOf("moved"));
   if (state.names.size > 0) needs(levelOf("nameSet"));
@@ -252,6 +255,7 @@ function versionFor(state: State): number {
   if (storedPaces(state).length > 0) needs(levelOf("queueSet", 2));
   for (const { facts } of state.troubles.values()) needs(levelOf("troubleSet", facts ? 2 : 1));
   if (state.keyPauses.size > 0) needs(levelOf("keyPaused"));
+  if (state.streaks.size > 0) needs(levelOf("workerProbed"));
   if (isStoreUsed(state.store)) needs(levelOf("objectStored"));
   if (state.deleting.size > 0) needs(levelOf("jobsDeleted"));
   for (const { settings } of state.queues.values()) {
@@ -280,6 +284,7 @@ function versionFor(state: State): number {
     if (job.laterRetries) needs(levelOf("keyPaused"));
     if (job.outgrown ?? job.raisedMemory) needs(levelOf("memoryRaised"));
     if (job.steps) needs(levelOfSteps(job));
+    if (job.versionRank ?? job.retries) needs(ninthLevel);
     if (job.waivesUndos) needs(levelOf("undosWaived"));
     for (const one of job.suspects?.values() ?? []) if (one.hostLosses) needs(hostedLevel);
     if (job.idReusedBy) needs(levelOf("idReused"));
@@ -335,6 +340,7 @@ export function decodeState(data: Plain, jobs?: Iterable<Plain | ReadRows>): Sta
     recent: new Map(pairs(client["recent"])),
   }));
   fill(state.keyPauses, loose["keyPauses"] ?? []);
+  fill(state.streaks, loose["streaks"] ?? [], decodeStreaks);
   fill(state.userKeys, loose["userKeys"]);
   fill(state.payloads, loose["payloads"]);
   for (const { copies = 0 } of state.payloads.values()) state.copiesWanted += copies;

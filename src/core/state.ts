@@ -21,6 +21,7 @@ import type { App, Definition } from "./apps/app.ts";
 import type { Hook } from "./hooks/hook.ts";
 import type { JobSteps, TaskSteps } from "./steps/steps.ts";
 import { createStoreList, type StoreList } from "./store/list.ts";
+import type { JobRetries, Streaks } from "./retries/records.ts";
 
 export interface State {
   readonly journalId: string;
@@ -66,6 +67,8 @@ export interface State {
   readonly keyPaces: Map<string, KeyPace>;
   /** The concurrency keys that are paused (S11). */
   readonly keyPauses: Map<string, KeyPause>;
+  /** By `parentKey`, in the order of their last failures (S16). */
+  readonly streaks: Map<string, Streaks>;
   readonly clients: Map<string, ClientKeys>;
   readonly userKeys: Map<string, UserKey>;
   readonly payloads: Map<PayloadHash, PayloadUse>;
@@ -329,10 +332,14 @@ export interface Job {
   saves?: JobSaves;
   /** Set while one of its unfinished tasks has steps or events, or an ended one has an undo that has not succeeded. */
   steps?: JobSteps | undefined;
+  /** The rank of the newest version of its app that has run it with steps (see apps/pins.ts). */
+  versionRank?: number;
   /** It is being deleted, so its tasks get no undo. */
   waivesUndos?: true;
   /** Absent until an attempt has died with its shared slot or with that slot's worker. */
   suspects?: Map<number, Suspect>;
+  /** Set while one of its unfinished tasks has failed on a worker. */
+  retries?: JobRetries | undefined;
   /** By task. Absent until an attempt was told to retry later. */
   laterRetries?: Map<number, LaterRetries>;
   /** The tasks that wait for more memory. With `halts`, no other task starts either (see memory/raise.ts). */
@@ -495,6 +502,8 @@ export interface TaskClass extends JobLine {
   readonly belowKeeper: boolean;
   /** The needs as text. It is equal for classes that differ only in queue and priority. */
   readonly shape: string;
+  /** If its jobs are split off because they may not use all workers, their `parentKey` (see classes.ts). */
+  readonly splitFrom: string | null;
   /** The jobs that their concurrency keys allow to run, in the order of their turns (see open-jobs.ts). */
   readonly open: JobLine;
   ready: number;
@@ -757,6 +766,7 @@ export function createState(journalId: string): State {
     concurrency: new Map(),
     keyPaces: new Map(),
     keyPauses: new Map(),
+    streaks: new Map(),
     clients: new Map(),
     userKeys: new Map(),
     payloads: new Map(),

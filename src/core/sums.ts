@@ -5,6 +5,7 @@ import type { PayloadHash } from "../protocol/ids.ts";
 import type { Job, KeyUse, State, MissingInput, LaterRetries, Part, Suspect } from "./state.ts";
 import type { Save } from "./saves/entry.ts";
 import { allSteps, type TaskSteps } from "./steps/steps.ts";
+import type { TaskRetry } from "./retries/records.ts";
 
 type Sign = 1 | -1;
 
@@ -67,6 +68,14 @@ export function sumSteps(job: Job, steps: TaskSteps, sign: Sign): void {
   sumPayload(job, `${facts.join()} ${events.length} ${missed.length}`, steps.count, sign);
 }
 
+export function sumRetry(job: Job, task: number, retry: TaskRetry, sign: Sign): void {
+  sumPayload(job, `${task} failed on ${retry.failedOn.join()}`, retry.readyTime, sign);
+}
+
+export function sumVersionRank(job: Job, sign: Sign): void {
+  if (job.versionRank !== undefined) add(job, Math.imul(job.versionRank, 0x27d4eb2f), sign);
+}
+
 /** Adds a concurrency key to the state's sums. There may be a million, so no digest walks through them. */
 export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): void {
   let a = Math.imul(use.limit, 0x9e3779b1) ^ Math.imul(use.active + 1, 0x85ebca6b);
@@ -81,12 +90,14 @@ export function sumKey({ sums }: State, key: string, use: KeyUse, sign: Sign): v
 export function recomputeSums(job: Job): void {
   job.otherA = 0;
   job.otherB = 0;
+  sumVersionRank(job, 1);
   for (const part of job.parts) sumPart(job, part, 1);
   for (const [hash, uses] of job.payloads) sumPayload(job, hash, uses, 1);
   for (const dependent of job.dependents) sumDependent(job, dependent, 1);
   for (const [task, lack] of job.data?.lacks ?? []) sumLack(job, task, lack, 1);
   for (const [task, suspect] of job.suspects ?? []) sumSuspect(job, task, suspect, 1);
   for (const [task, retries] of job.laterRetries ?? []) sumLaterRetries(job, task, retries, 1);
+  for (const [task, retry] of job.retries?.byTask ?? []) sumRetry(job, task, retry, 1);
   for (const steps of allSteps(job)) sumSteps(job, steps, 1);
   for (const [task, saves] of job.saves?.byTask ?? []) {
     for (const save of saves) sumSave(job, task, save, 1);

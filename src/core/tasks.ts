@@ -36,9 +36,11 @@ import { beginBackoff, endBackoff } from "./wall-waits.ts";
 import { countPhase } from "./jobs/phases.ts";
 import { noteUnderway } from "./jobs/underway.ts";
 import { dropSteps, endSteps, enterSuspension, leaveSuspension } from "./steps/hold.ts";
-import { markUndoDue, noteUndoReady } from "./undos/due.ts";
+import { isUnstartedEnd, markUndoDue, noteUndoReady } from "./undos/due.ts";
 import { countTasks } from "./footprint.ts";
 import { overtakePredecessors } from "./settling/successors.ts";
+import { pinByAttempt } from "./apps/pins.ts";
+import { forgetRetry, noteRetryReady } from "./retries/history.ts";
 
 /** Appends tasks to the job, either ready or waiting. */
 export function addTasks(state: State, job: Job, added: number, areReady: boolean): void {
@@ -70,6 +72,7 @@ export function wake(state: State, job: Job, first: number, count: number): numb
     // A suspension or a hold has no date, so only now is it known when the wait for a worker begins.
     if (attemptOf(job.tasks, task) > 0 && !job.spec.serves)
       runOf(state, job).since[task] = state.time - job.createdTime;
+    if (job.retries) noteRetryReady(state, job, task, true);
     woken++;
   }
   becameReady(state, job, first, woken);
@@ -244,6 +247,7 @@ function takeBack(
     run.worker[task] = 0;
     run.since[task] = since;
     sumTask(job, task, 1);
+    if (job.retries && range.to === taskState.ready) noteRetryReady(state, job, task, false);
   }
   count(job, taskState.assigned, -range.count);
   count(job, range.to, range.count);
@@ -268,9 +272,11 @@ export function endTask(
   if (before >= taskState.succeeded) broken(`task ${job.id}/${task} has already ended`);
   const held = before === taskState.assigned && !end.attemptOver;
   const isUndone = end.state !== taskState.succeeded && markUndoDue(state, job, task);
+  if (isUndone && !isUnstartedEnd(end.reason)) pinByAttempt(state, job, task);
   if (job.steps) endSteps(state, job, task, held);
   if (job.flow !== null) leaveFlow(state, job, task);
   endBackoff(job, task);
+  if (job.retries) forgetRetry(state, job, task);
   if (job.saves) setSaves(state, job, task, []);
   const queue = present(state.queues.get(job.spec.queue), "queue");
   if (before === taskState.assigned) queue.assigned--;

@@ -108,6 +108,7 @@ function fromElsewhere(before: readonly EncodedBatch[]): EncodedBatch[] {
   const [worker = 0] = state.workers.keys();
   for (const isSilent of [true, false]) add(term, { kind: "workerSilent", v: 1, worker, isSilent });
   for (const holds of [true, false, true]) add(term, { kind: "workerHolds", v: 1, worker, holds });
+  add(term, { kind: "workerProbed", v: 1, job: moved.job, worker });
   const [ended = 0] = state.retirable;
   add(term, { kind: "jobsDeleted", v: 1, jobs: [ended, delayed?.number ?? 0] });
   add(term, { kind: "retired", v: 1, job: ended });

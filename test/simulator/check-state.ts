@@ -1,7 +1,7 @@
 // Recounts a state from its columns and throws at the first counter that differs. It also checks that the
 // derived structures (timers, unsettled, sweeping) cover everything that they must.
 
-import { keyOfClass } from "../../src/core/classes.ts";
+import { keyOfClass, restrictedKey } from "../../src/core/classes.ts";
 import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
 import {
   stateOf,
@@ -39,9 +39,10 @@ import { holds, same, type Counted, timersOf } from "./counted.ts";
 import { jobsIn } from "../../src/core/job-line.ts";
 import { bytesPerOccurrence } from "../../src/core/hooks/occurrences.ts";
 import { allSteps, stepsOf } from "../../src/core/steps/steps.ts";
-import { suspectsKey, waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
+import { waitsAsSuspect } from "../../src/core/hosted/suspects.ts";
 import type { Timer } from "../../src/core/timers.ts";
 import { recountSettling } from "./check-settling.ts";
+import { bytesOfRetries } from "../../src/core/retries/records.ts";
 
 export { digestOf } from "../../src/core/digest.ts";
 
@@ -196,7 +197,7 @@ function hasFamily(state: State, { flow, spec, number }: Job): boolean {
 
 function countJob(job: Job, counts: readonly number[], held: number, counted: Counted): void {
   const { spec } = job;
-  counted.bytes += bytesOfJob(job) + bytesOfColumns(job);
+  counted.bytes += bytesOfJob(job) + bytesOfColumns(job) + bytesOfRetries(job.retries);
   for (const { children } of job.flow?.families.values() ?? []) {
     counted.bytes += children.size * bytesPerChild;
   }
@@ -245,9 +246,10 @@ function checkClasses(state: State, counted: Counted): void {
     // A parent that must wait for sleepers would hold back the other tasks of its class (F8).
     for (const job of jobs.flatMap((number) => state.jobs.get(number) ?? [])) {
       const isHeld = [...state.workers.values()].some((one) => hasEnoughAsleep(state, job, one));
-      const isApart = key === parentKeyOf(job) || waitsAsSuspect(job);
+      const isRestricted = waitsAsSuspect(job) || own.splitFrom === parentKeyOf(job);
+      const isApart = key === parentKeyOf(job) || isRestricted;
       holds(!isHeld || isApart, `job ${job.number} is not set apart`);
-      same(suspectsKey(job) ?? "", waitsAsSuspect(job) ? key : "", `job ${job.number} suspects`);
+      same(restrictedKey(state, job) ?? "", isRestricted ? key : "", `job ${job.number} class`);
     }
     holds(own.headSince >= 0, `class ${key} waits since never`);
     if (own.reserved !== 0) {

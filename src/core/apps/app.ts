@@ -15,6 +15,12 @@ export interface AppVersion extends NewVersion {
   readonly seenWall: number;
   /** When its last worker left, or 0 while it has one. */
   leftWall: number;
+  /** Read it with `rankOf`. Absent if the version was first seen below feature level 9. */
+  readonly rank?: number;
+  /** The cluster time of the last change of one of its serving workers (see fallback.ts). */
+  servedTime?: number;
+  /** The highest rank of the jobs that have fallen back to it. */
+  warnedRank?: number;
   /** Set once a hosted worker has run it. */
   isHosted?: true;
   /** Derived: the tasks by their names. A task's undo is offered as another task (Q17). */
@@ -38,6 +44,8 @@ export interface Definition {
   readonly task: ManifestTask;
   /** Its version is current or live, or its app `hasHosted`. Otherwise only the jobs that exist go by it. */
   readonly isOffered: boolean;
+  /** The lowest rank among the live versions that have this name, or Infinity. */
+  oldestLiveRank: number;
   /** The same objects for all jobs without options, so that their kind is found at once. */
   readonly code: AppCode;
   readonly timeouts: Timeouts;
@@ -54,7 +62,17 @@ export interface AppSet {
   readonly current: string;
 }
 
-export type AppNote = CurrentNote | WorkerNote;
+export type AppNote = CurrentNote | WorkerNote | FallbackNote;
+
+/** Jobs with steps have begun to resume on `version`, which is older than their own. */
+interface FallbackNote {
+  readonly about: "app.changed";
+  readonly app: string;
+  readonly version: string;
+  /** The first such job, and its own version in words. */
+  readonly job: number;
+  readonly from: string;
+}
 
 /** A worker has taken up a version. */
 interface WorkerNote {

@@ -29,14 +29,15 @@ export function manifestOf(tasks: readonly TaskSketch[], version = "v1", app = "
   return { app, version, tasks: whole };
 }
 
-/** Registers a worker that runs this app, and returns its number. The cluster gets the newest level. */
+/** Registers a worker that runs this app, and returns its number. The cluster gets this level. */
 export function appWorker(
   cluster: Cluster,
   id: string,
   manifest: Manifest,
   more: Partial<WorkerInfo> = {},
+  level: number = featureLevels[1],
 ): number {
-  cluster.state.featureLevel = featureLevels[1];
+  cluster.state.featureLevel = level;
   const answer = cluster.register({ id, protocol: 5, ...more }, { manifest });
   if (!answer.ok) throw new Error(answer.message);
   return answer.worker;

@@ -136,7 +136,7 @@ describe("versions", () => {
     appWorker(cluster, "w2", shop("v2", 3));
     const { state } = cluster;
     const stored = encodeState(state);
-    expect(stored).toMatchObject({ version: 7 });
+    expect(stored).toMatchObject({ version: 9 });
     const copy = decodeState(structuredClone(stored));
     expect([copy.apps, copy.definitions]).toEqual([state.apps, state.definitions]);
     expect(digestOf(copy)).toBe(digestOf(state));

@@ -7,6 +7,10 @@ import type { Effect } from "../effect.ts";
 import type { State } from "../state.ts";
 import { hasHosted, isLive, type App, type AppSet, type AppVersion } from "./app.ts";
 import { undoName } from "../../protocol/apps/undos.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
+import { regroupPinned } from "./pins.ts";
+import { rankOf, rankOfNew } from "./ranks.ts";
+import { levelOf } from "../masters/level-table.ts";
 
 type StoredVersion = Omit<AppVersion, "byName" | "exported">;
 export type StoredApp = Omit<App, "versions"> & { readonly versions: readonly StoredVersion[] };
@@ -14,13 +18,15 @@ export type StoredApp = Omit<App, "versions"> & { readonly versions: readonly St
 export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): void {
   const { app: name, added, current } = entry;
   const app: App = state.apps.get(name) ?? { name, versions: new Map(), current: "" };
+  const hasRanks = state.featureLevel >= ninthLevel;
+  const rank = added && hasRanks && { rank: rankOfNew(state, app, added.announced) };
   for (const dropped of entry.dropped) {
     state.bytes -= bytesOf(app.versions.get(dropped));
     app.versions.delete(dropped);
   }
   if (added) {
     const { announced, tasks } = added;
-    const times = { seenTime: state.time, seenWall: state.wall, leftWall: 0 };
+    const times = { seenTime: state.time, seenWall: state.wall, leftWall: 0, ...rank };
     app.versions.set(added.name, withTasks({ name: added.name, announced, tasks, ...times }));
     state.bytes += bytesOf(added);
   }
@@ -33,7 +39,9 @@ export function applyAppSet(state: State, entry: AppSet, effects: Effect[]): voi
   const tasks = app.versions.get(current)?.exported;
   if (tasks === undefined) state.apps.delete(name);
   else state.apps.set(name, app);
+  const defined = new Map(state.definitions);
   deriveDefinitions(state);
+  if (hasRanks) regroupPinned(state, defined);
   if (tasks === undefined || current === before) return;
   const change = { app: name, version: current, before, isNew: added !== null, tasks };
   effects.push({ kind: "note", note: { about: "app.changed", ...change } });
@@ -69,24 +77,30 @@ function deriveDefinitions({ apps, definitions }: State): void {
   const all = [...apps.values()].flatMap((app) => {
     const ofOld = Number(hasHosted(app));
     return [...app.versions.values()].map((version, place) => {
-      const rank = isLive(version) ? 3 : version.name === app.current ? 2 : ofOld;
-      return { app, version, place, rank };
+      const precedence = isLive(version) ? 3 : version.name === app.current ? 2 : ofOld;
+      return { app, version, place, precedence };
     });
   });
   const best = all.toSorted(
     (a, b) =>
-      b.rank - a.rank ||
+      b.precedence - a.precedence ||
       b.version.leftWall - a.version.leftWall ||
       byText(a.app.name, b.app.name) ||
       b.place - a.place,
   );
   definitions.clear();
-  for (const { app, version, rank } of best) {
+  for (const { app, version, precedence } of best) {
     const code = { kind: "app", app: app.name } as const;
+    const isOffered = precedence > 0;
+    const oldestLiveRank = isLive(version) ? rankOf(app, version) : Infinity;
     for (const [name, task] of version.byName) {
-      if (definitions.has(name)) continue;
+      const known = definitions.get(name);
+      if (known) {
+        known.oldestLiveRank = Math.min(known.oldestLiveRank, oldestLiveRank);
+        continue;
+      }
       const timeouts = { queuedMs: task.timeouts.queuedMs, runMs: 0, silenceMs: 0 };
-      definitions.set(name, { app, version, task, isOffered: rank > 0, code, timeouts });
+      definitions.set(name, { app, version, task, isOffered, oldestLiveRank, code, timeouts });
     }
   }
 }
@@ -117,6 +131,17 @@ export function describeApp({ name, current, versions }: App): unknown[] {
     one.seenTime,
     one.leftWall,
     ...(one.isHosted ? ["hosted"] : []),
+    ...(isRanked(one) ? [one.rank, one.servedTime, one.warnedRank] : []),
   ]);
   return [name, current, each];
+}
+
+/** The feature level that a snapshot with this app needs. */
+export function levelOfApp(app: App): number {
+  if ([...app.versions.values()].some(isRanked)) return ninthLevel;
+  return hasHosted(app) ? levelOf("workerRegistered", 2) : levelOf("appSet");
+}
+
+function isRanked({ rank, servedTime, warnedRank }: AppVersion): boolean {
+  return (rank ?? servedTime ?? warnedRank) !== undefined;
 }

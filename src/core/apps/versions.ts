@@ -11,6 +11,7 @@ import { refuse, type Refusal } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { hasHosted, isLive, type App, type AppVersion, type NewVersion } from "./app.ts";
+import { versionOf } from "./ranks.ts";
 
 /** Refuses the registration of the worker `id` with this manifest. */
 export function checkManifest(state: State, id: string, manifest: Manifest): Refusal | undefined {
@@ -46,10 +47,6 @@ function checkManifestLevel(state: State, { tasks }: Manifest): Refusal | undefi
 /** Whether the version that the worker runs has a task of this name. */
 export function offers(state: State, worker: Worker, task: string): boolean {
   return versionOf(state, worker)?.byName.has(task) === true;
-}
-
-function versionOf({ apps }: State, { info: { app } }: Worker): AppVersion | undefined {
-  return app && apps.get(app.name)?.versions.get(app.version);
 }
 
 /** The app's workers that are neither lost nor gone. */

@@ -1,8 +1,9 @@
-// Sentences about named jobs whose task no worker has.
+// Sentences about named jobs whose task or version no worker has.
 
 import { age } from "../../protocol/text.ts";
 import { isLive } from "../apps/app.ts";
-import type { Job, State } from "../state.ts";
+import type { Job, State, Worker } from "../state.ts";
+import { isOlderThanJob, ownVersionText } from "../apps/ranks.ts";
 
 /** Undefined unless the job is named, and no worker that is here has its name. */
 export function unofferedText(state: State, { spec }: Job, wall = state.wall): string | undefined {
@@ -15,4 +16,10 @@ export function unofferedText(state: State, { spec }: Job, wall = state.wall): s
   const since = age(Math.max(0, wall - version.leftWall));
   const had = `${none} Version ${version.name} of ${app.name} defined it until ${since} ago`;
   return isOffered ? `${had}, when its last worker left.` : `${had}, and ${app.current} does not.`;
+}
+
+/** Undefined unless the job runs on a version that is older than its steps. */
+export function fallbackText(state: State, job: Job, worker: Worker): string | undefined {
+  if (!isOlderThanJob(state, job, worker)) return undefined;
+  return `The job has steps from ${ownVersionText(state, job)}, but runs on the older version ${worker.info.app?.version}.`;
 }

@@ -72,6 +72,8 @@ export function smallestChange(
   if (full) steps.push({ kind: "runningMax", queue: queue.name, to: running + 1 });
   const all = refusalsOf(state, job, ailing);
   if (all.some(({ by }) => by.length === 0)) return steps;
+  // Only some workers would help, and the explanation says which.
+  if (all.some(({ by }) => by.includes("version"))) return steps;
   const able = all.filter((one) => isAble(one) && !drains(one.worker));
   if (able.length === 0) return [...steps, changeOfWorkers(state, job, all)];
   if (steps.length > 0 || queue.pace?.waits === true || keyRoom(state, job) === 0) return steps;

@@ -29,12 +29,13 @@ import { unconfirmedText, waitLeft, type WaitLeft } from "./wait-left.ts";
 import { orderText } from "./in-line.ts";
 import { keyPauseText, retryLaterText } from "./retry-later.ts";
 import { policyOf } from "../apps/policy.ts";
-import { unofferedText } from "./apps.ts";
+import { fallbackText, unofferedText } from "./apps.ts";
 import { isSuspended } from "../steps/steps.ts";
 import { waitTexts, type WaitWords } from "./steps.ts";
 import { isSuspect, waitsAsSuspect } from "../hosted/suspects.ts";
 import { suspectText } from "./hosted.ts";
 import { heldKeyText, predecessorTexts } from "./settling.ts";
+import { retryOf } from "../retries/groups.ts";
 
 export interface Explanation {
   readonly state: TaskState;
@@ -105,7 +106,7 @@ function reasonsFor(
     return waitTexts(state, job, task, said).map((text) => reason("suspended", text));
   if (awaitsRaise(job, task)) return [reason("memory", raiseText(state, job, task))];
   if (byte === taskState.ready) {
-    const reasons = ready(state, job, time, said);
+    const reasons = ready(state, job, task, time, said);
     if (!isSuspect(job, task) || waitsAsSuspect(job)) return reasons;
     const last = reason(
       "order",
@@ -181,12 +182,16 @@ function assigned(state: State, job: Job, task: number, time: number, said: Work
 function chosen(state: State, job: Job, task: number): Reason | undefined {
   const worker = state.workers.get(workerOf(job.tasks, task));
   if (!worker) return undefined;
+  const fallback = fallbackText(state, job, worker);
+  if (fallback !== undefined) return reason("fallback", fallback, [worker.info.id]);
   const others = [...state.workers.values()].filter(
     (one) => one !== worker && isSuitable(state, job, one),
   );
   const { id } = worker.info;
   if (others.length === 0)
     return reason("placed", `${id} is the only worker that can run it.`, [id]);
+  if (retryOf(job, task)?.failedOn.includes(worker.number) === false)
+    return reason("placed", `It is a retry, and ${id} has not failed it before.`, [id]);
   const all = others.length + 1;
   const own = preferredOf(job, worker);
   const most = Math.max(...others.map((one) => preferredOf(job, one).length));
@@ -287,7 +292,7 @@ function waiting(state: State, job: Job, task: number, left: WaitLeft): Reason[]
   return reasons;
 }
 
-function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[] {
+function ready(state: State, job: Job, task: number, time: number, said: WorkerFacts): Reason[] {
   const queue = present(state.queues.get(job.spec.queue), "queue");
   const tooFew = job.gang ? allowanceTexts(state, job) : [];
   const reasons = tooFew.map((text) => reason("gang", text));
@@ -316,7 +321,7 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
   }
   // Room for one of its tasks does not make a gang the next in line.
   const isNext = !reasons.some(({ rule }) => rule === "gang");
-  const refusals = byWorkers(state, job, time, said).filter(
+  const refusals = byWorkers(state, job, task, time, said).filter(
     ({ rule }) => isNext || rule !== "order",
   );
   // The limit of a queue or key passes, so it is not what matters if no worker could ever run the task.
@@ -326,7 +331,13 @@ function ready(state: State, job: Job, time: number, said: WorkerFacts): Reason[
 }
 
 /** Lists which filter rejects which workers and, if any worker passes, the task's place in the queue. */
-function byWorkers(state: State, job: Job, time: number, said: WorkerFacts): Reason[] {
+function byWorkers(
+  state: State,
+  job: Job,
+  task: number,
+  time: number,
+  said: WorkerFacts,
+): Reason[] {
   const { ailing = new Map<number, string>(), isWorkerComing } = said;
   const unoffered = unofferedText(state, job, said.wall);
   if (unoffered !== undefined) return [reason("offers", unoffered)];
@@ -344,9 +355,11 @@ function byWorkers(state: State, job: Job, time: number, said: WorkerFacts): Rea
     const ails = ailing.get(worker.number);
     // Room that comes free is of no use on a worker that can start nothing.
     const filters = workerFilters.filter(({ name }) => ails === undefined || rankOf(name) > 0);
-    const filter = filters.find((one) => one.refuses(state, job, own, worker) !== undefined);
+    const filter = filters.find(
+      (one) => one.refuses(state, job, own, worker, time, task) !== undefined,
+    );
     const why =
-      filter?.refuses(state, job, own, worker, time) ??
+      filter?.refuses(state, job, own, worker, time, task) ??
       (ails === undefined ? undefined : ailingText(ails));
     if (why === undefined) {
       takers++;
@@ -366,8 +379,12 @@ function byWorkers(state: State, job: Job, time: number, said: WorkerFacts): Rea
   return reasons;
 }
 
-/** 0 if such a worker is only busy, 1 if it takes no work now, and 2 if it could never run the task. */
+/**
+ * -1 if the task passes over such a worker, 0 if the worker is only busy, 1 if it takes no work now, and 2 if it could
+ * never run the task.
+ */
 function rankOf(rule: string): number {
+  if (rule === "version" || rule === "retry") return -1;
   if (rule === "state" || rule === "ailing" || rule === "environment") return 1;
   if (rule === "offers") return 2;
   return workerFilters.some(({ name, passing }) => name === rule && !passing) ? 2 : 0;

@@ -5,7 +5,7 @@ import { taskState } from "../../protocol/model.ts";
 import { stateOf } from "../columns.ts";
 import { present } from "../invariants.ts";
 import { isAsking } from "../flows/asks.ts";
-import { isSuitable } from "../placement/filters.ts";
+import { barOf, isSuitable } from "../placement/filters.ts";
 import type { Job, State } from "../state.ts";
 import { smallestChange, type Change } from "./change.ts";
 import type { WorkerFacts } from "./explain.ts";
@@ -49,7 +49,10 @@ export function outlook(
   // A gang starts when enough has ended at the same moment, which no count of tasks foretells.
   if (job.gang) return { ...nothing, change: gangChange(state, job) };
   const takers = [...state.workers.values()].filter(
-    (worker) => isSuitable(state, job, worker) && !ailing.has(worker.number),
+    (worker) =>
+      isSuitable(state, job, worker) &&
+      !ailing.has(worker.number) &&
+      !barOf(state, job, task, worker, time),
   );
   const line = inLine(state, job, task, takers);
   const change = smallestChange(state, job, line, ailing);

@@ -253,9 +253,9 @@ test("a hosted worker needs level 8, and so does a snapshot that has one", () =>
   cluster.state.featureLevel = 7;
   const refusal = cluster.register({ id: "shop-1", ...hostedInfo() }, { manifest: shop });
   expect([refusal, cluster.entries]).toMatchObject([{ code: "not_yet" }, []]);
-  appWorker(cluster, "w1", manifestOf(["other"], "v1", "store"));
+  appWorker(cluster, "w1", manifestOf(["other"], "v1", "store"), {}, 8);
   expect(encodeState(cluster.state)).toMatchObject({ version: 7 });
-  const worker = cluster.host({ queues: { mail: 2 } });
+  const worker = appWorker(cluster, "shop-1", shop, hostedInfo({ queues: { mail: 2 } }), 8);
   cluster.enqueue("send", 3);
   const stored = structuredClone(encodeState(cluster.state));
   expect(stored).toMatchObject({ version: 8 });

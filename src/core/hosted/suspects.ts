@@ -111,8 +111,8 @@ export function runWithoutSuspects(job: Job, first: number, count: number): numb
 }
 
 /** The key of the class for a job with ready tasks, if they are all suspects. */
-export function suspectsKey(job: Job): string | undefined {
-  return job.suspects && firstUnsuspected(job) < 0 ? job.classKey + keySuffix : undefined;
+export function suspectsKey(job: Job, base: string): string | undefined {
+  return job.suspects && firstUnsuspected(job) < 0 ? base + keySuffix : undefined;
 }
 
 /** Whether the job is in a class of suspects. */

@@ -13,6 +13,7 @@ import { rareOf, wholeSpec } from "./kinds.ts";
 import type { RareFields } from "./rare-fields.ts";
 import { newJob, type HeldSpec } from "./new-job.ts";
 import { encodeSteps, restoreSteps } from "../steps/snapshot.ts";
+import { restoreRetries } from "../retries/history.ts";
 
 type Row = readonly [
   number: number,
@@ -33,7 +34,7 @@ type Row = readonly [
 // oxfmt-ignore
 type ParkedRow = readonly [
   row: Row, attempt: number, failures: number, startedWall: number, attempts: number,
-  attemptsLost: number, runMicros: number, runCount: number, steps: unknown,
+  attemptsLost: number, runMicros: number, runCount: number, steps: unknown, versionRank?: number,
 ];
 
 /** The fields of a job that `newJob` makes, and that no snapshot has as they are. */
@@ -70,7 +71,8 @@ export function encodeJob(job: Job): Plain {
     if (job.callerId !== "") row.push(job.callerId);
     if (!isParked(job)) return row;
     const past = [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount];
-    return [row, ...parkingOf(job), ...past, encodeSteps(job)];
+    const rank = job.versionRank === undefined ? [] : [job.versionRank];
+    return [row, ...parkingOf(job), ...past, encodeSteps(job), ...rank];
   }
   const stored: Loose = {
     ...job,
@@ -78,6 +80,8 @@ export function encodeJob(job: Job): Plain {
   };
   if (job.steps) stored["steps"] = encodeSteps(job);
   else delete stored["steps"];
+  if (job.retries) stored["retries"] = job.retries.byTask;
+  else delete stored["retries"];
   for (const name of derived) delete stored[name];
   if (job.ticket === 0) delete stored["ticket"];
   if (!job.holdsKey) delete stored["holdsKey"];
@@ -104,7 +108,8 @@ export function isSimple(job: Job): boolean {
   if (job.waitsFor.size + job.pairedWith.length + job.dependents.size > 0) return false;
   if (job.data ?? job.flow ?? job.gang ?? job.saves ?? job.ignoresWall) return false;
   if ((job.suspects ?? job.laterRetries ?? job.raisedMemory) || job.deaths.size > 0) return false;
-  if ((job.steps && !isParked(job)) || job.waivesUndos || job.holdsKey) return false;
+  if ((job.steps ?? job.versionRank) && !isParked(job)) return false;
+  if (job.waivesUndos || job.holdsKey) return false;
   return part.createdTime === job.createdTime && job.payloads === job.kind.payloads;
 }
 
@@ -144,6 +149,7 @@ function decodeParked(state: State, [row, attempt, failures, ...past]: ParkedRow
   [job.startedWall, job.attempts, job.attemptsLost, job.runMicros, job.runCount] = past;
   park(job, attempt, failures);
   restoreSteps(job, past[5]);
+  if (past[6] !== undefined) job.versionRank = past[6];
   return job;
 }
 
@@ -167,7 +173,7 @@ export function decodeRow(state: Pick<State, "kinds">, row: Row): Job {
 }
 
 function decodeWhole(state: State, item: Loose): Job {
-  const { spec, classKey: _classKey, amounts: _amounts, steps, ...rest } = item;
+  const { spec, classKey: _classKey, amounts: _amounts, steps, retries, ...rest } = item;
   const [of = 0, labels, delayMs, rare] = Array.isArray(spec) ? (spec as unknown[]) : [];
   const split =
     of === 0
@@ -199,6 +205,7 @@ function decodeWhole(state: State, item: Loose): Job {
       ? parkedColumns(...(tasks as [number, number]))
       : decodeColumns(tasks as Loose),
   });
+  if (retries) restoreRetries(job, retries);
   keyByMemory(job);
   return job;
 }

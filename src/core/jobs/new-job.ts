@@ -29,6 +29,7 @@ import { stepsOf } from "../steps/steps.ts";
 import { countJob } from "../footprint.ts";
 import { attemptsMaxOf } from "../settling/held-keys.ts";
 import { trackNew } from "../settling/track.ts";
+import { pin } from "../apps/pins.ts";
 
 /** A spec as the state holds it. */
 export interface HeldSpec extends Pick<Job, "kind" | "labels" | "delayMs"> {
@@ -161,6 +162,7 @@ function takeOverUndo(
   const original = jobNumbered(state, state.jobNumbers.get(id) ?? 0);
   const before = present(stepsOf(original, task)?.undo, `the undo of task ${id}/${task}`);
   setUndo(state, original, task, { kind: "running", job: job.number });
+  pin(state, job, original.versionRank);
   if (before.kind === "due") dropInput(state, original, task);
   else noteRetirable(state, state.jobs.get(before.job));
   noteSettling(state, original);

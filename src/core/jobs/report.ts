@@ -70,6 +70,9 @@ import { giveBack, releaseTasks, type Returned } from "./give-back.ts";
 import { isUnstartedEnd, noteUnstarted } from "../undos/due.ts";
 import { hasUndo } from "../undos/status.ts";
 import { mayReportOn } from "../apps/scope.ts";
+import { pinByAttempt } from "../apps/pins.ts";
+import { noteAttemptEnd } from "../retries/history.ts";
+import { affectsStreaks, noteOutcome } from "../retries/streaks.ts";
 
 export interface ReportedBlock {
   readonly job: number;
@@ -383,6 +386,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     dataOf(state, job).lastBlob = entry.blobs.at(-1) ?? "";
   }
   const lastWaitEnd = stepsOf(job, 0)?.lastEnd;
+  const isTracked = affectsStreaks(state, job);
   let over = 0;
   let micros = 0;
   for (let i = 0; i < columns.count; i++) {
@@ -397,6 +401,7 @@ export function applyOutcomes(state: State, entry: Outcomes, effects: Effect[]):
     }
     if (own && byte !== taskState.succeeded && isUnstartedEnd(code))
       noteUnstarted(state, job, task);
+    if (isTracked && own) noteOutcome(state, job, task, reason.code);
     endTask(state, job, task, { state: byte, reason: reason.code, attemptOver: own });
     if (own) over++;
     micros += columns.micros[i] ?? 0;
@@ -435,7 +440,9 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   const worker = present(state.workers.get(entry.worker), `worker ${entry.worker}`);
   const started = assignedWall(job, entry.task);
   if (isUnstartedEnd(entry.reason)) noteUnstarted(state, job, entry.task);
+  else pinByAttempt(state, job, entry.task);
   if (entry.charged) chargeFailure(state, job, entry.task);
+  noteAttemptEnd(state, job, entry);
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   if (entry.reason === endReasons.retryLater.code)
     noteRetryLater(state, job, entry.task, entry.attempt);

@@ -77,6 +77,7 @@ export const entryLevels: { readonly [Kind in EntryKind]: Record<VersionOf<Kind>
   environmentResumed: { 1: 7 },
   braked: { 1: 1 },
   reserved: { 1: 1 },
+  workerProbed: { 1: 9 },
 
   // Access
   tokenMade: { 1: 2, 2: 7, 3: 8 },

@@ -74,7 +74,7 @@ function packJob(state: State, job: Job): boolean {
 
 type OptionalName = Exclude<
   { [Name in keyof Job]-?: undefined extends Job[Name] ? Name : never }[keyof Job],
-  "steps"
+  "steps" | "versionRank"
 >;
 
 // A row has none of these fields. A new optional field of `Job` fails to compile here, so that packing cannot drop it.
@@ -82,7 +82,7 @@ type OptionalName = Exclude<
 const optionalNames = Object.keys({
   retriedBy: 0, idReusedBy: 0, ignoresWall: 0, backoffWalls: 0, gang: 0, saves: 0, waivesUndos: 0,
   suspects: 0, laterRetries: 0, outgrown: 0, raisedMemory: 0, cached: 0, hasUpstreamEnded: 0,
-  overtakenBy: 0, holdsKey: 0,
+  overtakenBy: 0, holdsKey: 0, retries: 0,
 } satisfies Record<OptionalName, 0>) as OptionalName[];
 
 /**

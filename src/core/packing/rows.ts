@@ -6,7 +6,7 @@
 //   head       number, kind, parking (0 if delayed, or else the attempt + 1), failures, the sizes of the other sections
 //   deadlines  the cluster time and the wall-clock time of each. They repeat parts of `rest`, to arm timers cheaply.
 //   texts      id, caller's id, labels, rare fields as JSON
-//   rest       the `numberNames`, the steps of a suspended job, the input's checksum
+//   rest       the `numberNames`, the steps of a suspended job, the input's checksum, and since version 9 any `versionRank`
 //   input      the bytes of the input line
 //
 // All but the input are varints. A string is its length and its UTF-16 code units, which preserves lone surrogates (J9).
@@ -317,6 +317,7 @@ class Row implements PackedJob {
       park(job, this.#parking - 1, this.#failures);
       job.steps = steps;
     }
+    if (reader.offset < this.#inputAt) job.versionRank = reader.zigzag();
     recomputeSums(job);
     return job;
   }

@@ -58,6 +58,7 @@ export function writeRow(out: ByteWriter, job: Job): boolean {
   for (const name of numberNames) rest.integer(job[name]);
   if (isParked(job)) writeSteps(present(stepsOf(job, 0), "the steps of a parked job"));
   rest.integer(part.sum);
+  if (job.versionRank !== undefined) rest.integer(job.versionRank);
   if (typeof line !== "string") input.bytes(line);
   else for (let i = 0; i < line.length; i++) input.byte(line.charCodeAt(i));
   const bytes = texts.length + rest.length + input.length;

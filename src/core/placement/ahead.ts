@@ -12,7 +12,7 @@ import { partOf } from "../parts.ts";
 import { keyPaceOf } from "../rates/rates.ts";
 import { areSideBySide, isShared, perSlotOf } from "../sharing.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
-import { isEligible, queueRoom } from "./filters.ts";
+import { isEligible, queueRoom, waitsForOthers } from "./filters.ts";
 import { goesByKind, measureOf } from "./small-jobs.ts";
 
 /** Only this many stuck classes are checked before sending ahead, to keep turns short. */
@@ -131,6 +131,7 @@ function waitingFor(state: State, own: TaskClass, worker: Worker): Job | undefin
   const first = state.jobs.get(firstOf(own.open));
   // One free slot is of no use to a gang, which reserves its room instead (R2).
   if (!first || first.gang) return undefined;
+  if (waitsForOthers(state, first, worker, state.time)) return undefined;
   const queue = present(state.queues.get(own.queue), `queue ${own.queue}`);
   return queueRoom(queue) > 0 && isEligible(state, first, own, worker) ? first : undefined;
 }

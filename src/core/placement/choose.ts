@@ -25,11 +25,12 @@ import {
   orderDepth,
   hasShortBefore,
 } from "./ahead.ts";
-import { isKept, isOpen, isSuitable, queueRoom } from "./filters.ts";
+import { couldEverRun, isAbleAbove, isKept, isOpen, queueRoom, waitsForOthers } from "./filters.ts";
 import { Heap } from "./heap.ts";
 import type { DataLocality } from "./data-locality.ts";
 import { goesByKind, smallWindow } from "./small-jobs.ts";
 import { anyIsSelective, shapeAmong } from "./takes.ts";
+import { versionFloor } from "../apps/fallback.ts";
 
 /** The workers' capacity, as seen by one placement call. */
 export interface PlacementCapacity {
@@ -48,8 +49,10 @@ export interface PlacementCapacity {
   readonly shapes: Map<string, Shape>;
   /** Null until a job with blobs is placed. */
   nearness: DataLocality | null;
-  /** An assignment has left a job with only suspects, whose class this call may not have tried. */
+  /** An assignment has moved its job to another class, which may not be in line yet. */
   hasRegrouped: boolean;
+  /** The cluster time at which a task that was passed over may use more workers, or Infinity. */
+  lookAt: number;
   /** The remaining budget of this call. */
   looks: number;
 }
@@ -67,6 +70,8 @@ interface Shape {
   readonly ahead: Map<string, Heap<Seat>>;
   /** Whether every suitable worker is already reserved. */
   allKept: boolean;
+  /** The workers that a retry may wait for, once one has needed them. */
+  eligible?: readonly Worker[];
 }
 
 /** A worker's entry in a heap. `score` may be stale, but is never too low. */
@@ -81,6 +86,8 @@ export interface Choice {
   readonly worker: Worker;
   readonly count: number;
   readonly ahead: boolean;
+  /** The worker keeps failing, and gets this retry to show whether it has recovered. */
+  readonly isProbe?: boolean;
 }
 
 export function openRoom(
@@ -115,6 +122,7 @@ export function openRoom(
     shapes: new Map(),
     nearness: null,
     hasRegrouped: false,
+    lookAt: Infinity,
     looks,
   };
 }
@@ -126,6 +134,7 @@ export function chooseWorker(
   own: TaskClass,
   task: number,
   stuck: readonly TaskClass[],
+  excluded = none,
 ): Choice | undefined {
   const fits = mayFit(room, job);
   // A task that may have killed a worker is never sent ahead. It would be recalled immediately in favor of an
@@ -133,7 +142,8 @@ export function chooseWorker(
   const depth = job.deaths.has(task) || waitsAsSuspect(job) ? 0 : aheadDepth(room.state, job);
   if (!fits && depth === 0) return undefined;
   const shape = shapeOf(room, job, own);
-  const avoided = avoidedFor(room, shape, job, own, task);
+  const deaths = avoidedFor(room, shape, job, own, task);
+  const avoided = deaths === none ? excluded : [...deaths, ...excluded];
   const free = fits ? chooseFree(room, shape, job, own, avoided, stuck) : undefined;
   if (free && depth > 0 && !free.hosted && goesInBulk(room.state, job, task)) {
     const slots = fitCount(free, job, 1_000_000);
@@ -151,7 +161,7 @@ export function chooseWorker(
   }
   if (depth === 0) return undefined;
   const window = { perSlot: depth, perWorker: inputsAheadMax(job, task) };
-  return chooseAhead(room, shape, job, own, window, stuck);
+  return chooseAhead(room, shape, job, own, window, avoided, stuck);
 }
 
 /**
@@ -191,7 +201,7 @@ export function mayReserve(room: PlacementCapacity, own: TaskClass): boolean {
  * a shape of its own, because fewer workers may be suitable for it (F8).
  */
 function shapeKey({ state, isSelective }: PlacementCapacity, own: TaskClass): string {
-  return state.asleep.has(own.key) ? own.key : shapeAmong(isSelective, own);
+  return state.asleep.has(own.splitFrom ?? own.key) ? own.key : shapeAmong(isSelective, own);
 }
 
 export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shape {
@@ -199,9 +209,11 @@ export function shapeOf(room: PlacementCapacity, job: Job, own: TaskClass): Shap
   if (known) return known;
   const { state } = room;
   room.looks -= room.workers.length;
+  const floor = versionFloor(state, job, room.time, couldEverRun);
+  room.lookAt = Math.min(room.lookAt, floor.until);
   const suitable = room.workers.filter(
     (worker) =>
-      isSuitable(state, job, worker) &&
+      isAbleAbove(state, job, worker, floor.rank) &&
       !hasEnoughAsleep(state, job, worker) &&
       probationLeft(job, worker, room.time) === 0,
   );
@@ -364,6 +376,7 @@ function chooseAhead(
   job: Job,
   own: TaskClass,
   window: AheadWindow,
+  avoided: readonly number[],
   stuck: readonly TaskClass[],
 ): Choice | undefined {
   const key = `${window.perSlot} ${window.perWorker} ${goesByKind(job)} ${weightOf(room, job) < room.weights && own.queue}`;
@@ -385,8 +398,8 @@ function chooseAhead(
     room.looks -= stuck.length > 0 ? 8 : 0;
     return givesWay(room.state, job, worker, stuck) ? 0 : count;
   };
-  let best = firstOf(room, seats, none, scoreOf);
-  for (const worker of othersKept(room, shape.kept, own, none)) {
+  let best = firstOf(room, seats, avoided, scoreOf);
+  for (const worker of othersKept(room, shape.kept, own, avoided)) {
     const seat: Seat = { worker, bonus: 0, score: 0 };
     seat.score = scoreOf(seat);
     if (seat.score > 0 && (!best || isBetter(seat, best))) best = seat;
@@ -459,8 +472,9 @@ export function chooseReserved(
   let best: Worker | undefined;
   for (const worker of shape.suitable) {
     if (worker.hosted || room.state.reserved.has(worker.number)) continue;
+    if (waitsForOthers(room.state, job, worker, room.time)) continue;
     if (!best || emptiness(job, worker) > emptiness(job, best)) best = worker;
   }
-  shape.allKept = best === undefined;
+  shape.allKept = best === undefined && !job.retries;
   return best;
 }

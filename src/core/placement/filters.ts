@@ -4,7 +4,6 @@
 import { limits } from "../../protocol/limits.ts";
 import { lasting, plural } from "../../protocol/text.ts";
 import { fitByAmounts } from "../accounting.ts";
-import { classFor } from "../classes.ts";
 import { failedBuildOf, isPausedFor } from "../environments/failed-builds.ts";
 import { firstOf } from "../job-line.ts";
 import {
@@ -27,6 +26,10 @@ import { offers } from "../apps/versions.ts";
 import { isTaken, notTakenText } from "./takes.ts";
 import { freePlaces, notHostedText, placesOf, runningSuspect } from "../hosted/places.ts";
 import { probationLeft, waitsAsSuspect } from "../hosted/suspects.ts";
+import { versionFloor } from "../apps/fallback.ts";
+import { isOlderThanJob, ownVersionText, rankOn } from "../apps/ranks.ts";
+import { avoidedBy, type Avoided } from "../retries/avoidance.ts";
+import { groupHeads, retryOf } from "../retries/groups.ts";
 
 export interface WorkerFilter {
   readonly name: string;
@@ -37,6 +40,7 @@ export interface WorkerFilter {
     own: TaskClass,
     worker: Worker,
     time?: number,
+    task?: number,
   ) => string | undefined;
   /** Whether the refusal is temporary: it can clear without anyone adding or changing workers. */
   readonly passing: boolean;
@@ -130,6 +134,17 @@ export const workerFilters: readonly WorkerFilter[] = [
     },
   },
   {
+    name: "version",
+    passing: true,
+    refuses(state, job, _own, worker, time = state.time) {
+      if (isNewEnough(state, job, worker, time)) return undefined;
+      const older = `runs the older version ${worker.info.app?.version}, and the job has steps from ${ownVersionText(state, job)}`;
+      const { until } = versionFloor(state, job, time, couldEverRun);
+      if (until === Infinity) return older;
+      return `${older}. It falls back in ${lasting(Math.max(1_000, until - time))}, unless a worker with a newer version joins`;
+    },
+  },
+  {
     name: "environment",
     passing: true,
     refuses(state, job, _own, worker, time = state.time) {
@@ -137,6 +152,17 @@ export const workerFilters: readonly WorkerFilter[] = [
       if (!failed?.isPaused) return undefined;
       const left = lasting(Math.max(1_000, failed.until - time));
       return `could not prepare the environment on ${worker.info.platform} (${failed.why}), and will retry in ${left}`;
+    },
+  },
+  {
+    name: "retry",
+    passing: true,
+    refuses(state, job, _own, worker, time = state.time, task = -1) {
+      const bar = barOf(state, job, task, worker, time);
+      if (!bar) return undefined;
+      if (bar.streak)
+        return `has failed ${bar.streak.failures} similar tasks in a row, so retries wait for another worker`;
+      return `has failed this task, so the retry waits up to ${lasting(Math.max(1_000, bar.until - time))} for another worker`;
     },
   },
   {
@@ -218,13 +244,57 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
   return !isKept(state, own, worker);
 }
 
-/** Checks state, labels, size, drills, apps and builds. The result is the same for all classes of one shape. */
+/** Checks state, labels, size, drills, apps, versions and builds. The result is the same for all classes of one shape. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
-  const fits = isOpen(state, worker) && isLargeEnough(job, worker) && hasLabels(job, worker);
-  if (!isTaken(worker.info.takes, job.spec)) return false;
-  if (worker.hosted && notHostedText(job) !== undefined) return false;
-  if (isPausedFor(job, worker)) return false;
-  return fits && isOnSameSide(job, worker) && hasCode(state, job, worker);
+  if (!isOpen(state, worker) || isPausedFor(job, worker)) return false;
+  return couldEverRun(state, job, worker) && isNewEnough(state, job, worker, state.time);
+}
+
+/** A job with steps does not return to an older version, unless it has to fall back (U11). */
+export function isNewEnough(state: State, job: Job, worker: Worker, time: number): boolean {
+  if (!isOlderThanJob(state, job, worker)) return true;
+  return rankOn(state, worker) >= versionFloor(state, job, time, couldEverRun).rank;
+}
+
+/**
+ * The workers that a retry may wait for (S16). One that is silent or has yet to reach a new leader counts, or a failover
+ * would hand the backlog to a broken worker that registers first.
+ */
+export function eligibleForRetry(state: State, job: Job, time: number): Worker[] {
+  const floor = versionFloor(state, job, time, couldEverRun);
+  return [...state.workers.values()].filter(
+    (worker) =>
+      (worker.state === "active" || worker.state === "suspect") &&
+      isAbleAbove(state, job, worker, floor.rank) &&
+      (!worker.hosted || placesOf(worker.hosted, job).limit > 0),
+  );
+}
+
+/** `isSuitable` without the worker's state, for callers that check many workers against one version floor. */
+export function isAbleAbove(state: State, job: Job, worker: Worker, floor: number): boolean {
+  if (isPausedFor(job, worker) || !couldEverRun(state, job, worker)) return false;
+  return floor === 0 || rankOn(state, worker) >= floor;
+}
+
+/** What keeps a retry off the worker at this time, if anything does. */
+export function barOf(
+  state: State,
+  job: Job,
+  task: number,
+  { number }: Worker,
+  time: number,
+): Avoided | undefined {
+  const retry = retryOf(job, task);
+  const hasStreak = retry && state.streaks.get(job.parentKey)?.byWorker.has(number);
+  if (!hasStreak && !retry?.failedOn.includes(number)) return undefined;
+  const avoided = avoidedBy(state, job, task, eligibleForRetry(state, job, time));
+  return avoided.find(({ worker, until }) => worker === number && until > time);
+}
+
+/** Whether all ready tasks of the job are retries that wait for other workers than this one. */
+export function waitsForOthers(state: State, job: Job, worker: Worker, time: number): boolean {
+  if (!job.retries) return false;
+  return groupHeads(job, job.retries).every((task) => barOf(state, job, task, worker, time));
 }
 
 /** A named job goes by its name alone, so it survives when its task moves to an app of another name (U5). */
@@ -301,10 +371,10 @@ export function keeps(state: State, own: TaskClass): boolean {
 
 /** Whether the worker passes the permanent filters, such as app, labels and size. */
 export function couldEverRun(state: State, job: Job, worker: Worker): boolean {
-  const own = classFor(state, job);
-  return workerFilters.every(
-    (filter) => filter.passing || filter.refuses(state, job, own, worker) === undefined,
-  );
+  if (!isLargeEnough(job, worker) || !hasLabels(job, worker)) return false;
+  if (!isTaken(worker.info.takes, job.spec)) return false;
+  if (worker.hosted && notHostedText(job) !== undefined) return false;
+  return isOnSameSide(job, worker) && hasCode(state, job, worker);
 }
 
 /** How many more of the queue's tasks may run. It is 0 while the queue waits for its rate. */

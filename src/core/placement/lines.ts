@@ -17,6 +17,8 @@ export interface QueueLine {
   /** The queue's most urgent class. `others` holds the rest, if any. */
   first: TaskClass;
   readonly others: Heap<TaskClass> | null;
+  /** Some of its classes are split, so their jobs must be merged back into one order. */
+  readonly hasSplit: boolean;
   share: number;
   /** The time since which `first` has waited. It is cached, like `share`, so that sorting stays cheap. */
   since: number;
@@ -41,10 +43,12 @@ export function queueLines(
       else some.push(own);
     }
     if (first === undefined) continue;
-    const others = some === undefined ? null : new Heap(some, isMoreUrgent);
+    const hasSplit = some !== undefined && some.some(isSplit);
+    const others =
+      some === undefined ? null : new Heap(some, hasSplit ? isNextSooner : isMoreUrgent);
     if (others !== null) first = others.pop() ?? first;
     const share = shareOf(totals, queue);
-    lines.push({ queue, first, others, share, since: first.headSince });
+    lines.push({ queue, first, others, hasSplit, share, since: first.headSince });
   }
   return new Heap(lines, goesBefore);
 }
@@ -56,8 +60,8 @@ export function standAgain(
   line: QueueLine,
   isDone: boolean,
 ): void {
-  // Another class may have the next tenant's job.
-  const yields = !isDone && line.queue.tickets !== null && line.others !== null;
+  // Another class may have the next tenant's job, or the next oldest one.
+  const yields = !isDone && (line.queue.tickets !== null || line.hasSplit) && line.others !== null;
   if (yields) line.others?.push(line.first);
   const first = isDone || yields ? line.others?.pop() : line.first;
   if (!first) return;
@@ -67,12 +71,21 @@ export function standAgain(
   lines.push(line);
 }
 
-function isMoreUrgent(a: TaskClass, b: TaskClass): boolean {
+function isSplit({ splitFrom }: TaskClass): boolean {
+  return splitFrom !== null;
+}
+
+/** Otherwise an old job that waits for its key would let newer ones overtake the split-off jobs of their own keys. */
+function isNextSooner(a: TaskClass, b: TaskClass): boolean {
+  return isMoreUrgent(a, b, (own) => frontOf(own.open) ?? frontOf(own));
+}
+
+function isMoreUrgent(a: TaskClass, b: TaskClass, head = headOf): boolean {
   if (a.priority !== b.priority) return a.priority > b.priority;
   // Children go first, because their parents keep processes and memory until they have ended (F8).
   if (a.depth !== b.depth) return a.depth > b.depth;
-  const headA = headOf(a);
-  const headB = headOf(b);
+  const headA = head(a);
+  const headB = head(b);
   return headA && headB ? byTicket(headA, headB) : byText(a.key, b.key) < 0;
 }
 

@@ -26,6 +26,7 @@ import type { Choice, PlacementCapacity } from "./choose.ts";
 import { isEligible, isKept } from "./filters.ts";
 import type { LocalBytes, DataLocality } from "./data-locality.ts";
 import { byTicket, jobsIn } from "../job-line.ts";
+import { retryOf } from "../retries/groups.ts";
 
 interface Task {
   readonly job: Job;
@@ -117,6 +118,7 @@ function slotsOf(worker: Worker, job: Job): number {
 
 /** A task that avoids a worker is placed by itself, when its turn has come, and is never sent ahead. */
 function hasHistory(job: Job, task: number): boolean {
+  if (retryOf(job, task)) return true;
   return job.deaths.has(task) || isSuspect(job, task) || job.data?.lacks.has(task) === true;
 }
 
@@ -156,7 +158,7 @@ function* firstTasks(head: Head, ofOtherJobs: boolean): Generator<Task> {
   if (hasHistory(head.job, head.task)) return yield head;
   let left: number = limits.headTasksMax;
   for (const job of ofOtherJobs ? firstJobs(head.room.state, head) : [head.job]) {
-    const first = firstReady(job.tasks);
+    const first = job === head.job ? head.task : firstReady(job.tasks);
     const states = job.tasks.state.subarray(0, first + passedMax);
     for (let task = first; task >= 0; task = states.indexOf(taskState.ready, task + 1)) {
       if (!hasHistory(job, task)) yield { job, task };

@@ -26,13 +26,16 @@ import { emit, type Turn } from "../turn.ts";
 import { stuckClassesMax } from "./ahead.ts";
 import { chooseReserved, chooseWorker, mayReserve, mayTake, openRoom } from "./choose.ts";
 import type { Choice, PlacementCapacity } from "./choose.ts";
-import { keeps, keyRoom, queueRoom } from "./filters.ts";
+import { isNewEnough, keeps, keyRoom, queueRoom, waitsForOthers } from "./filters.ts";
 import { reserveForGang, roomBesideGang } from "./gang-reservation.ts";
 import { placeGang, type HostOf } from "./gangs.ts";
 import { fairCount, queueLines, standAgain, totalAmounts } from "./lines.ts";
-import { chooseNear, goesNear } from "./near.ts";
+import { chooseNear, goesNear, type Head } from "./near.ts";
 import { DataLocality } from "./data-locality.ts";
 import { recallsFor, type Recalled, type ExemptWorkers } from "./recall.ts";
+import { noteFallback } from "../apps/fallback.ts";
+import { groupHeads, retryOf, runInGroup } from "../retries/groups.ts";
+import { chooseForRetry } from "./choose-retry.ts";
 
 export interface PlaceOptions extends ExemptWorkers {
   /** The most tasks to assign in this turn. The leader lowers it when the journal is nearly full. */
@@ -71,20 +74,28 @@ function placeClasses(turn: Turn, options: PlaceOptions): Placed {
   if (state.classes.size === 0 || options.tasksMax === 0) {
     return { more: false, ...recallsFor(turn, stuck, options) };
   }
+  if (state.reserved.size > 0) dropUselessReservations(turn);
   const before = new Map(state.reserved);
   const kept = [...before].filter(([, own]) => keeps(state, own));
-  const isUnfinished = fill(turn, options, stuck);
+  const room = openRoom(turn, looksPerTurn, options.resting);
+  const isUnfinished = fill(turn, room, options, stuck);
   // If reservations changed, the classes that were tried before the change need another try.
   const reservationsChanged =
     kept.some(([worker, own]) => state.reserved.get(worker) !== own || !keeps(state, own)) ||
     [...state.reserved.keys()].some((worker) => !before.has(worker));
-  return { more: isUnfinished || reservationsChanged, ...recallsFor(turn, stuck, options) };
+  const { recalls, lookAt } = recallsFor(turn, stuck, options);
+  const more = isUnfinished || reservationsChanged;
+  return { more, recalls, lookAt: Math.min(lookAt, room.lookAt) };
 }
 
 /** Returns true if classes may be left untried. Classes that found no room are added to `stuck`. */
-function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
+function fill(
+  turn: Turn,
+  room: PlacementCapacity,
+  options: PlaceOptions,
+  stuck: TaskClass[],
+): boolean {
   const { state } = turn;
-  const room = openRoom(turn, looksPerTurn, options.resting);
   const totals = totalAmounts(room.workers);
   stuck.push(...passedBefore(state));
   const isNew = ({ key }: TaskClass) => !state.passedOver.has(key);
@@ -97,12 +108,16 @@ function fill(turn: Turn, options: PlaceOptions, stuck: TaskClass[]): boolean {
   let runs = 0;
   const isHolding = holdsStarts(turn);
   while (left > 0 && room.looks > 0) {
-    if (stuck.length >= siftAt) {
-      // Most remaining classes probably need what is now full. Dropping them in one pass is far cheaper.
+    if (stuck.length >= siftAt || room.hasRegrouped) {
+      // After many stuck classes, the others probably need what is full too. Dropping them in one pass is far cheaper.
+      const keepsAll = room.hasRegrouped;
       const tried = new Set(stuck);
-      const isLeft = (own: TaskClass) => mayPlace(turn, room, own) && isNew(own) && !tried.has(own);
+      const isLeft = (own: TaskClass) =>
+        (keepsAll || mayPlace(turn, room, own)) && isNew(own) && !tried.has(own);
       lines = queueLines(state, totals, isLeft);
-      siftAt = stuck.length * 8;
+      if (keepsAll) room.looks -= state.classes.size;
+      else siftAt = stuck.length * 8;
+      room.hasRegrouped = false;
     }
     const line = lines.pop();
     if (!line) break;
@@ -179,28 +194,39 @@ function placeSome(turn: Turn, queue: Queue, own: TaskClass, step: PlacementRoun
     if (spare === 0) continue;
     const most = Math.min(step.most, spare, queueRoom(queue), keyRoom(state, job), byRate);
     if (most === 0) return 0;
-    const first = nextTask(job);
-    if (first < 0) continue;
     const avoids = job.deaths.size > 0;
     if (avoids && looked >= limits.headTasksMax) continue;
     looked++;
-    let choice: Choice | undefined;
-    if (goesNear(job, first)) {
-      const nearness = (room.nearness ??= new DataLocality(state, turn.blobs, room));
-      const near = chooseNear({ room, nearness, job, task: first, own, stuck: step.stuck });
-      if (near) return assignRun(turn, room, { ...near, count: countFor(near, most, step) });
-    } else choice = chooseWorker(room, job, own, first, step.stuck);
-    if (!choice) {
-      // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
-      // avoids a worker, or it has a key and a job without one can still be sent ahead.
-      const isLast = job.spec.concurrency === null || looked >= limits.headTasksMax;
-      if (!avoids && isLast) return 0;
-      continue;
+    for (const task of job.retries ? groupHeads(job, job.retries) : [nextTask(job)]) {
+      const run = chooseRun(turn, { job, task, own }, most, step);
+      if (run) return assignRun(turn, room, run);
     }
-    const count = avoids ? 1 : readyRun(job.tasks, first, countFor(choice, most, step));
-    return assignRun(turn, room, { job, task: first, worker: choice.worker, count });
+    // The other jobs have the same needs, so they will not fit either. There are two exceptions: this job
+    // avoids a worker, or it has a key and a job without one can still be sent ahead.
+    const isLast = job.spec.concurrency === null || looked >= limits.headTasksMax;
+    if (!avoids && isLast) return 0;
   }
   return 0;
+}
+
+function chooseRun(
+  turn: Turn,
+  { job, task, own }: Pick<Head, "job" | "task" | "own">,
+  most: number,
+  step: PlacementRound,
+): Run | undefined {
+  const { room, stuck } = step;
+  const isRetry = retryOf(job, task) !== undefined;
+  if (!isRetry && goesNear(job, task)) {
+    const nearness = (room.nearness ??= new DataLocality(turn.state, turn.blobs, room));
+    const near = chooseNear({ room, nearness, job, task, own, stuck });
+    return near && { ...near, count: countFor(near, most, step) };
+  }
+  const choice = (isRetry ? chooseForRetry : chooseWorker)(room, job, own, task, stuck);
+  if (!choice) return undefined;
+  const { worker, isProbe = false } = choice;
+  const count = job.deaths.size > 0 ? 1 : readyRun(job.tasks, task, countFor(choice, most, step));
+  return { job, task, worker, isProbe, count: job.retries ? runInGroup(job, task, count) : count };
 }
 
 /** A job's suspects start after its other ready tasks. */
@@ -214,7 +240,7 @@ function countFor(choice: Choice, most: number, step: PlacementRound): number {
   return Math.min(most, fair, limits.sliceTasksMax);
 }
 
-interface Run extends Pick<Choice, "worker" | "count"> {
+interface Run extends Pick<Choice, "worker" | "count" | "isProbe"> {
   readonly job: Job;
   readonly task: number;
 }
@@ -223,6 +249,9 @@ function assignRun(turn: Turn, room: PlacementCapacity, run: Run): number {
   const { job, task: first, worker } = run;
   const count = job.suspects ? runWithoutSuspects(job, first, run.count) : run.count;
   worker.assignedElsewhere = 0;
+  const { apartKey } = job;
+  if (run.isProbe)
+    emit(turn, { kind: "workerProbed", v: 1, job: job.number, worker: worker.number });
   emit(turn, {
     kind: "assigned",
     v: 1,
@@ -232,7 +261,7 @@ function assignRun(turn: Turn, room: PlacementCapacity, run: Run): number {
     attempt: attemptOf(job.tasks, first) + 1,
     worker: worker.number,
   });
-  if (waitsAsSuspect(job)) room.hasRegrouped = true;
+  if (job.apartKey !== apartKey && firstReady(job.tasks) >= 0) room.hasRegrouped = true;
   return count;
 }
 
@@ -245,6 +274,17 @@ function reserveIfStarved(turn: Turn, room: PlacementCapacity, own: TaskClass): 
   if (!job || queueRoom(queue) === 0) return;
   const best = chooseReserved(room, job, own);
   if (best) emit(turn, { kind: "reserved", v: 1, classKey: own.key, worker: best.number });
+}
+
+/** A split class may lose the use of its reserved worker, which would then stay idle. */
+function dropUselessReservations(turn: Turn): void {
+  const { state, time } = turn;
+  for (const [number, own] of state.reserved) {
+    const [job, worker] = [frontOf(own.open), state.workers.get(number)];
+    if (own.splitFrom === null || !job || !worker) continue;
+    if (!isNewEnough(state, job, worker, time) || waitsForOthers(state, job, worker, time))
+      emit(turn, { kind: "reserved", v: 1, classKey: own.key, worker: 0 });
+  }
 }
 
 /** Whether the class has waited long enough to reserve a worker and has none. */
@@ -260,6 +300,7 @@ export function applyAssigned(state: State, entry: Assigned, effects: Effect[]):
   if (own?.reserved === worker.number) reserve(state, own, 0);
   const waitedMs = readyForMs(state, job, entry.first);
   assign(state, job, entry, worker);
+  if (job.versionRank !== undefined) noteFallback(state, job, worker, effects);
   effects.push({
     kind: "start",
     worker: entry.worker,

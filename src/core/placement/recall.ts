@@ -11,7 +11,7 @@ import { present } from "../invariants.ts";
 import type { Job, State, TaskClass, Worker } from "../state.ts";
 import type { Turn } from "../turn.ts";
 import { averageMicros, getsOneAhead, isRecalled, isTiny } from "./ahead.ts";
-import { isEligible } from "./filters.ts";
+import { barOf, isEligible } from "./filters.ts";
 import { goesByKind, smallAheadSince } from "./small-jobs.ts";
 import { classFor } from "../classes.ts";
 import { pauseOf } from "../rates/key-pauses.ts";
@@ -40,12 +40,16 @@ export interface Recalled {
 /** A recall takes two commits and records every attempt, so a shorter backlog is done sooner where it is. */
 const backlogMicrosMin = 20_000;
 
+/** How often to check whether a retry that was sent ahead may go to an idle worker that it has avoided. */
+const retryRecheckMs = 1_000;
+
 /** `stuck` are classes with ready tasks that found no room. */
 export function recallsFor(
-  { state, time }: Turn,
+  turn: Turn,
   stuck: readonly TaskClass[],
   { recalling, resting }: ExemptWorkers,
 ): Recalled {
+  const { state, time } = turn;
   const busy = [...state.workers.values()].filter(
     (worker) => worker.aheadCount > 0 && worker.state === "active" && !recalling.has(worker.number),
   );
@@ -62,12 +66,14 @@ export function recallsFor(
       continue;
     }
     moving.push(worker);
+    if (state.jobs.get(worker.ahead.at(-1)?.job ?? 0)?.retries)
+      lookAt = Math.min(lookAt, time + retryRecheckMs);
     const until = keepsUntil(state, worker, since);
     if (until <= time) due.push(worker);
     lookAt = Math.min(lookAt, since + limits.aheadAgeMs, until > time ? until : Infinity);
   }
   makeWay(state, stuck, moving, recalls);
-  balance(state, due, resting, recalls);
+  balance(turn, due, resting, recalls);
   return { recalls, lookAt };
 }
 
@@ -149,11 +155,12 @@ function makeWay(
 
 /** For each idle worker, recalls half of a backlog that it could take over from a busy worker. */
 function balance(
-  state: State,
+  turn: Turn,
   busy: readonly Worker[],
   resting: ReadonlySet<number>,
   recalls: Recall[],
 ): void {
+  const { state } = turn;
   const recalled = new Set(recalls.map(({ worker }) => worker));
   // Longest backlog first. The sort is stable, so ties stay in order of worker number.
   const from = busy
@@ -168,9 +175,9 @@ function balance(
     const run = worker?.ahead[worker.ahead.length - 1];
     if (!worker || !run) return;
     const job = present(state.jobs.get(run.job), `job ${run.job}`);
-    if (!couldHelp(state, job, helper)) {
-      if (getsOneAhead(state, job))
-        looks -= helpAnother(state, helper, { from, next, looks }, recalls);
+    if (!couldHelp(turn, job, worker, helper)) {
+      if (job.retries || getsOneAhead(state, job))
+        looks -= helpAnother(turn, helper, { from, next, looks }, recalls);
       continue;
     }
     recalls.push(...laterHalf(state, worker, job, helper));
@@ -198,16 +205,17 @@ function laterHalf(state: State, { number, ahead }: Worker, last: Job, helper: W
  * cannot help with it. A worker that is helped leaves `from`. Returns the number of workers checked.
  */
 function helpAnother(
-  state: State,
+  turn: Turn,
   helper: Worker,
   { from, next, looks }: { readonly from: Worker[]; readonly next: number; readonly looks: number },
   recalls: Recall[],
 ): number {
   const others = from.slice(next + 1, next + 1 + looks);
-  for (const [i, { number, ahead }] of others.entries()) {
+  for (const [i, worker] of others.entries()) {
+    const { number, ahead } = worker;
     const run = present(ahead.at(-1), "attempts ahead");
-    const job = present(state.jobs.get(run.job), `job ${run.job}`);
-    if (!couldHelp(state, job, helper)) continue;
+    const job = present(turn.state.jobs.get(run.job), `job ${run.job}`);
+    if (!couldHelp(turn, job, worker, helper)) continue;
     recalls.push({ worker: number, job: run.job, count: takenBy(helper, job, run.count) });
     from.splice(next + 1 + i, 1);
     return i + 1;
@@ -221,10 +229,22 @@ function takenBy(helper: Worker, job: Job, backlog: number): number {
   return helper.hosted ? fitCount(helper, job, half) : half;
 }
 
-function couldHelp(state: State, job: Job, helper: Worker): boolean {
+function couldHelp({ state, time }: Turn, job: Job, busy: Worker, helper: Worker): boolean {
   // An open place may be left empty for a class that waits (S9).
   const room = state.classes.size > 0 ? freeSlots(helper, job, 1) : fitCount(helper, job, 1);
   if (room === 0) return false;
   const own = classFor(state, job);
-  return own.ready === 0 && isEligible(state, job, own, helper);
+  if (own.ready > 0 || !isEligible(state, job, own, helper)) return false;
+  return !job.retries || !barOf(state, job, lastSent(job, busy), helper, time);
+}
+
+/** The task that a recall takes first. If it avoids the helper, it would only come back. */
+function lastSent({ number, tasks }: Job, worker: Worker): number {
+  for (const { job, first, count } of worker.ranges.toReversed()) {
+    for (let task = first + count - 1; job === number && task >= first; task--) {
+      if (stateOf(tasks, task) === taskState.assigned && workerOf(tasks, task) === worker.number)
+        return task;
+    }
+  }
+  return -1;
 }

@@ -21,6 +21,7 @@ import { isWallDoubted } from "../wall-waits.ts";
 import { changeSteps } from "./hold.ts";
 import { nothing, stepsOf, type OpenWait, type StepsAdded, type TaskSteps } from "./steps.ts";
 import { mayWrite } from "../masters/level-table.ts";
+import { pinByRecords } from "../apps/pins.ts";
 
 export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect[]): void {
   const { task, attempt, request, records, blobs } = entry;
@@ -29,7 +30,7 @@ export function applyStepsAdded(state: State, entry: StepsAdded, effects: Effect
   // A backup finds the blobs of a job by this record.
   if (blobs.length > 0) dataOf(state, job);
   for (const hash of entry.payloads) useStored(state, job, hash);
-  append(state, job, { task, records }, effects);
+  append(state, job, { task, records: pinByRecords(state, job, entry) }, effects);
   if (attempt === 0) return;
   changeSteps(state, job, task, (steps) => void Object.assign(steps, { attempt, request }));
   if (job.suspects && records.some(isFinished)) clearHostLosses(state, job, task);

@@ -29,6 +29,9 @@ import { keepsOut, type StartedAttempt } from "./worker.ts";
 import { settleApp } from "../apps/versions.ts";
 import { delayAfterLoss, lossesLeft, noteHostLoss } from "../hosted/suspects.ts";
 import { armForgetting } from "./forget-worker.ts";
+import { noteServing } from "../apps/fallback.ts";
+import { pinByAttempt } from "../apps/pins.ts";
+import { dropStreaks } from "../retries/streaks.ts";
 
 type TaskPair = readonly [job: number, task: number];
 
@@ -160,6 +163,7 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   }
   const hasNewSuspects = noteHostLoss(state, onHost);
   effects.push({ kind: "note", note: lossOf(worker, entry) });
+  noteServing(state, worker);
   worker.cordoned = keepsOut(worker);
   worker.state = entry.gone ? "gone" : "lost";
   worker.lostReason = entry.reason;
@@ -167,6 +171,7 @@ export function applyWorkerLost(state: State, entry: WorkerLost, effects: Effect
   worker.lostTime = state.time;
   state.away.add(worker.number);
   armForgetting(state, worker);
+  dropStreaks(state, worker.number);
   for (const range of tasksOn(state, worker)) {
     requeue(state, worker, range, hasNewSuspects, effects);
   }
@@ -191,6 +196,7 @@ function requeue(
 ): void {
   const job = present(state.jobs.get(range.job), `job ${range.job}`);
   const over = range.first + range.count;
+  if (job.steps) for (let task = range.first; task < over; task++) pinByAttempt(state, job, task);
   for (let task = range.first; task < over; task++) {
     if (isHeld(job.tasks, task)) {
       release(state, job, task, worker);

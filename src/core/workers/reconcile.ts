@@ -4,7 +4,7 @@
 // So does a member of a gang whose round is broken (R6).
 
 import { attemptOf, isHeld } from "../columns.ts";
-import { present } from "../invariants.ts";
+import { jobNumbered, present } from "../invariants.ts";
 import { isBroken } from "../gangs/ends.ts";
 import { memberLeft } from "../gangs/reports.ts";
 import { tasksOn } from "../on-worker.ts";
@@ -14,6 +14,8 @@ import type { Job, State, TaskRange, Worker } from "../state.ts";
 import { emit, type Turn } from "../turn.ts";
 import { replicaStopped } from "../services/replica-ends.ts";
 import { runningRecord, serviceOf } from "../services/service-record.ts";
+import { giveBack } from "../jobs/give-back.ts";
+import { isNewEnough } from "../placement/filters.ts";
 
 export interface HeldRange {
   readonly job: number;
@@ -122,7 +124,17 @@ export function settleHeld(turn: Turn, request: SettleHeldRequest): Answer {
   for (const [job, tasks] of over) {
     emit(turn, { kind: "released", v: 1, job, worker: worker.number, tasks });
   }
+  if (worker.info.app) withdrawFromOlder(turn, worker, request.held);
   return { ok: true };
+}
+
+/** A lost order must not be sent again if the worker has loaded an older version meanwhile (U11). */
+function withdrawFromOlder(turn: Turn, worker: Worker, held: readonly HeldRange[]): void {
+  const { state, time } = turn;
+  for (const range of reconcile(state, worker, held).resend) {
+    if (!isNewEnough(state, jobNumbered(state, range.job), worker, time))
+      giveBack(turn, worker, range);
+  }
 }
 
 /** The attempts of ended tasks that hold amounts according to the state, but that the worker does not list. */

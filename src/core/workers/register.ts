@@ -22,6 +22,8 @@ import { changeTo, deadlineOf, isAway, isDraining, isSilent, keepsOut } from "./
 import type { StartedAttempt } from "./worker.ts";
 import { announce, checkManifest, freeIfUnoffered, settleApp } from "../apps/versions.ts";
 import { checkScope } from "../apps/scope.ts";
+import { noteServing } from "../apps/fallback.ts";
+import { dropStreaks } from "../retries/streaks.ts";
 
 export interface RegisterRequest {
   readonly kind: "register";
@@ -119,6 +121,8 @@ export function applyWorkerRegistered(
 ): void {
   const { info } = entry;
   const known = state.workers.get(entry.worker);
+  if (known) noteServing(state, known);
+  if (known && known.info.app?.version !== info.app?.version) dropStreaks(state, known.number);
   noteRegistered(known, info, effects);
   noteVersion(known?.info, info, effects);
   const total = new Map(

@@ -9,6 +9,7 @@ import { refuse, type Answer } from "../refusal.ts";
 import type { State, Worker } from "../state.ts";
 import { addTimer } from "../timers.ts";
 import { emit, type Turn } from "../turn.ts";
+import { noteServing } from "../apps/fallback.ts";
 
 export type StartedAttempt = readonly [job: number, task: number, attempt: number];
 
@@ -150,6 +151,7 @@ export function applyWorkerChanged(state: State, entry: WorkerChanged, effects: 
     (drains(entry.state) &&
       (entry.deadline !== worker.drainDeadline || entry.exit !== worker.drainExit));
   noteChanged(worker, entry, effects);
+  noteServing(state, worker);
   worker.state = entry.state;
   if (!isDraining(worker)) delete worker.isSilentInDrain;
   worker.drainDeadline = entry.deadline;

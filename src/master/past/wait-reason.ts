@@ -69,6 +69,10 @@ function ofWorkers(state: State, job: Job, task: number, reasons: readonly Reaso
   if (all.length === 0) return { rule: "workers", text: "for a worker to join" };
   if (!all.some((worker) => hasCode(state, job, worker)))
     return { rule: "needs", text: `for a worker whose app defines task ${job.spec.task}` };
+  const closest = reasons[0]?.rule;
+  if (closest === "version")
+    return { rule: closest, text: "for a worker with its own version or a newer one" };
+  if (closest === "retry") return { rule: closest, text: "for another worker to retry it" };
   const suitable = all.filter((worker) => isSuitable(state, job, worker));
   if (suitable.length === 0) {
     if (reasons.every(({ rule }) => rule === "hosted"))

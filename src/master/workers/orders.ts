@@ -19,6 +19,7 @@ import { upstreamResults, type RecentBlocks } from "./upstream-results.ts";
 import type { Definition } from "../../core/apps/app.ts";
 import { policyOf, type Policy } from "../../core/apps/policy.ts";
 import { raisedSpec } from "../../core/memory/outgrown.ts";
+import { isOlderThanJob, ownVersionText } from "../../core/apps/ranks.ts";
 
 export interface AssignedRange {
   readonly job: number;
@@ -60,12 +61,12 @@ interface KindTexts {
 /** Builds the orders for one worker, in the form that its version reads. */
 export function orderMessages(
   state: State,
-  { info }: Worker,
+  worker: Worker,
   starts: readonly AssignedRange[],
   { unseal, token, recent }: OrderSecrets,
 ): readonly (MasterRun | MasterStart)[] {
-  if (info.protocol < runProtocol) return startMessages(state, starts, unseal, token);
-  return runMessages(state, starts, { unseal, token, recent, isExpanded: false });
+  if (worker.info.protocol < runProtocol) return startMessages(state, starts, unseal, token);
+  return runMessages(state, starts, { unseal, token, recent, worker, isExpanded: false });
 }
 
 export function startMessages(
@@ -79,16 +80,16 @@ export function startMessages(
   );
 }
 
+interface RunOptions extends OrderSecrets {
+  readonly worker?: Worker;
+  readonly isExpanded: boolean;
+}
+
 /** Each message has up to about 1 MiB as it is sent. One that is expanded repeats the kind for each job. */
 function runMessages(
   state: State,
   starts: readonly AssignedRange[],
-  {
-    unseal = cannotOpen,
-    token = "",
-    recent,
-    isExpanded,
-  }: OrderSecrets & { readonly isExpanded: boolean },
+  { unseal = cannotOpen, token = "", recent, worker, isExpanded }: RunOptions,
 ): MasterRun[] {
   const messages: MasterRun[] = [];
   const kinds = new Map<string, number>();
@@ -105,7 +106,9 @@ function runMessages(
     const job = state.jobs.get(start.job);
     if (!job) continue;
     const text = kindText(state, job, unseal);
-    const common = extrasOf(job, start, token);
+    let common = extrasOf(job, start, token);
+    if (worker && isOlderThanJob(state, job, worker))
+      common = { ...common, fallbackFrom: ownVersionText(state, job) };
     const { number, id, labels } = job;
     for (const { first, count, inputs } of piecesOf(job, start)) {
       let kind = kinds.get(text);

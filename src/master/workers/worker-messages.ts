@@ -49,6 +49,7 @@ import { takesSchema } from "../../protocol/job-spec.ts";
 import { factsSchema } from "../../protocol/compute/facts.ts";
 import { isStepName } from "../../protocol/apps/step-name.ts";
 import { followUpKinds } from "../../protocol/model/steps.ts";
+import { defaultVersion } from "../../lib/default-version.ts";
 
 interface WorkerIncarnation {
   readonly id: WorkerId;
@@ -315,8 +316,12 @@ function parseManifest(manifest: unknown): Manifest {
 
 /** Truncates human-readable text, and parses a manifest. */
 function shortened(message: WorkerMessage): WorkerMessage {
-  if (message.kind === "register" && message.manifest !== undefined)
-    return { ...message, manifest: parseManifest(message.manifest) };
+  if (message.kind === "register" && message.manifest !== undefined) {
+    const manifest = parseManifest(message.manifest);
+    const isUnversioned = manifest.version === defaultVersion(message.manifest.tasks);
+    const info = isUnversioned ? { ...message.info, isUnversioned } : message.info;
+    return { ...message, info, manifest };
+  }
   if (message.kind === "goodbye")
     return { ...message, reason: truncateText(message.reason, textMax) };
   if (message.kind === "logChunk" && message.problem !== undefined) {

@@ -153,6 +153,12 @@ export const flowLimits = {
    */
   newVersionMs: 15 * 60_000,
   /**
+   * How long jobs with steps wait after their own version and all newer ones have lost their last worker.
+   * @reached They resume on an older version, with a warning.
+   * @user
+   */
+  versionWaitMs: 60_000,
+  /**
    * Delay before retrying an input that one of two live versions rejected.
    * @reached The task becomes ready again.
    */

@@ -103,6 +103,22 @@ export const placementLimits = {
    * @reached The class reserves a worker.
    */
   reserveAfterMs: 60_000,
+  /**
+   * How long a retry waits for a worker that has not failed it, after its backoff.
+   * @reached It may return to the same worker, unless that worker keeps failing.
+   * @user
+   */
+  retryElsewhereMs: 30_000,
+  /**
+   * Consecutive failures of similar tasks on one worker.
+   * @reached Until it succeeds, it gets only occasional retries, if another worker could run them.
+   */
+  failingStreak: 3,
+  /**
+   * Retries that a failing worker gets as probes, at doubling intervals that add up to about two hours.
+   * @reached It gets all waiting retries, unless another worker is working through them.
+   */
+  probesMax: 8,
 
   // Rates
 

@@ -100,6 +100,8 @@ export interface CallFacts {
   readonly unusable?: string | undefined;
   /** Set once a step's function has ended. Only views read it, so it cannot change a replay. */
   readonly timing?: StepTiming | undefined;
+  /** The rank of the app's version that made the call (U11). Masters add it, and do not send it to workers. */
+  readonly versionRank?: number | undefined;
 }
 
 /**
@@ -178,3 +180,10 @@ export type EventOutcome = (typeof eventOutcomes)[number];
 
 /** The label of a child that `ctx.invoke` created. Its value is the name of the step. */
 export const stepLabel = "skein.step";
+
+/** A worker may send a record's call back, and a request cannot have a rank. */
+export function withoutVersionRank(record: StepRecord): StepRecord {
+  if (record.call?.versionRank === undefined) return record;
+  const { versionRank: _rank, ...call } = record.call;
+  return { ...record, call };
+}

@@ -55,6 +55,8 @@ export interface WorkerInfo {
   readonly takes?: Takes;
   /** The version of an app that it runs. The manifest is stored once per version, not per worker. */
   readonly app?: { readonly name: string; readonly version: string };
+  /** Set by the leader for a hosted worker without `version`, whose default says nothing about its code (U11). */
+  readonly isUnversioned?: true;
   /** Set if it runs inside the process of its app. It then has no amounts, devices or `slotsMax`. */
   readonly hosted?: Hosted;
   /** The hash of its token, if that has the role `app`. The leader sets it, whatever the worker has sent (D19). */

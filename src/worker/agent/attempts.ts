@@ -127,6 +127,12 @@ export class WorkerAttempts {
     if (!job) throw new RangeError(`received an order for job ${range.job} without its descriptor`);
     const refusal = this.#refusal(job, range);
     if (refusal !== undefined) return this.#decline(job, range, refusal);
+    if (range.fallbackFrom !== undefined) {
+      this.#o.log.warn("resuming a job on an older version, because no newer one has a worker", {
+        job: job.descriptor.id,
+        stepsFrom: range.fallbackFrom,
+      });
+    }
     const known = this.#jobs.known(job.number);
     const line = job.descriptor.serves ? this.replicas : this.#orders;
     const isNew = (task: number) => known.add(range.attempt, task);

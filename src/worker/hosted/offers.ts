@@ -3,7 +3,7 @@
 // Changes are registered in batches, one at a time, so a refusal is always about one known batch. It does not say which
 // task has caused it, so that task is found by bisection. The limits go with the first half, or jobs could exceed them.
 
-import { createHash } from "node:crypto";
+import { defaultVersion } from "../../lib/default-version.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import type { ManifestTask } from "../../protocol/model/apps.ts";
@@ -174,10 +174,8 @@ export class Offers {
       .toSorted((a, b) => (a.name < b.name ? -1 : 1));
     const limitsOf = (kind: "queue" | "task") =>
       Object.fromEntries(all.flatMap((one) => (one.kind === kind ? [[one.name, one.limit]] : [])));
-    // A closure cannot be hashed, so only a change of the names or settings is a new version.
-    const hash = () => createHash("sha256").update(JSON.stringify(tasks)).digest("hex");
     return {
-      manifest: { app: this.#app, version: this.#version ?? hash().slice(0, 12), tasks },
+      manifest: { app: this.#app, version: this.#version ?? defaultVersion(tasks), tasks },
       places: { queues: limitsOf("queue"), tasks: limitsOf("task") },
     };
   }

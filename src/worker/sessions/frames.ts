@@ -185,6 +185,7 @@ const generation: Check = (value) =>
 const rangeExtras = {
   round: maybe(round),
   suspectPerSlot: maybe(isPositive),
+  fallbackFrom: maybe(isString),
   failures: maybe(isCount),
   origin: maybe(fields({ seed: isString, offset: isCount, renewed: maybe(listOf(generation)) })),
 };

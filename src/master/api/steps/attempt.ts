@@ -14,7 +14,12 @@ import { requireKnown, securePayloads } from "../jobs/named-payloads.ts";
 import { checkInbox } from "../jobs/submit.ts";
 import { wholeRecords } from "../records/whole-records.ts";
 import { payloadsOf, readLine } from "../data/kept-line.ts";
-import { firstStepTypes, hasStepValue, type StepRecord } from "../../../protocol/model/steps.ts";
+import {
+  firstStepTypes,
+  hasStepValue,
+  withoutVersionRank,
+  type StepRecord,
+} from "../../../protocol/model/steps.ts";
 import type { Bearer } from "../../access/bearer.ts";
 
 export async function handleAttemptSteps(
@@ -40,7 +45,7 @@ export async function handleAttemptSteps(
       : await wholeRecords(context.master, name, { after, count });
   const blocked = context.master.journal.failure?.text ?? whyNoRoom(context.master);
   return {
-    records: body.version ? news : news.map(forOldWorker),
+    records: news.map(body.version ? withoutVersionRank : forOldWorker),
     holdsUp,
     ...(blocked && { blocked }),
   };

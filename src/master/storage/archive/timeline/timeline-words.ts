@@ -80,7 +80,7 @@ export function noteWords(
     case "data.freed":
       return { ...nobody, kind, level: "info", ...dataWords(note) };
     case "app.changed":
-      return appWords(note);
+      return appWords(note, job.id);
     case "service.changed":
       return { ...nobody, kind, ...serviceWords(note), facts: { service: note.record.name } };
     case "schedule.changed":
@@ -239,11 +239,15 @@ function messageOf(error: Uint8Array | null): string {
   }
 }
 
-function appWords(note: AppNote): TimelineEvent {
+function appWords(note: AppNote, job: string): TimelineEvent {
   const { about: kind, app, version } = note;
   if ("worker" in note) {
     const row = ofWorker(note.worker, kind, "info", `is running version ${version} of ${app}`);
     return { ...row, facts: { version } };
+  }
+  if ("from" in note) {
+    const text = `Jobs with steps from ${note.from} of ${app} fall back to the older version ${version}, because no newer one has a worker. The first is ${job}`;
+    return { ...nobody, kind, level: "warn", text, job };
   }
   const what = note.isNew ? `was deployed with ${plural(note.tasks, "task")}` : "is current again";
   const after = note.before === "" ? "" : `, replacing ${note.before}`;

@@ -1,0 +1,221 @@
+// Which versions run a job that has steps.
+
+import { expect, it } from "vitest";
+import { limits } from "../../protocol/limits.ts";
+import { endReasons } from "../../protocol/model.ts";
+import type { GivenOptions } from "../../protocol/model/apps.ts";
+import type { WorkerInfo } from "../../protocol/model/workers.ts";
+import { lines } from "../cluster.fixture.ts";
+import { workerOf } from "../columns.ts";
+import { digestOf } from "../digest.ts";
+import { wholeSpec } from "../jobs/kinds.ts";
+import { packPages } from "../packing/pack.ts";
+import { decodeState, encodeState } from "../snapshot.ts";
+import type { Job } from "../state.ts";
+import { recordsForRetry } from "../steps/copy.ts";
+import { UndoCluster } from "../undos/undos.fixture.ts";
+import { appWorker, enqueue, manifestOf, type TaskSketch } from "./apps.fixture.ts";
+
+const order: TaskSketch = { name: "order", undo: true };
+const charge = { type: "value", name: "charge", value: "1", call: { code: "", after: 0 } } as const;
+
+/** Each worker runs one job at a time. Among idle workers, the first one is chosen. */
+class Rollout extends UndoCluster {
+  start(version: string, more: Partial<WorkerInfo> = {}, tasks = [order]): number {
+    const id = `w${this.state.nextWorker}`;
+    return appWorker(this, id, manifestOf(tasks, version), more);
+  }
+
+  /** A job that is running on this worker. */
+  begin(worker: number, given?: GivenOptions): Job {
+    this.resting = new Set([...this.state.workers.keys()].filter((one) => one !== worker));
+    const job = enqueue(this, "order", given);
+    this.resting = new Set();
+    return job;
+  }
+
+  /** A job that has begun on this worker, and waits for the event "paid". */
+  waiting(worker: number, given?: GivenOptions): Job {
+    const job = this.begin(worker, given);
+    this.record(job, { type: "wait", name: "paid", ms: 86_400_000 });
+    this.suspend(job);
+    // A short job would be sent ahead to its busy worker.
+    job.runMicros = 1_000_000;
+    return job;
+  }
+
+  resume(job: Job): string | undefined {
+    this.send(job, "paid");
+    return this.versionOf(job);
+  }
+
+  versionOf({ number }: Job): string | undefined {
+    return this.state.workers.get(workerOf(this.job(number).tasks, 0))?.info.app?.version;
+  }
+
+  restore(): void {
+    const before = digestOf(this.state);
+    this.state = decodeState(structuredClone(encodeState(this.state)));
+    expect(digestOf(this.state)).toBe(before);
+  }
+}
+
+function rollout() {
+  const shop = new Rollout();
+  return { shop, v1: shop.start("v1"), v2: shop.start("v2") };
+}
+
+it("a job waits for its busy version however long that takes, and blocks no job behind it", () => {
+  const { shop, v2 } = rollout();
+  const [job, busy] = [shop.waiting(v2), shop.begin(v2)];
+  shop.resume(job);
+  shop.wait(10 * limits.versionWaitMs);
+  expect(shop.why(job)).toBe(
+    "No worker can run it right now. w1: runs the older version v1, and the job has steps from version v2.",
+  );
+  expect(shop.versionOf(enqueue(shop, "order"))).toBe("v1");
+  shop.end(busy);
+  expect(shop.versionOf(job)).toBe("v2");
+});
+
+it("a job that has moved to a newer version does not move back, even if it recorded nothing there", () => {
+  const { shop, v1, v2 } = rollout();
+  const [job, busy] = [shop.waiting(v1), shop.begin(v1)];
+  expect(shop.resume(job)).toBe("v2");
+  shop.end(busy);
+  shop.lose(v2);
+  expect(shop.letters(job)).toBe("r");
+  shop.start("v3");
+  expect(shop.versionOf(job)).toBe("v3");
+});
+
+it("an attempt that is given back unstarted leaves the job on its own version", () => {
+  const { shop, v1 } = rollout();
+  const [job, busy] = [shop.waiting(v1), shop.begin(v1)];
+  shop.resume(job);
+  shop.end(busy);
+  shop.giveBack(job);
+  expect(shop.versionOf(job)).toBe("v1");
+});
+
+it.each([
+  ["the same tasks", [order]],
+  ["other tasks", [order, "mail"]],
+])("an old instance that restarts with %s is still old", (_, tasks) => {
+  const { shop, v1, v2 } = rollout();
+  const job = shop.waiting(v2);
+  shop.begin(v2);
+  shop.lose(v1);
+  shop.resume(job);
+  shop.start("v1", {}, tasks);
+  expect([shop.letters(job), shop.versionOf(enqueue(shop, "order"))?.slice(0, 2)]).toEqual([
+    "r",
+    "v1",
+  ]);
+});
+
+it.each(["lost", "cordoned"])(
+  "jobs fall back a minute after their version's worker is %s",
+  (how) => {
+    const { shop, v2 } = rollout();
+    const [first, second] = [shop.waiting(v2), shop.waiting(v2)];
+    shop.wait(5 * limits.versionWaitMs);
+    if (how === "lost") shop.lose(v2);
+    else shop.ask({ kind: "drain", worker: v2, deadlineMs: 0, exit: false, undo: false });
+    shop.start("v3", {}, ["mail"]);
+    shop.resume(first);
+    shop.wait(limits.versionWaitMs - 5_000);
+    expect(shop.why(first)).toContain("It falls back in 5");
+    shop.restore();
+    shop.wait(5_000);
+    const note = expect.objectContaining({ job: first.number, from: "version v2", version: "v1" });
+    expect(shop.effects).toContainEqual({ kind: "note", note });
+    shop.end(shop.job(first.number));
+    expect(shop.resume(second)).toBe("v1");
+  },
+);
+
+it("a job falls back no further than it must", () => {
+  const { shop } = rollout();
+  const v3 = shop.start("v3");
+  const job = shop.waiting(v3);
+  shop.lose(v3);
+  shop.wait(limits.versionWaitMs);
+  expect(shop.resume(job)).toBe("v2");
+});
+
+it.each([false, true])("a job keeps its version through a failover (packed: %s)", (isPacked) => {
+  const { shop, v2 } = rollout();
+  const job = shop.waiting(v2);
+  shop.wait(5 * limits.versionWaitMs);
+  packPages(shop.state, Infinity, () => isPacked);
+  expect(shop.state.jobs.packedCount).toBe(Number(isPacked));
+  shop.restore();
+  shop.state.term++;
+  shop.start("v1", { id: "w1" });
+  expect(shop.resume(job)).toBeUndefined();
+  shop.start("v2", { id: "w2" });
+  expect(shop.versionOf(job)).toBe("v2");
+});
+
+it("an undo and its retry run on the version of their job", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.begin(v2);
+  shop.end(job, endReasons.finalError.code);
+  const undo = shop.undoOf(job);
+  expect(shop.versionOf(undo)).toBe("v2");
+  shop.end(undo, endReasons.finalError.code);
+  shop.tryRetry(undo);
+  expect(shop.undosOf(job).map((one) => shop.versionOf(one))).toEqual(["v2", "v2"]);
+});
+
+it("a job that inherits steps runs on their version", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.begin(v2);
+  shop.record(job, charge);
+  const archived = shop.effects.flatMap((one) => (one.kind === "steps" ? one.records : []));
+  shop.end(job);
+  const steps = [{ at: 0, records: recordsForRetry(archived), payloads: [] }];
+  const rest = { open: false, key: null, archived: new Map(), strictQueues: false };
+  const parts = [{ ...lines(1), steps }];
+  shop.ask({ kind: "submit", id: "f".repeat(16), spec: wholeSpec(job), parts, ...rest });
+  expect(shop.versionOf(shop.job(job.number + 1))).toBe("v2");
+});
+
+it("a lost order is not sent again to a worker that has loaded an older version", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.waiting(v2);
+  shop.resume(job);
+  shop.start("v1", { id: "w2" });
+  shop.ask({ kind: "settleHeld", worker: v2, incarnation: "w2-1", held: [] });
+  expect(shop.letters(job)).toBe("r");
+});
+
+it("a reserved worker that loads an older version is free for other jobs", () => {
+  const shop = new Rollout();
+  shop.begin(shop.start("v1"));
+  const v2 = shop.start("v2");
+  const [job, busy] = [shop.waiting(v2), shop.begin(v2)];
+  shop.resume(job);
+  shop.wait(limits.reserveAfterMs);
+  expect(shop.state.reserved.has(v2)).toBe(true);
+  shop.start("v1", { id: "w2" });
+  shop.end(busy);
+  expect(shop.versionOf(enqueue(shop, "order"))).toBe("v1");
+});
+
+it("a worker without a version holds no job back", () => {
+  const { shop } = rollout();
+  const unversioned = shop.start("0123456789ab", { isUnversioned: true });
+  const job = shop.waiting(unversioned);
+  shop.lose(unversioned);
+  expect(shop.resume(job)).toBe("v1");
+});
+
+it("a failed step is retried on the same worker rather than on an older version", () => {
+  const { shop, v2 } = rollout();
+  const job = shop.begin(v2, { retry: { attempts: 2, backoffMs: 0 } });
+  shop.record(job, charge);
+  shop.end(job, endReasons.error.code);
+  expect([shop.letters(job), shop.versionOf(job)]).toEqual(["a", "v2"]);
+});

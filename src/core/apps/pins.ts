@@ -1,0 +1,69 @@
+// Pins a job with steps to the newest version that has run it (U11). Only `apply` may call these functions.
+
+import type { StepRecord } from "../../protocol/model/steps.ts";
+import { regroup } from "../classes.ts";
+import { workerOf } from "../columns.ts";
+import { frontOf, jobsIn } from "../job-line.ts";
+import { ninthLevel } from "../masters/feature-level.ts";
+import type { Job, State } from "../state.ts";
+import { stepsOf, type StepsAdded } from "../steps/steps.ts";
+import { sumVersionRank } from "../sums.ts";
+import { rankOn } from "./ranks.ts";
+
+/**
+ * Pins the job by new records, and returns them as the archive stores them. Each carries its version's rank, so a
+ * retry is pinned by exactly the steps that it inherits.
+ */
+export function pinByRecords(state: State, job: Job, entry: StepsAdded): readonly StepRecord[] {
+  const { task, attempt, records } = entry;
+  if (!mayPin(state, job)) return records;
+  if (attempt === 0) {
+    for (const { call } of records) pin(state, job, call?.versionRank);
+    return records;
+  }
+  const versionRank = rankOfAttempt(state, job, task);
+  if (versionRank === 0) return records;
+  pin(state, job, versionRank);
+  return records.map((one) => (one.call ? { ...one, call: { ...one.call, versionRank } } : one));
+}
+
+/** Called before an attempt that may have started is taken off its worker. It may have run a step without recording it. */
+export function pinByAttempt(state: State, job: Job, task: number): void {
+  const steps = stepsOf(job, task);
+  // Events alone do not depend on any code.
+  if (!steps || (steps.attempt + steps.used === 0 && !steps.undo)) return;
+  if (mayPin(state, job)) pin(state, job, rankOfAttempt(state, job, task));
+}
+
+function mayPin({ featureLevel }: State, { spec, gang }: Job): boolean {
+  return spec.code.kind === "app" && !gang && featureLevel >= ninthLevel;
+}
+
+function rankOfAttempt(state: State, job: Job, task: number): number {
+  const worker = state.workers.get(workerOf(job.tasks, task));
+  return worker && !worker.info.isUnversioned ? rankOn(state, worker) : 0;
+}
+
+/** A job's rank never falls, so a job that has fallen back returns to its own version when that is back. */
+export function pin(state: State, job: Job, rank = 0): void {
+  if (rank <= (job.versionRank ?? 0)) return;
+  sumVersionRank(job, -1);
+  job.versionRank = rank;
+  sumVersionRank(job, 1);
+  state.touched.jobs.add(job.number);
+  regroup(state, job);
+}
+
+/**
+ * Pinned jobs have classes of their own only while an older version is live, so that they cost nothing between
+ * deploys. This moves the ready ones when their task's oldest live version has changed.
+ */
+export function regroupPinned(state: State, before: State["definitions"]): void {
+  const pinned: Job[] = [];
+  for (const own of state.classes.values()) {
+    const task = frontOf(own)?.spec.task ?? "";
+    if (before.get(task)?.oldestLiveRank === state.definitions.get(task)?.oldestLiveRank) continue;
+    for (const job of jobsIn(own)) if (job.versionRank !== undefined) pinned.push(job);
+  }
+  for (const job of pinned) regroup(state, job);
+}

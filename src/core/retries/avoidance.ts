@@ -1,0 +1,87 @@
+// Decides which workers a retry avoids, and for how long (S16).
+//
+// A broken worker fails instantly, so it is always free and would get every retry. A retry therefore waits for a worker
+// that has not failed it, if there is one, for up to `retryElsewhereMs`.
+//
+// That alone would only postpone the damage, because a backlog takes the healthy workers longer than any fixed time. So
+// a worker that fails one task after another is treated like an open circuit breaker. It gets one waiting retry at a
+// time as a probe, at intervals that double, until it succeeds. A probe is an ordinary attempt and counts as one, so a
+// task's last attempt is used for it only if no worker has succeeded for a whole interval.
+
+import type { WorkerNumber } from "../../protocol/ids.ts";
+import { limits } from "../../protocol/limits.ts";
+import { policyOf } from "../apps/policy.ts";
+import type { Job, State, Worker } from "../state.ts";
+import { retryOf } from "./groups.ts";
+import type { Streak } from "./records.ts";
+import { isFailing } from "./streaks.ts";
+
+export interface Avoided {
+  readonly worker: WorkerNumber;
+  /** Before this cluster time, the retry does not go there. After it, it does if no other worker is free. */
+  readonly until: number;
+  /** Set if the retry would go there as a probe. */
+  readonly streak?: Streak;
+}
+
+/** `eligible` are the workers that could run the task once they have room. Not all of them are ever avoided. */
+export function avoidedBy(
+  state: State,
+  job: Job,
+  task: number,
+  eligible: readonly Worker[],
+): Avoided[] {
+  const retry = retryOf(job, task);
+  if (!retry || eligible.length < 2) return [];
+  const { failedOn } = retry;
+  const streaks = state.streaks.get(job.parentKey)?.byWorker;
+  const failuresOn = ({ number }: Worker) => streaks?.get(number)?.failures ?? 0;
+  const tried = [...failedOn, ...(job.deaths.get(task) ?? [])];
+  const untried = eligible.filter(({ number }) => !tried.includes(number));
+  // The comparison is relative, so that a few bad inputs do not make a healthy worker look like a broken one.
+  const least = Math.min(...(untried.length > 0 ? untried : eligible).map(failuresOn));
+  const isWorse = (worker: Worker) => failuresOn(worker) >= limits.failingStreak + 2 * least;
+  if (untried.length === 0) {
+    const worse = eligible.filter(isWorse).map(({ number }) => number);
+    return (worse.length > 0 ? worse : failedOn.slice(-1)).map((worker) => ({ worker, until: 0 }));
+  }
+  const until = retry.readyTime + limits.retryElsewhereMs;
+  return eligible
+    .filter((worker) => failedOn.includes(worker.number) || isWorse(worker))
+    .map(({ number: worker }) => {
+      const streak = streaks?.get(worker);
+      if (!streak || !isFailing(streak) || isHopeless(state, job, streak, untried))
+        return { worker, until };
+      if (streak.isProbeDue)
+        return { worker, until: failedOn.includes(worker) ? until : 0, streak };
+      return { worker, until: Math.max(until, nextProbe(state, job, task, streak)), streak };
+    });
+}
+
+/** The wait must end even if the other workers never get to these tasks. */
+function isHopeless(
+  state: State,
+  job: Job,
+  { probes }: Streak,
+  others: readonly Worker[],
+): boolean {
+  if (probes < limits.probesMax) return false;
+  if (state.time - progressTimeOf(state, job) < intervalAfter(limits.probesMax - 1)) return false;
+  const isSimilar = (number: number) => state.jobs.get(number)?.parentKey === job.parentKey;
+  return !others.some(({ active }) => [...active.keys()].some(isSimilar));
+}
+
+function nextProbe(state: State, job: Job, task: number, { probes, probeTime }: Streak): number {
+  const failures = job.tasks.run?.failures[task] ?? 0;
+  const isLast = failures + 1 >= policyOf(state, job.spec).retry.attempts;
+  return Math.max(probeTime, isLast ? progressTimeOf(state, job) : 0) + intervalAfter(probes);
+}
+
+function progressTimeOf({ streaks }: State, { parentKey }: Job): number {
+  return streaks.get(parentKey)?.progressTime ?? 0;
+}
+
+/** The longest interval is more than a day, so that a backlog of tasks that take hours is still protected. */
+function intervalAfter(probes: number): number {
+  return limits.retryElsewhereMs * (1 << Math.min(probes, 12));
+}
