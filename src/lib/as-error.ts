@@ -1,10 +1,10 @@
 /** Converts any thrown value to an Error. */
 export function asError(thrown: unknown): Error {
-  if (thrown instanceof Error) return thrown;
   try {
+    if (thrown instanceof Error && typeof thrown.message === "string") return thrown;
     return new Error(String(thrown));
   } catch {
-    // An object without a prototype has no `toString`.
+    // An object without a prototype has no `toString`, and a proxy or a getter may throw.
     return new Error("a value that is not an error was thrown", { cause: thrown });
   }
 }

@@ -20,6 +20,7 @@ import type {
 } from "../client/named/types.ts";
 import type { StreamOptions } from "../client/task-stream.ts";
 import type { Added } from "../protocol/added.ts";
+import { calledWhileLoading } from "../protocol/apps/while-loading.ts";
 import type { Duration } from "../protocol/data/duration.ts";
 import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
 import { SkeinError } from "../protocol/errors.ts";
@@ -135,7 +136,7 @@ export function createProducer<App = unknown>(options: ProducerOptions = {}): Pr
 export function producerOver<App>(options: ProducerOptions, exchange: Exchange): Producer<App> {
   const own = ownConnection(options, exchange);
   const use = async <T>(act: (jobs: Connection) => Promise<T>): Promise<T> => {
-    const found = options.skein ?? ofSlot(options) ?? own();
+    const found = skeinSlot<Connection>()?.sink ?? options.skein ?? ofSlot(options) ?? own();
     return act(found instanceof Promise ? await found : found);
   };
   const timed = <Given extends NamedCallOptions>(given: Given | undefined) =>
@@ -198,12 +199,7 @@ function ofSlot({ url, token }: ProducerOptions): Connection | Promise<Connectio
   const slot = skeinSlot<Connection>();
   if (!slot || (url && url !== variable("SKEIN_URL"))) return undefined;
   if (slot.producer) return slot.producer(token?.trim() || undefined);
-  if (slot.loading) {
-    const message = "A producer was called while a worker was loading the task's module.";
-    throw new SkeinError("inside_task", message, {
-      hint: "Call it from a task's run function instead.",
-    });
-  }
+  if (slot.loading) throw calledWhileLoading();
   if (slot.aliases && slot.connect) return slot.connect({});
   throw new SkeinError("not_yet", "This worker is too old to support a producer inside a task.", {
     hint: "Upgrade it to Skein 0.7.0 or later.",

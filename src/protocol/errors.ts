@@ -385,6 +385,8 @@ export interface ErrorDetails {
   readonly layers?: readonly Layer[];
   /** With `unauthorized`: the token was revoked or has expired, so retrying will not help. */
   readonly ended?: true;
+  /** With `unreachable`: the connection was closed, so retrying will not help. */
+  readonly closed?: true;
   /** The request came from a running task, and an operator can fix the cause, so the call waits and retries. */
   readonly waits?: true;
   /** With `task_failed` from a call: what the function threw. The caller gets it as the cause. */
@@ -399,6 +401,8 @@ export interface ErrorDetails {
   readonly id?: string;
   /** If an enqueue with `reuseId` got no response: its `callKey`, which the retry needs too. */
   readonly callKey?: string;
+  /** With `invalid` from a job handle: why the result of a job that succeeded could not be stored. */
+  readonly unusable?: string;
   /** From `enqueueMany`: the jobs that may not have been enqueued. */
   readonly failed?: readonly {
     readonly index: number;
@@ -566,5 +570,10 @@ export function errorOf({ name, message, stack }: Thrown): Error {
 
 /** Whether a call has failed only because the attempt that made it has ended. */
 export function isAttemptOver(error: unknown): boolean {
-  return error instanceof SkeinError && error.code === "attempt_over";
+  try {
+    return error instanceof SkeinError && error.code === "attempt_over";
+  } catch {
+    // A task may throw a proxy.
+    return false;
+  }
 }

@@ -208,6 +208,7 @@ export const taskDetailSchema = taskSchema.extend({
   origin: z.object({ job: z.string(), task: z.int(), at: z.string() }).optional(),
   input: z.unknown().optional(),
   result: z.unknown().optional(),
+  unusable: z.string().optional().describe("Why the result of a success could not be stored."),
   error: z.unknown().optional(),
 });
 export type TaskDetailView = z.infer<typeof taskDetailSchema>;

@@ -185,7 +185,10 @@ function guarded(transport: Transport, laptop: Laptop): Transport {
     } catch (cause) {
       const why = laptop.ended();
       if (why === undefined) throw cause;
-      throw new SkeinError("unreachable", `The laptop cluster exited: ${why}`, { cause });
+      throw new SkeinError("unreachable", `The laptop cluster exited: ${why}`, {
+        cause,
+        closed: true,
+      });
     }
   };
 }

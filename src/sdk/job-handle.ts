@@ -26,6 +26,7 @@ import { allOutputs, oneOutput, type OutputsRef, type Ref } from "./refs.ts";
 import { collectResults } from "./results/collect.ts";
 import {
   DecodedBlock,
+  firstOutcome,
   isBystander,
   recordsIn,
   sourceOf,
@@ -33,7 +34,7 @@ import {
   type Outcome,
 } from "./results/outcomes.ts";
 import { lineageOf, resultsFrom, wholeOutcomes } from "./results/whole.ts";
-import { multiplexed } from "./multiplexing/registry.ts";
+import { multiplexed, type Receipt } from "./multiplexing/registry.ts";
 import { parseDuration, type Duration } from "../protocol/policy/units.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
 
@@ -435,6 +436,24 @@ export class TaskHandle<out Output> {
   stream<Value = unknown>(options: StreamOptions = {}): TaskStream<Value> {
     return this.job.stream(options);
   }
+}
+
+/** The result of a submit that has waited for it, which usually came in the same response. */
+export async function resultOfRun<Output>(
+  client: Client,
+  job: Receipt,
+  signal: AbortSignal | undefined,
+): Promise<Output> {
+  const ended = job.ending ? await job.ending : job;
+  // A job that was skipped to may have any number of tasks.
+  const outcome = job.tasks === 1 && (await firstOutcome(client, ended?.outcome, signal));
+  if (!outcome) {
+    const submitted = { isNew: false, tasks: job.tasks };
+    return new TaskHandle<Output>(client, job.id, submitted).result({ signal });
+  }
+  if (outcome.state !== "succeeded") throw taskFailed(job.id, outcome);
+  // Types do not cross the wire, so trust the task's definition.
+  return outcome.value as Output;
 }
 
 /** Inside a task, a wait fails when the attempt ends. If nothing awaits it, that must not end an application's process. */

@@ -48,7 +48,9 @@ export async function openNodeTransport(
     return async ({ method, url, headers, body, stream, signal, silenceMs }) => {
       // The caller does not retry a SkeinError from the transport.
       if (closing.signal.aborted)
-        throw new SkeinError("unreachable", "The connection to the cluster was closed.");
+        throw new SkeinError("unreachable", "The connection to the cluster was closed.", {
+          closed: true,
+        });
       const slash = url.indexOf("/", 8);
       const request = {
         method,

@@ -1,6 +1,5 @@
 // The SDK's main class, with `submit`, `run`, `map` and `call`. It owns its connections and any laptop cluster.
 
-import { EventEmitter } from "node:events";
 import type { CallOptions, Client, ScheduleChangedView, WholeClient } from "../client/index.ts";
 import type { ScheduleView } from "../client/index.ts";
 import type { NamedJobs } from "../client/named/named-jobs.ts";
@@ -15,7 +14,9 @@ import type { NamedCallOptions, NamedJob } from "../client/named/types.ts";
 import type { SqlOptions, SqlStatement } from "../client/named/types.ts";
 import type { PutSource } from "../files/source.ts";
 import type { StoredFile } from "../files/stored-file.ts";
-import { sendNamed } from "../protocol/data/slot-mark.ts";
+import { capture, captureInputs } from "../protocol/data/capture.ts";
+import { sendNamed, skeinSlot } from "../protocol/data/slot-mark.ts";
+import { deferUnusable } from "../protocol/data/unusable.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { StoredPayload } from "../protocol/model.ts";
 import { isDetached } from "./aliases.ts";
@@ -26,10 +27,10 @@ import type { PutOptions } from "./data/put.ts";
 import { codeOf, warnOfUntrackedPackages, type TaskCode } from "./submit/task-code.ts";
 import type { Task } from "./task.ts";
 import { submitsChildren, type Parent } from "./submit/parent.ts";
-import { JobHandle, TaskHandle, type Submitted } from "./job-handle.ts";
+import { JobHandle, resultOfRun, TaskHandle, type Submitted } from "./job-handle.ts";
 import type { MapInputs, MapOptions } from "./map-options.ts";
 import { isOutputs, type WithRefs } from "./refs.ts";
-import { fileMaker, firstOutcome, taskFailed } from "./results/outcomes.ts";
+import { fileMaker } from "./results/outcomes.ts";
 import type { ScheduleOptions } from "./schedule.ts";
 import type { FunctionCallOptions } from "./services/call.ts";
 import type { ServiceCaller } from "./services/calling.ts";
@@ -103,6 +104,7 @@ export class Skein implements AsyncDisposable {
     input: NoInfer<WithRefs<Input>>,
     options: SubmitOptions<Cores> = {},
   ): Promise<TaskHandle<Output>> {
+    options = capture(options);
     const job = await this.#one(task, input, options);
     return new TaskHandle(this.client, job.id, this.#submitted(job, options));
   }
@@ -119,21 +121,12 @@ export class Skein implements AsyncDisposable {
     options: SubmitOptions<Cores> = {},
   ): Promise<Output> {
     const { signal } = options;
-    const job = await this.#one(task, input, options, runWaitMs);
+    const job = await this.#one(task, input, capture(options), runWaitMs);
     try {
-      const ended = job.ending ? await job.ending : job;
-      // A job that was skipped to may have any number of tasks.
-      const outcome = job.tasks === 1 && (await firstOutcome(this.client, ended?.outcome, signal));
-      if (!outcome) {
-        const submitted = { isNew: false, tasks: job.tasks };
-        return await new TaskHandle<Output>(this.client, job.id, submitted).result({ signal });
-      }
-      if (outcome.state !== "succeeded") throw taskFailed(job.id, outcome);
-      // Types do not cross the wire, so trust the task's definition.
-      return outcome.value as Output;
+      return await resultOfRun<Output>(this.client, job, signal);
     } catch (error) {
       if (signal?.aborted && !job.skipped) await this.#cancel(job.id);
-      throw error;
+      return deferUnusable(error) as Output;
     }
   }
 
@@ -156,7 +149,7 @@ export class Skein implements AsyncDisposable {
     const rejected = watchPromises(inputs);
     options.signal?.throwIfAborted();
     const mapping = traced(task.name, options.queue, (traceparent) =>
-      this.#map(task, inputs, options, { traceparent, rejected }),
+      this.#map(task, captureInputs(inputs), capture(options), { traceparent, rejected }),
     );
     return this.#tracked(mapping);
   }
@@ -227,6 +220,7 @@ export class Skein implements AsyncDisposable {
     options: ScheduleOptions<Cores> = {},
   ): Promise<ScheduleChangedView> {
     this.#onLater?.("A schedule was set");
+    [timing, input, options] = capture([timing, input, options]);
     const { gangSize, ...ofJob } = options;
     const given = gangSize === undefined ? ofJob : { ...ofJob, gang: true };
     const isNamed = typeof task === "string";
@@ -261,6 +255,7 @@ export class Skein implements AsyncDisposable {
    * @throws SkeinError `start_failed`, `bundle_failed`, `conflict`, `invalid`
    */
   async serve(what: Servable, options: ServeOptions<Cores> = {}): Promise<Served> {
+    [what, options] = capture([what, options]);
     return (await import("./services/serve.ts")).serve(this.client, what, options);
   }
 
@@ -285,6 +280,7 @@ export class Skein implements AsyncDisposable {
     options?: FunctionCallOptions,
   ): Promise<OutputOf<T>>;
   async call(task: AnyTask | string, input: unknown, options: FunctionCallOptions = {}) {
+    [input, options] = [capture(input), capture(options)];
     return (await this.#calls()).call(task, input, options);
   }
 
@@ -297,6 +293,7 @@ export class Skein implements AsyncDisposable {
    * @throws SkeinError `unknown_service`, `service_full`, `service_down`, `call_broken`, `call_timeout`
    */
   async fetch(service: string, path = "/", init: FetchInit = {}): Promise<Response> {
+    init = capture(init);
     return (await this.#calls()).fetch(service, path, init);
   }
 
@@ -307,7 +304,7 @@ export class Skein implements AsyncDisposable {
 
   /** Enqueues any number of jobs by name, as a producer does. */
   async enqueueMany(jobs: Iterable<JobToEnqueue>, options?: NamedCallOptions): Promise<Enqueued[]> {
-    return this.#namedJobs().enqueueMany(jobs, options);
+    return this.#namedJobs().enqueueMany(jobs, capture(options));
   }
 
   /** Returns a statement that enqueues a job in your own transaction, as a producer does. It sends nothing. */
@@ -343,8 +340,7 @@ export class Skein implements AsyncDisposable {
    * @throws SkeinError `no_room`, `invalid` if the source cannot be read, `conflict` if it changes
    */
   async put(source: PutSource, options: PutOptions = {}): Promise<StoredFile> {
-    // A stream that fails before it is read would end the process. Reading it reports the error.
-    if (source instanceof EventEmitter) source.on("error", () => {});
+    [source, options] = capture([source, options]);
     checkNames("", options, ["name", "without", "signal", "onProgress"]);
     const { put } = await import("./data/put.ts");
     return filesOf(this.client)(await put(this.client, source, options));
@@ -362,6 +358,7 @@ export class Skein implements AsyncDisposable {
     folder: string,
     options: SaveOutputsOptions = {},
   ): Promise<void> {
+    [result, options] = capture([result, options]);
     checkNames("", options, ["signal", "onNote"]);
     const { saveOutputs } = await import("./data/save-files.ts");
     await saveOutputs(this.client, result, folder, options);
@@ -375,6 +372,7 @@ export class Skein implements AsyncDisposable {
    * await skein.keep("genome", await skein.put({ path: "genome.fa" }), { for: "90d" });
    */
   async keep(name: string, value: unknown, options: KeepOptions = {}): Promise<void> {
+    [value, options] = capture([value, options]);
     const loading = import("./data/names.ts");
     await this.#tracked(loading.then(({ keep }) => keep(this.client, name, value, options)));
   }
@@ -408,6 +406,8 @@ export class Skein implements AsyncDisposable {
   }
 
   #namedJobs(): NamedJobs {
+    const slot = skeinSlot<NamedJobs>();
+    if (slot?.isOffline && slot.sink) return slot.sink;
     const parent = this.#parent;
     return (this.#named ??= namedJobsOf(this.client, parent, parent?.traceparent ?? inherited()));
   }
@@ -424,6 +424,7 @@ export class Skein implements AsyncDisposable {
   #one(task: Task<never, unknown>, input: unknown, options: SubmitOptions<Cores>, waitMs?: number) {
     const submitting = traced(task.name, options.queue, async (traceparent) => {
       const planning = this.#plan(task, options, { traceparent });
+      if (planning instanceof Promise) input = capture(input);
       const plan = planning instanceof Promise ? await planning : planning;
       const builder = this.#builder(task, options);
       const late = builder.add(input === undefined ? noInputFor(task) : input);

@@ -18,7 +18,9 @@ import type { FileRef } from "../protocol/data/values.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { eitherName } from "../protocol/policy/older-names.ts";
 import type { CommandResult, Saved, StepValue, TaskContext } from "../sdk/index.ts";
+import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.ts";
 import { SlotGang } from "../worker/slots/gang/gang.ts";
+import { unusableValue } from "../worker/slots/steps/step-values.ts";
 
 /**
  * Creates the context of a first attempt. Members of `given` override the defaults. `put` and
@@ -68,10 +70,9 @@ export function fakeTaskContext<Setup = undefined>(
       const source = await openSource(from, options);
       return fileInMemory(refOf(source, stored(await buffer(source.read()))));
     },
-    async step<Value>(_name: string, run: () => Value): Promise<StepValue<Awaited<Value>>> {
-      const value = await run();
+    async step<Value>(name: string, run: () => Value): Promise<StepValue<Awaited<Value>>> {
       // The type says what the copy makes of it.
-      return (value === undefined ? value : copied(value)) as StepValue<Awaited<Value>>;
+      return recorded(name, await awaitable(run())) as StepValue<Awaited<Value>>;
     },
     stepKey(name) {
       checkStepName(name);
@@ -131,6 +132,14 @@ async function noChildren(): Promise<never> {
   throw new SkeinError("usage", "This context has no cluster, so it cannot invoke a child.", {
     hint: "Test the task with runTask, or pass your own invoke to the context.",
   });
+}
+
+function recorded(step: string, value: unknown): unknown {
+  try {
+    return value === undefined ? value : copied(value);
+  } catch (error) {
+    return unusableValue(step, whyNotStored(value, error));
+  }
 }
 
 /** The value as it would come back from the cluster. */

@@ -1,4 +1,4 @@
-// The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, also through a producer of its own.
+// The `ctx.skein` of `runTask`. It notes the jobs that a task enqueues, through whichever producer.
 
 import { sendNamed, skeinSlot, slotKey, type SlotMark } from "../protocol/data/slot-mark.ts";
 import { AsyncLocalStorage } from "node:async_hooks";
@@ -8,6 +8,8 @@ import { enqueueSql } from "../client/named/sql.ts";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import type { Skein } from "../sdk/index.ts";
+
+const inMemory = new WeakSet<Skein>();
 
 export function memorySkein(enqueued: JobToEnqueue[]): Skein {
   const jobs = new NamedJobs(async ({ path, body = "" }) => {
@@ -37,7 +39,9 @@ export function memorySkein(enqueued: JobToEnqueue[]): Skein {
       ? own[name]
       : () => Promise.reject(noCluster(`use ctx.skein.${name}`));
   // Every other member refuses.
-  return new Proxy({}, { get }) as Skein;
+  const skein = new Proxy({}, { get }) as Skein;
+  inMemory.add(skein);
+  return skein;
 }
 
 function noCluster(act: string): SkeinError {
@@ -46,7 +50,7 @@ function noCluster(act: string): SkeinError {
   });
 }
 
-const running = new AsyncLocalStorage<SlotMark>();
+const running = new AsyncLocalStorage<SlotMark | undefined>();
 
 /** A producer and `connect()` find their attempt by the mark of a slot. Only the code that `act` runs sees this one. */
 export function asInSlot<T>(skein: Skein, act: () => T): T {
@@ -60,8 +64,9 @@ export function asInSlot<T>(skein: Skein, act: () => T): T {
       },
     });
   }
-  const connect = async () => unclosable(skein);
-  return running.run({ loading: false, isApp: true, codecs: true, aliases: true, connect }, act);
+  const sink = unclosable(skein);
+  const calls = { sink, isOffline: inMemory.has(skein), connect: async () => sink };
+  return running.run({ loading: false, isApp: true, codecs: true, aliases: true, ...calls }, act);
 }
 
 /** As in a slot, closing does nothing. The connection may be the test's own. */
@@ -69,7 +74,10 @@ function unclosable(skein: Skein): object {
   const get = (_: object, name: string | symbol): unknown => {
     if (name === "close" || name === Symbol.asyncDispose) return async () => {};
     const member: unknown = Reflect.get(skein, name);
-    return typeof member === "function" ? member.bind(skein) : member;
+    if (typeof member !== "function") return member;
+    // A mock may pass the call on to a producer, which must not hand it back.
+    return (...given: unknown[]) =>
+      running.run(undefined, (): unknown => member.apply(skein, given));
   };
   return new Proxy({}, { get });
 }

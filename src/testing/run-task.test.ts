@@ -198,7 +198,6 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
   ["has no duration or deadline", (ctx) => ctx.waitFor("a", undefined as never)],
   ["is not a valid duration", (ctx) => ctx.sleep("a", "soon")],
   ["longer than 5 years", (ctx) => ctx.sleep("a", "2000d")],
-  ["cannot be recorded", (ctx) => ctx.step("a", () => () => {})],
   [
     "can have at most 1000 steps",
     async (ctx) => {
@@ -208,6 +207,12 @@ test.each<[string, (ctx: TaskContext) => Promise<unknown>]>([
 ])("a misuse is final, even if it is caught: %s", async (message, run) => {
   const error = { message: expect.stringContaining(message), final: true };
   await expect(ran((ctx) => run(ctx).catch(() => "caught"), 3)).rejects.toMatchObject(error);
+});
+
+test("returning a value that cannot be recorded is a success, and only reading the result throws", async () => {
+  const done = await ran((ctx) => ctx.step("a", () => () => {}), 3);
+  expect(done.attempts).toBe(1);
+  expect(() => done.result).toThrow("could not be stored: it is a function");
 });
 
 test("the jobs of a producer inside the task are noted", async () => {

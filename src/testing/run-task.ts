@@ -3,12 +3,20 @@
 import { randomUUID } from "node:crypto";
 import type { JobToEnqueue } from "../client/named/types.ts";
 import { asError } from "../lib/as-error.ts";
+import { isInstance } from "../lib/untrusted.ts";
 import { validateJson } from "../lib/validate-json.ts";
 import type { Added } from "../protocol/added.ts";
+import { capture } from "../protocol/data/capture.ts";
 import { decodeValue } from "../protocol/data/decode.ts";
 import { encodeValue } from "../protocol/data/encode.ts";
 import { isRetryAfter } from "../protocol/data/retry-after.ts";
 import { emittedJson } from "../protocol/data/stream-items.ts";
+import {
+  placeholder,
+  unusableResultWarning,
+  whyUnusable,
+  withUnusable,
+} from "../protocol/data/unusable.ts";
 import { SkeinError } from "../protocol/errors.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons } from "../protocol/model.ts";
@@ -17,6 +25,7 @@ import { invokedTask } from "../sdk/flows/invoke.ts";
 import type { Skein, Task, TaskContext } from "../sdk/index.ts";
 import type { InputSchema } from "../worker/slots/child/slot-scope.ts";
 import { issuesText } from "../worker/slots/common/input-issues.ts";
+import { awaitable, whyNotStored } from "../worker/slots/common/returned-value.ts";
 import { isFinalError, toTaskError } from "../worker/slots/common/task-errors.ts";
 import { stepCallsOf } from "../worker/slots/steps/step-calls.ts";
 import { AbandonedFunction } from "../worker/slots/child/abandoned-functions.ts";
@@ -79,6 +88,7 @@ interface RanStream {
 }
 
 export interface RanTask<Output> extends Added<RanStream> {
+  /** As for a named job, a result that cannot be serialized is not a failure, but reading it throws. */
   readonly result: Output;
   /** In completion order. */
   readonly steps: readonly RanStep[];
@@ -109,10 +119,16 @@ export async function runTask<Input, Output>(
   const flow = new MemoryFlow(options.cancelAt);
   // Each run stands for another job, so a fake provider must not see the keys of an earlier one.
   const { stepKey } = fakeTaskContext({ job: randomUUID(), ...options.context });
-  const keyed = { ...options, context: { ...options.context, stepKey } };
-  const ran = runWith(task, input, keyed, { flow, stop: flow.cancelled });
+  const keyed = {
+    ...options,
+    children: { ...options.children },
+    context: { ...options.context, stepKey },
+  };
+  const ran = runWith(task, capture(input), keyed, { flow, stop: flow.cancelled });
   // Types do not cross the wire, so trust the task's definition.
-  return (await ran.finally(() => flow.check())) as RanTask<Output>;
+  const done = (await ran.finally(() => flow.check())) as RanTask<Output>;
+  const why = whyUnusable(done.result);
+  return why === undefined ? done : withUnusable(done, "result", why);
 }
 
 type AnyTask = Task<never, unknown>;
@@ -235,14 +251,14 @@ async function runAttempts(trial: Trial, json: string): Promise<RanTask<unknown>
       if (++port.failures >= attemptsMax || isFinalError(error, finalErrors)) throw error;
       continue;
     }
-    if (result instanceof Halt) for (const name of port.awaited) flow.reached(name);
+    if (isInstance(result, Halt)) for (const name of port.awaited) flow.reached(name);
     stop.throwIfAborted();
-    if (!(result instanceof Halt)) {
+    if (!isInstance(result, Halt)) {
       const { enqueued } = flow;
       const steps = await stepsOf(port, task);
       const { emitted } = trial;
       return {
-        result: copied(result),
+        result: storedResult(result),
         steps,
         emitted,
         enqueued,
@@ -324,7 +340,7 @@ function attempt(
       hasReadSignal = true;
       return signal;
     });
-    (async () => task.run?.(input as never, context as never))()
+    (async () => awaitable(task.run?.(input as never, context as never)))()
       .then(
         (value) => run.finish({ value }),
         (error: unknown) => run.finish({ error }),
@@ -402,7 +418,7 @@ async function childResults(
       results.push((await run).result);
     } else {
       const value = await checked(task, encodeValue(one ?? null));
-      results.push(copied(await children[standIn]?.(value as never)));
+      results.push(storedResult(await awaitable(children[standIn]?.(value as never))));
     }
   }
   return results;
@@ -433,6 +449,16 @@ async function stepsOf(port: MemorySteps, { errors = [] }: AnyTask): Promise<Ran
 
 function decode(json: string): unknown {
   return decodeValue(json, fileInMemory);
+}
+
+function storedResult(result: unknown): unknown {
+  try {
+    return copied(result);
+  } catch (error) {
+    const why = whyNotStored(result, error);
+    console.error(unusableResultWarning(why));
+    return placeholder(why);
+  }
 }
 
 function copied(value: unknown): unknown {

@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import { toPlain } from "../../protocol/data/decode.ts";
+import { visibleText } from "../../protocol/visible-text.ts";
 import { lineageOf } from "../../sdk/results/whole.ts";
 import type { Cli } from "../invocation/cli.ts";
 import type { ClusterOptions } from "../connection/connection.ts";
@@ -46,13 +47,21 @@ export function defineResults(results: Command, cli: Cli): void {
       : client.results(full, { signal, from, follow });
     let skip = whole ? from : 0;
     let gone = 0;
+    let unusable: string | undefined;
     for await (const line of lines) {
       if (skip-- > 0) continue;
-      if (isGone(line)) gone++;
+      const note = noteIn(line);
+      if (note?.unusable !== undefined) unusable ??= note.unusable;
+      else if (note?.gone) gone++;
       if (!cli.print(`${jsonOf(line)}\n`)) await cli.io.stdout.drained();
     }
     const job = await client.job(full, { signal });
     const short = shortId(job.id);
+    if (unusable !== undefined) {
+      cli.exitCode = exitCodes.failed;
+      const text = `${cli.err.symbols.fail} A task of job ${short} succeeded, but its result could not be stored: ${visibleText(unusable)}`;
+      cli.sayNext(text, ["its log", `skein logs ${short}`]);
+    }
     if (gone > 0) {
       cli.exitCode = exitCodes.failed;
       const text = `${cli.err.symbols.fail} Job ${short} has ${plural(gone, "result")} whose data was freed or lost.`;
@@ -71,9 +80,9 @@ export function defineResults(results: Command, cli: Cli): void {
   });
 }
 
-/** The task succeeded, but its stored result is no longer there. */
-function isGone(line: string): boolean {
-  return line.startsWith("@") && "gone" in (JSON.parse(line.slice(1)) as object); // a note is an object
+/** With `gone`, the task succeeded, but its result is no longer there. With `unusable` too, it was never stored. */
+function noteIn(line: string): { readonly gone?: true; readonly unusable?: string } | undefined {
+  return line.startsWith("@") ? JSON.parse(line.slice(1)) : undefined;
 }
 
 /** A line that begins with "@" stands for a task without a result, or names stored bytes. */

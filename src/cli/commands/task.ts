@@ -248,6 +248,7 @@ function taskPage(task: AnyView<"task">, cli: Cli): string {
       ["progress", at === null ? undefined : `${Math.round(at.percent)} % ${at.message ?? ""}`],
       ["input", typed ?? value(task.input, cli), "verbatim"],
       ["result", value(task.result, cli), "verbatim"],
+      ["warning", task.unusable && `Its result could not be stored: ${task.unusable}`],
       ["error", error && style.red(describeTaskError(error, failure.reason))],
       ["fields", fieldsText(error)],
       ["stack", error?.stack?.replace(/^.*\n\s+(?=at )/, ""), "verbatim"],

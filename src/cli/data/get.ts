@@ -5,6 +5,7 @@ import { Readable } from "node:stream";
 import type { Client, JobView } from "../../client/index.ts";
 import { pathBelow, saveFile } from "../../files/save.ts";
 import { parseForView, plainParsed, toPlain } from "../../protocol/data/decode.ts";
+import { unusableResult } from "../../protocol/data/unusable.ts";
 import { fileOf, fileTag, type FileRef, parseTags } from "../../protocol/data/values.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { parseTaskName } from "../../protocol/ids.ts";
@@ -141,6 +142,7 @@ async function findResult(
       { hint },
     );
   }
+  if (view.unusable !== undefined) throw unusableResult(view.unusable, `Task ${id}/${task}`);
   for await (const line of client.results(view.job, { from: task, signal })) {
     const place = `${id}-${task}`;
     if (!line.startsWith("@")) return { json: withOutputsAsFiles(line), place };

@@ -28,6 +28,16 @@ export interface Line {
   readonly track: <T>(change: Promise<T>) => Promise<T>;
   /** Inside a task, this overrides the limit in a call's options. */
   readonly limitOf: (options: NamedCallOptions) => Limit;
+  /** The line belongs to one attempt or replica, whichever code makes the call. */
+  readonly isOfAttempt?: boolean;
+}
+
+/** The global through which a slot adapts a line to the running attempt (attempt-line.ts). */
+export const attemptLineKey: unique symbol = Symbol.for("skein.attemptLine");
+
+/** The slot and the producer may be of different versions, so only add optional members to `Line` and `Limit`. */
+export interface AttemptLineHolder {
+  [attemptLineKey]?: (line: Line) => Line;
 }
 
 /** Proxies commonly end a request that is silent for 30 s or more. */

@@ -6,7 +6,7 @@ import { lacksRoute } from "../../protocol/old-messages.ts";
 import { sendNamed } from "../../protocol/data/slot-mark.ts";
 import { abortReason } from "../wait.ts";
 import { EnqueueSender, fitting, requestJobsMax, type EncodedJob } from "./enqueues.ts";
-import { namedJob, type Line } from "./named-job.ts";
+import { attemptLineKey, namedJob, type AttemptLineHolder, type Line } from "./named-job.ts";
 import { streamBy } from "./named-stream.ts";
 import { checkedJob, JsonText } from "./plain-json.ts";
 import { resend } from "./resend.ts";
@@ -22,20 +22,27 @@ interface NamedJobsOptions extends Partial<Omit<Line, "send">> {
 }
 
 export class NamedJobs {
-  readonly #line: Line;
+  readonly #own: Line;
   readonly #traceparent: string | undefined;
   readonly #enqueues: EnqueueSender;
 
   constructor(send: Line["send"], given: NamedJobsOptions = {}) {
     this.#traceparent = given.traceparent;
-    this.#line = {
+    this.#own = {
       send: (request, signal) => send(request, signal).catch(explainOlder),
-      wait: given.wait ?? (async () => undefined),
-      stream: given.stream ?? streamBy(send),
-      track: given.track ?? ((change) => change),
-      limitOf: given.limitOf ?? usualLimitOf,
+      wait: async () => undefined,
+      stream: streamBy(send),
+      track: (change) => change,
+      limitOf: usualLimitOf,
+      ...given,
     };
-    this.#enqueues = new EnqueueSender(this.#line.send);
+    this.#enqueues = new EnqueueSender(this.#own.send);
+  }
+
+  /** The line for the code that is being executed. */
+  get #line(): Line {
+    // Only a slot sets this key.
+    return (globalThis as AttemptLineHolder)[attemptLineKey]?.(this.#own) ?? this.#own;
   }
 
   enqueue(task: string, input?: unknown, options: EnqueueOptions = {}): Promise<Enqueued> {

@@ -42,15 +42,14 @@ export function namedJobsOf(
   const waits = slotWaits.get(url) ?? new WaitMultiplexer();
   slotWaits.set(url, waits);
   const wait = waitBy({ openWait, pass, over }, pass === undefined ? undefined : waits);
-  if (!patience) return new NamedJobs(send, { wait, stream, track, traceparent });
+  const common = { wait, stream, traceparent, isOfAttempt: true };
+  if (!patience) return new NamedJobs(send, { ...common, track });
   return new NamedJobs(
     // A read is not tracked, so the client retries it, and accounts for the wait.
     (request, signal) =>
       request.method === "GET" ? client.request(request, { signal }) : send(request, signal),
     {
-      wait,
-      stream,
-      traceparent,
+      ...common,
       track: (change) => track(patience.during(change)),
       limitOf: (options) => throughOutages(limitOf(options), patience),
     },

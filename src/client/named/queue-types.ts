@@ -82,7 +82,7 @@ export interface QueuedJob extends Omit<JobView, "id" | "state" | "error" | "val
   readonly result?: unknown;
   /** Why the job did not succeed, or else why its latest failed attempt did not. */
   readonly error?: TaskError;
-  /** The values that are too large for a list. Read such a result with `job(task, id).result()`. */
+  /** The values that are too large for a list, or could not be stored. Read such a result with `job(task, id).result()`. */
   readonly omitted?: readonly ("input" | "result")[];
 }
 

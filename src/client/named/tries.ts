@@ -39,6 +39,8 @@ export interface Limit {
   readonly signal: AbortSignal | undefined;
   /** Decides whether the call is retried after an error. By default, every retryable error is. */
   readonly retries?: (error: SkeinError) => boolean;
+  /** While this returns true, the time does not pass. */
+  readonly isPaused?: () => boolean;
 }
 
 /** @throws SkeinError `invalid`, or the reason of a signal that is aborted already */
@@ -61,7 +63,7 @@ const repeatsMax = 20;
  * Calls `end` when the time is over or the signal aborts. Call the returned function to prevent that. The time passes
  * in ticks, and a late one is repeated: a process that was blocked could neither send nor read the response.
  */
-export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
+export function atLimit({ ms, signal, isPaused }: Limit, end: () => void): () => void {
   let timer: ReturnType<typeof setTimeout>;
   let repeats = 0;
   const wait = (leftMs: number): void => {
@@ -69,6 +71,7 @@ export function atLimit({ ms, signal }: Limit, end: () => void): () => void {
     const dueAt = performance.now() + stepMs;
     timer = setTimeout(() => {
       if (signal?.aborted) end();
+      else if (isPaused?.()) wait(leftMs);
       else if (performance.now() > dueAt + lateMs && repeats++ < repeatsMax) wait(leftMs);
       else if (leftMs > stepMs) wait(leftMs - stepMs);
       else end();

@@ -3,6 +3,7 @@
 // worker fetches whatever the order lacks.
 
 import type { Job, State } from "../../core/state.ts";
+import { unusableIn } from "../../protocol/data/unusable.ts";
 import type { JobNumber } from "../../protocol/ids.ts";
 import { limits } from "../../protocol/limits.ts";
 import { filesIn, isReferenceLine } from "../../protocol/lines.ts";
@@ -48,6 +49,7 @@ function valuesOf(job: Job, recent: RecentBlocks): Uint8Array[] | undefined {
   const arePlain = items.every(
     ({ code, value }) => code === 0 && value.length > 0 && filesIn(value).length === 0,
   );
-  if (!isWhole || !arePlain) return undefined;
+  const areUsable = items.every(({ value }) => unusableIn(value) === undefined);
+  if (!isWhole || !arePlain || !areUsable) return undefined;
   return items.toSorted((a, b) => a.task - b.task).map(({ value }) => value);
 }

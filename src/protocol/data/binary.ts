@@ -46,6 +46,14 @@ export function toBase64(value: ArrayBuffer | ArrayBufferView): string {
   return bytes.toString("base64");
 }
 
+/** `type` is one of `binaryTypes`. Only the bytes in a view's own range are copied. */
+export function copyBinary(type: string, value: ArrayBuffer | ArrayBufferView): object {
+  if (!ArrayBuffer.isView(value)) return value.slice(0);
+  const buffer = value.buffer.slice(value.byteOffset, value.byteOffset + value.byteLength);
+  if (isBuffer(value)) return Buffer.from(buffer);
+  return Reflect.construct(Reflect.get(globalThis, type), [buffer]);
+}
+
 /** `type` is one of `binaryTypes`. The result owns its memory, so it is aligned and can be transferred. */
 export function fromBase64(type: string, text: string): unknown {
   const padding = text.endsWith("==") ? 2 : Number(text.endsWith("="));

@@ -8,15 +8,22 @@
 
 import { isBuffer, toBase64 } from "./binary.ts";
 import { JsonNumber } from "./exact-json.ts";
+import { redactError } from "./redact.ts";
 import {
   BadValue,
   binaryTypes,
   fileMark,
   fileJson,
+  hasToJson,
+  ignoreFailure,
+  isError,
+  isMarked,
+  isNodeStream,
   isTooDeep,
   isTooLong,
   referenceMark,
   stepTo,
+  typeOf,
 } from "./values.ts";
 import type { FileRef } from "./values.ts";
 
@@ -75,25 +82,18 @@ function isPlainInside(value: object, depth: number): boolean {
   return !isEmpty || Object.getPrototypeOf(value) === Object.prototype;
 }
 
-function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
-  return typeof (value as Fields | null | undefined)?.toJSON === "function";
-}
-
 /** The class that passed `isRecord` last. Long arrays usually hold objects of one class. */
 let recordClass: unknown = Object;
 
 /** Whether an object of a class is written as its fields. */
 function isRecord(value: object): boolean {
   if (value.constructor === recordClass) return true;
+  // The promise of an async getter is seen only here.
+  ignoreFailure(value);
   if (fileMark in value || value instanceof Error || isNodeStream(value)) return false;
-  if (Object.prototype.toString.call(value) !== "[object Object]") return false;
+  if (typeOf(value) !== "Object") return false;
   recordClass = value.constructor;
   return true;
-}
-
-/** A stream of Node has public fields, but they are not its data. */
-function isNodeStream(value: object): boolean {
-  return "_readableState" in value || "_writableState" in value;
 }
 
 class Writer {
@@ -111,7 +111,7 @@ class Writer {
   special(given: unknown, key: string | number): string | undefined {
     if (given instanceof JsonNumber) return given.text;
     const converts = hasToJson(given) && !isBuffer(given) && !isMarked(given);
-    const value = converts ? given.toJSON(String(key)) : given;
+    const value = converts ? converted(given, String(key)) : given;
     if (typeof value === "bigint") return tag("BigInt", `"${value}"`);
     if (typeof value === "number" && !Number.isFinite(value)) return tag("Number", `"${value}"`);
     if (typeof value !== "object" || value === null) return stringify(value);
@@ -134,15 +134,13 @@ class Writer {
     // The marks and the names of the built-in types stand for the casts below.
     if (fileMark in value) return this.#file(value as unknown as FileRef);
     if (referenceMark in value) return this.#reference(value as unknown as { job: string });
-    // Unlike instanceof, this name is also right for an object of another realm (node:vm).
-    const type = isBuffer(value) ? "Buffer" : Object.prototype.toString.call(value).slice(8, -1);
+    const type = isBuffer(value) ? "Buffer" : typeOf(value);
     if (binaryTypes.has(type)) return tag(type, `"${toBase64(value as ArrayBuffer)}"`);
     if (type === "Map") return tag(type, this.#pairs(value as Map<unknown, unknown>));
     if (type === "Set") return tag(type, this.#list([...(value as Set<unknown>)]));
-    if (type === "Error" || value instanceof Error) {
-      return tag("Error", this.#fields(errorFields(value as Error)));
-    }
+    if (isError(value)) return tag("Error", this.#fields(Object(redactError(value))));
     if (boxedTypes.has(type)) return this.special(value.valueOf(), "");
+    ignoreFailure(value);
     const loss = lossOf(value, type);
     if (loss !== undefined) throw new BadValue(loss);
     const isEmpty = type === "RegExp" || Object.keys(value).length === 0;
@@ -214,9 +212,8 @@ class Writer {
 
 const boxedTypes = new Set(["Number", "String", "Boolean", "BigInt"]);
 
-function isMarked(value: unknown): boolean {
-  if (typeof value !== "object" || value === null) return false;
-  return fileMark in value || referenceMark in value;
+function converted(value: { toJSON(key: string): unknown }, key: string): unknown {
+  return isError(value) ? redactError(value, key) : value.toJSON(key);
 }
 
 function tag(type: string, json: string): string {
@@ -229,12 +226,6 @@ function placed(error: unknown, step: string): unknown {
   if (error instanceof BadValue) return error.under(step);
   if (!(error instanceof Error) || isTooLong(error)) return error;
   return new BadValue(error.message, { cause: error }).under(step);
-}
-
-/** An error keeps the fields that JSON gives it, such as `code`, and gets those that JSON omits. */
-function errorFields(error: Error & { readonly errors?: unknown }): Fields {
-  const { name, message, stack, cause, errors } = error;
-  return { name, message, stack, cause, errors, ...Object.fromEntries(Object.entries(error)) };
 }
 
 /** Says why the data in an object cannot be written, and what to do. */

@@ -36,7 +36,12 @@ export class RetryAfter extends Error {
 }
 
 export function isRetryAfter(thrown: unknown): thrown is RetryAfter {
-  return typeof thrown === "object" && thrown !== null && mark in thrown;
+  try {
+    return Object.hasOwn(Object(thrown), mark);
+  } catch {
+    // A task may throw a proxy.
+    return false;
+  }
 }
 
 /** NaN if the time cannot be read. It comes from another service, so it is never refused. */

@@ -19,10 +19,14 @@ export interface SlotMark<Connection = unknown> {
   /** Returns the running attempt's `ctx.skein`. Absent before 0.5.0, and until a replica has offered it. */
   readonly connect?: (options: ConnectTarget) => Promise<Connection>;
   /**
-   * Returns the calls about named jobs for a producer with this token, or with none. They work at any time, also
-   * while `loading`. Only the slot of an app has it, from 0.8.0 on.
+   * Returns the calls about named jobs for a producer with this token, or with none. In an app, they work at any
+   * time, also while `loading`. The slot of an app has it from 0.8.0 on, and any other from 0.9.0 on.
    */
   readonly producer?: (token: string | undefined) => Connection;
+  /** Set by `runTask`. It takes the calls of every producer, whatever cluster that was created for. */
+  readonly sink?: Connection;
+  /** Set if `sink` reaches no cluster. It then also takes the named calls of what `connect()` returned earlier. */
+  readonly isOffline?: boolean;
 }
 
 export interface ConnectTarget {

@@ -46,6 +46,44 @@ export const binaryTypes: ReadonlySet<string> = new Set([
   ...[16, 32, 64].map((bits) => `Float${bits}Array`),
 ]);
 
+/** The name of a built-in type, or "Object". Unlike instanceof, it is also right in another realm (node:vm). */
+export function typeOf(value: object): string {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+
+export function isError(value: unknown): value is Error {
+  if (typeof value !== "object" || value === null) return false;
+  return value instanceof Error || typeOf(value) === "Error";
+}
+
+export function hasToJson(value: unknown): value is { toJSON(key: string): unknown } {
+  return typeof (value as { toJSON?: unknown } | null | undefined)?.toJSON === "function";
+}
+
+/** Whether the value is a stored file or a reference. */
+export function isMarked(value: unknown): boolean {
+  if (typeof value !== "object" || value === null) return false;
+  return fileMark in value || referenceMark in value;
+}
+
+/** A stream of Node has public fields, but they are not its data. */
+export function isNodeStream(value: object): boolean {
+  return "_readableState" in value || "_writableState" in value;
+}
+
+/** A promise or a stream that fails before anything reads it would end the process. A later reader still gets the error. */
+export function ignoreFailure(value: unknown): void {
+  if (typeof value !== "object" || value === null) return;
+  // A subclass may be lazy, and start its work in `then`.
+  if (value instanceof Promise) void Promise.prototype.then.call(value, undefined, () => {});
+  if (!isNodeStream(value) || watchedStreams.has(value)) return;
+  watchedStreams.add(value);
+  if ("on" in value && typeof value.on === "function") value.on("error", () => {});
+}
+
+/** A pooled socket may be part of many values, and must not get a listener for each. */
+const watchedStreams = new WeakSet<object>();
+
 /** A value that cannot be written or read. The message names the place: "at .page: it is a Promise". */
 export class BadValue extends Error {
   override readonly name = "BadValue";

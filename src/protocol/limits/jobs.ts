@@ -31,7 +31,7 @@ export const jobLimits = {
   batchBytesMax: 1 * mib,
   /**
    * Maximum size of a stored input or result, which is hashed and copied as a unit.
-   * @reached `too_large` for an upload, `result_too_large` for a result.
+   * @reached `too_large` for an upload, `result_too_large` for a script's result. A named job's result cannot be read.
    * @user
    */
   payloadBytesMax: 512 * mib,

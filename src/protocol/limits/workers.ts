@@ -227,7 +227,7 @@ export const workerLimits = {
   lostHostedWorkerMs: 60_000,
   /**
    * Maximum size of a result, a checkpoint, a step's value or a stored file on a hosted worker, which keeps them in memory.
-   * @reached `too_large`, without a retry.
+   * @reached A result or a step's value cannot be read. Otherwise `too_large`, without a retry.
    * @user
    */
   hostedValueBytesMax: 16 * mib,

@@ -1,6 +1,7 @@
 // Collects a job's results into an array. This is a hot path, so each value costs one slice and one parse.
 
 import type { OutcomeEvent } from "../../client/index.ts";
+import { unusableResult } from "../../protocol/data/unusable.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import {
   DecodedBlock,
@@ -23,6 +24,7 @@ export async function collectResults(
   const failures: { readonly block: DecodedBlock; readonly i: number }[] = [];
   const fetching = new Set<Promise<void>>();
   let problem: unknown;
+  let unusable: string | undefined;
   let count = 0;
   for await (const event of events) {
     if (event.kind === "end") continue;
@@ -34,6 +36,8 @@ export async function collectResults(
         failures.push({ block, i });
         continue;
       }
+      unusable ??= block.unusable(i);
+      if (unusable !== undefined) continue;
       const value = block.value(i);
       const task = tasks[i] ?? 0;
       // An array that is written far beyond its end becomes a slow dictionary: grow it step by step.
@@ -54,6 +58,7 @@ export async function collectResults(
   await Promise.all(fetching);
   if (problem !== undefined) throw problem;
   if (failures.length > 0) throw await firstFailure(job, failures, count);
+  if (unusable !== undefined) throw unusableResult(unusable, `Job ${job}`);
   if (results.length === count) return results;
   throw new SkeinError(
     "internal",

@@ -3,6 +3,7 @@
 import type { CallOptions, Client, OutcomeEvent } from "../../client/index.ts";
 import type { Added } from "../../protocol/added.ts";
 import { decodeValue, type MakeFile } from "../../protocol/data/decode.ts";
+import { unusableIn, withUnusable } from "../../protocol/data/unusable.ts";
 import { mayHaveTags } from "../../protocol/data/values.ts";
 import { errorOf, SkeinError } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
@@ -82,6 +83,12 @@ export class DecodedBlock {
     this.#text = text.length === bytes.length ? text : undefined;
   }
 
+  /** Says why a task that has succeeded has no value. Check this before calling `value`. */
+  unusable(i: number): string | undefined {
+    const { offsets, bytes, codes } = this.columns;
+    return codes[i] === 0 ? unusableIn(bytes, offsets[i], offsets[i + 1]) : undefined;
+  }
+
   /** An inline value, or a promise of a stored one. */
   value(i: number): unknown {
     const { offsets, bytes, codes } = this.columns;
@@ -104,6 +111,9 @@ export class DecodedBlock {
 
   /** One outcome, or a promise of it while its value is fetched. */
   outcome(i: number): Outcome<unknown> | Promise<Outcome<unknown>> {
+    const why = this.unusable(i);
+    if (why !== undefined)
+      return withUnusable({ ...this.outcomeWith(i, null), value: null }, "value", why);
     const value = this.value(i);
     return value instanceof Promise
       ? value.then((late: unknown) => this.outcomeWith(i, late))

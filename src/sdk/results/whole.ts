@@ -25,7 +25,8 @@ export async function* wholeOutcomes<Output>(
       count++;
       const task = repeated ? repeated[outcome.task]?.task : outcome.task;
       if (task === undefined) throw new RangeError(`job ${job} has more tasks than it retries`);
-      const placed = { ...outcome, task, ranAs: { job, task: outcome.task } };
+      // A spread would read the value, which throws if it could not be stored.
+      const placed = Object.assign(outcome, { task, ranAs: { job, task: outcome.task } });
       if (isLatest || placed.state === "succeeded") yield placed;
       else lost.push(placed);
     }
@@ -46,7 +47,7 @@ export async function resultsFrom<Output>(
   let failures = 0;
   for await (const outcome of outcomes) {
     if (outcome.state === "succeeded") {
-      succeeded.push({ task: outcome.task, value: outcome.value });
+      succeeded.push(outcome);
       continue;
     }
     failures++;

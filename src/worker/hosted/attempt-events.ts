@@ -2,6 +2,7 @@
 // timeout or a failed upload overrides what the function has returned.
 
 import type { LogFields, LogLevel } from "../../lib/log.ts";
+import { isInstance } from "../../lib/untrusted.ts";
 import { errorOf } from "../../protocol/errors.ts";
 import { endReason, endReasons, type TaskError } from "../../protocol/model.ts";
 import { isLastAttempt, type RunnerAttempt } from "../slots/child/slot-attempt.ts";
@@ -95,7 +96,7 @@ export class AttemptEvents implements RunnerWatcher {
     const { name, retry, charged } = endReason(code);
     const thrown = end && "error" in end && thrownCodes.includes(code) ? end.error : undefined;
     // The worker wrote this text.
-    const failure = thrown instanceof Error ? thrown : errorOf(JSON.parse(json) as TaskError);
+    const failure = isInstance(thrown, Error) ? thrown : errorOf(JSON.parse(json) as TaskError);
     const isLast = !retry || (charged && isLastTry);
     this.#listeners.emit("failed", { ...event, error: failure, reason: name, isLast });
   }

@@ -3,17 +3,22 @@
 
 import { Writable } from "node:stream";
 import type { Transport } from "../../client/transport.ts";
-import { createLog, type LogFields, type LogLevel } from "../../lib/log.ts";
+import type { LogFields, LogLevel } from "../../lib/log.ts";
 import { parseToken } from "../../protocol/access/token.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { beatWhileInspected, type InspectorBeats } from "../slots/child/inspector-beats.ts";
-import type { AttemptWatcher, RunnerAttempt } from "../slots/child/slot-attempt.ts";
+import {
+  type AttemptWatcher,
+  type RunnerAttempt,
+  serveProducers,
+} from "../slots/child/slot-attempt.ts";
 import { SlotOutbox } from "../slots/child/slot-outbox.ts";
 import type { SlotScope } from "../slots/child/slot-scope.ts";
 import { SharedRunner } from "../slots/child/slot-sharing.ts";
 import { drainWithin } from "../slots/child/slot-steps.ts";
 import { RowBuffer } from "../slots/common/rows.ts";
+import { taskLogAt } from "../slots/common/task-log.ts";
 import { poolTransport } from "./pool-transport.ts";
 import type { ToRunner } from "./thread-wire.ts";
 
@@ -34,6 +39,7 @@ export class HostedRunner {
   readonly runner: SharedRunner;
   readonly #watcher: RunnerWatcher | undefined;
   readonly #inspector: InspectorBeats;
+  readonly #stopServing: () => void;
   /** By pin. */
   readonly #transports = new Map<string | undefined, Transport>();
 
@@ -60,11 +66,12 @@ export class HostedRunner {
       isUsedUp: () => false,
     });
     this.#inspector = beatWhileInspected(outbox);
+    this.#stopServing = serveProducers(this.runner);
   }
 
   #scopeOf(tasks: HostedTasks): SlotScope {
     const at = (level: LogLevel, stream: "stdout" | "stderr") => {
-      const write = createLog({ level, write: (line) => this.#print(stream, line) })[level];
+      const write = taskLogAt(level, (line) => this.#print(stream, line));
       return (message: string, fields?: LogFields) => {
         write(message, fields);
         this.#watcher?.logged(this.runner.running, level, message, fields);
@@ -140,6 +147,7 @@ export class HostedRunner {
       runner.abort({ kind: "abort", seq, code: endReasons.drained.code, reason, graceMs: 0 });
       runner.giveUp(seq);
     }
+    this.#stopServing();
     runner.stopTracking();
   }
 }

@@ -2,6 +2,7 @@
 
 import { asError } from "../../lib/as-error.ts";
 import { SkeinError } from "../../protocol/errors.ts";
+import { toTaskError } from "../slots/common/task-errors.ts";
 import type { WorkerEvents, WorkerListener } from "./types.ts";
 
 type Name = keyof WorkerEvents;
@@ -51,7 +52,7 @@ export class Listeners {
   #failed(name: Name, error: Error): void {
     // The error of a listener for problems has nowhere to go.
     if (name === "problem") return;
-    const message = `A listener for ${name} has thrown: ${error.message}`;
+    const message = `A listener for ${name} has thrown: ${toTaskError(error).message}`;
     this.emit("problem", { kind: "listener", message, error });
   }
 }

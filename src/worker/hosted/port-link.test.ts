@@ -111,8 +111,8 @@ test("a setup that hangs fails each attempt that waits for it, and the slot stay
   expect([trial.events, trial.exit]).toEqual([["run_timeout 0", "run_timeout 1"], undefined]);
 });
 
-test("a result above 16 MiB fails without a retry", async () => {
+test("a result above 16 MiB is a success that cannot be read", async () => {
   await using trial = await hosted();
   const { reason, value } = await trial.one("huge");
-  expect([reason, value.message]).toEqual(["result_too_large", expect.stringContaining("16 MiB")]);
+  expect([reason, value.unusable]).toEqual(["succeeded", expect.stringContaining("16 MiB")]);
 });

@@ -10,6 +10,7 @@
 import { Socket } from "node:net";
 import { getHeapStatistics } from "node:v8";
 import { Worker } from "node:worker_threads";
+import { isInstance, orElse } from "../../lib/untrusted.ts";
 import { isAttemptOver, SkeinError } from "../../protocol/errors.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cleanUp, hasCleanUp, withholdSignals } from "./child/app-clean-up.ts";
@@ -18,7 +19,7 @@ import { reportInspector } from "./child/inspector-beats.ts";
 import { killSlot } from "./common/kill-slot.ts";
 import { MemoryHeadroom } from "./child/memory-headroom.ts";
 import { loadApp, takeAppOrder } from "./child/slot-app.ts";
-import { skeinOf } from "./child/slot-attempt.ts";
+import { serveProducers, skeinOf } from "./child/slot-attempt.ts";
 import { CommandPerformer } from "./commands/slot-command.ts";
 import { processScope, slotEnd } from "./child/process-scope.ts";
 import { Unanswered } from "./child/slot-files.ts";
@@ -75,6 +76,7 @@ const checkInspector = reportInspector(outbox);
 let isLeaving = false;
 
 captureOutput(print);
+serveProducers(runner);
 // A worker that has been running since before 0.8.0 sends no `codeHash`, and has no pass for the app.
 if (app?.announced?.codeHash) offerToApp(producer, () => !isLeaving && runningSkein());
 else offerConnect(() => runningSkein() ?? outsideRun());
@@ -147,7 +149,7 @@ function outsideRun(): never {
 /** An uncaught error fails the running attempt. The process can no longer be trusted, so it exits or retires. */
 function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   // The worker has already ended the attempt that made this request. Its error must not fail the next attempt.
-  if (error instanceof Unanswered && error.seq !== runner.running?.seq) return;
+  if (isInstance(error, Unanswered) && error.seq !== runner.running?.seq) return;
   // The same applies to an unawaited `ctx.skein` call of an attempt that has ended.
   if (isAttemptOver(error)) return;
   // It also applies to an operation that was aborted by the signal of a suspended attempt.
@@ -155,7 +157,7 @@ function broken(error: unknown, origin: NodeJS.UncaughtExceptionOrigin): void {
   if (suspension) return suspension.wasUncaught();
   if (origin === "unhandledRejection" && takeForAbortedRead(error)) return;
   // Node would print it too, and an app's operators look for it in the worker's output.
-  if (slotApp()) console.error(error);
+  if (slotApp()) orElse(() => console.error(error), undefined);
   if (isLeaving) return;
   const what = origin === "unhandledRejection" ? "an unhandled rejection" : "an uncaught exception";
   const problem = toTaskError(error);

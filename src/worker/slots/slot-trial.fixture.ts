@@ -5,6 +5,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLog } from "../../lib/log.ts";
+import { unusableIn } from "../../protocol/data/unusable.ts";
 import type { JobDescriptor } from "../../protocol/messages.ts";
 import { type Code, endReason } from "../../protocol/model.ts";
 import { decodeStored, type OutcomeItem, storedBit } from "../../protocol/outcome-block.ts";
@@ -225,7 +226,7 @@ export class Trial {
       stored,
       facts: item.facts,
       payloads: item.payloads ?? [],
-      value: JSON.parse(Buffer.from(bytes ?? "").toString("utf8")),
+      value: valueIn(Buffer.from(bytes ?? "")),
     });
     this.events.push(`${reason} ${item.task}`);
   }
@@ -262,4 +263,9 @@ export function isAlive(pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+function valueIn(bytes: Buffer) {
+  const unusable = unusableIn(bytes);
+  return unusable === undefined ? JSON.parse(bytes.toString("utf8")) : { unusable };
 }

@@ -344,7 +344,9 @@ function Values({ task }: { readonly task: AnyView<"task"> }) {
     <Card title={isPast ? "Its input" : "Input and result"}>
       <div className="columns">
         <Value name="Input" text={input} />
-        {isPast ? null : <Value name="Result" text={jsonOf(task.result)} />}
+        {isPast ? null : (
+          <Value name="Result" text={jsonOf(task.result)} unusable={task.unusable} />
+        )}
       </div>
     </Card>
   );

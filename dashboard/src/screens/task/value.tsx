@@ -8,14 +8,23 @@ export function jsonOf(value: unknown): string {
   return value === undefined ? "" : JSON.stringify(plainParsed(structuredClone(value)), null, 2);
 }
 
-export function Value({ name, text }: { readonly name: string; readonly text: string }) {
+interface ValueProps {
+  readonly name: string;
+  readonly text: string;
+  /** Why the value could not be stored. */
+  readonly unusable?: string | undefined;
+}
+
+export function Value({ name, text, unusable }: ValueProps) {
   return (
     <div className="task-value">
       <h3>
         {name} {text === "" ? null : <Copy text={text} label={`Copy the ${name.toLowerCase()}`} />}
       </h3>
       {text === "" ? (
-        <p className="dim">None.</p>
+        <p className="dim">
+          {unusable === undefined ? "None." : `It could not be stored: ${unusable}`}
+        </p>
       ) : (
         <pre tabIndex={0} aria-label={name} dir="auto">
           {text}

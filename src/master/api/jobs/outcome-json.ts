@@ -1,6 +1,7 @@
 // Renders outcomes as JSON for clients without the SDK. Values are inserted verbatim.
 
 import { parseForView } from "../../../protocol/data/decode.ts";
+import { unusableIn } from "../../../protocol/data/unusable.ts";
 import { endReason } from "../../../protocol/model.ts";
 import type { EndReason, StoredPayload, TaskError } from "../../../protocol/model.ts";
 import { decodeStored, storedBit, type OutcomeItem } from "../../../protocol/outcome-block.ts";
@@ -14,6 +15,11 @@ export function storedOf({ code, value }: Pick<OutcomeItem, "code" | "value">) {
   return (code & storedBit) === 0 ? undefined : (decodeStored(value) satisfies StoredPayload);
 }
 
+/** Says why a task that has succeeded has no result. Its value is then not JSON. */
+export function unusableOf({ code, value }: Pick<OutcomeItem, "code" | "value">) {
+  return code === 0 ? unusableIn(value) : undefined;
+}
+
 export function runMsOf({ micros }: Pick<OutcomeItem, "micros">): number {
   return micros / 1_000;
 }
@@ -25,6 +31,8 @@ export function outcomeLine(item: OutcomeItem): string {
   const stored = storedOf(item);
   if (stored) return `${known},"stored":${JSON.stringify(stored)}}`;
   if (state !== "succeeded") return `${known},"error":${JSON.stringify(outcomeError(item))}}`;
+  const unusable = unusableOf(item);
+  if (unusable !== undefined) return `${known},"unusable":${JSON.stringify(unusable)}}`;
   return item.value.length === 0 ? `${known}}` : `${known},"value":${textOf(item.value)}}`;
 }
 

@@ -3,7 +3,8 @@
 //
 //   {"task":3,"attempt":1,"state":"succeeded","reason":"succeeded","runMs":1.5,"value":…}
 //
-// A failure has "error":{…} instead of "value", and a stored value has "stored":{hash,size,encoding}.
+// A failure has "error":{…} instead of "value", and a stored value has "stored":{hash,size,encoding}. A result
+// that could not be stored has "unusable":"the reason".
 
 import type { FastifyRequest } from "fastify";
 import { onInterval } from "../../../lib/deadline.ts";

@@ -3,12 +3,14 @@
 //
 //   @{"task":3,"state":"failed","reason":"error","error":{…}}      the task will never have a result
 //   @{"task":3,"state":"failed","gone":true, …}                    it succeeded, but its result was lost
+//   @{"task":3,"state":"failed","gone":true,"unusable":"why", …}   it succeeded, but its result could not be stored
 //   @{"task":4,"state":"unfinished"}                               it has no result yet (without follow=1)
 //   @{"stored":{"hash":…,"size":…,"encoding":"bytes"}}             a binary result: GET /v1/payloads/{hash}
 //   @{"stored":{"hash":…,"size":…,"encoding":"json"}}              with blobs=refs: a result that workers keep
 //
 // So line n always belongs to task `from` + n. With follow=1, each line waits for its task to end.
 
+import { unusableResult } from "../../../protocol/data/unusable.ts";
 import type { StoredPayload } from "../../../protocol/model.ts";
 import type { OutcomeItem } from "../../../protocol/outcome-block.ts";
 import { archiveLimits } from "../../storage/archive/archive.ts";
@@ -17,7 +19,7 @@ import { ReaderGone, type BodyStream } from "../http/body-stream.ts";
 import type { ApiContext, Call, RouteResponse } from "../http/handler.ts";
 import { streamResponse } from "../http/stream-response.ts";
 import { checkArchived, findJob, seeJob } from "./lookup.ts";
-import { outcomeError, outcomeReason, storedOf } from "./outcome-json.ts";
+import { outcomeError, outcomeReason, storedOf, unusableOf } from "./outcome-json.ts";
 import { viewOfRow } from "./view.ts";
 import { requireNeeded } from "./worker-reads.ts";
 import type { AppScope } from "../../../protocol/access/app-scope.ts";
@@ -158,11 +160,14 @@ class ResultLines {
   async #add(item: OutcomeItem): Promise<void> {
     const { state, name } = outcomeReason(item.code);
     const stored = storedOf(item);
+    const unusable = unusableOf(item);
     if (stored) this.#context.master.appPayloads.note(this.#scope, [stored.hash]);
     if (state !== "succeeded") {
       this.#note({ task: item.task, state, reason: name, error: outcomeError(item) });
     } else if (stored?.encoding === "bytes") this.#note({ stored });
     else if (stored) await this.#putIn(item.task, stored);
+    else if (unusable !== undefined)
+      this.#gone(item.task, unusableResult(unusable).message, unusable);
     else this.#lines.push(item.value.length === 0 ? nothing : item.value, newline);
   }
 
@@ -197,9 +202,17 @@ class ResultLines {
     this.#lines.push(newline);
   }
 
-  #gone(task: number, message: string): void {
+  /** Older readers know only `gone`, so an unusable result has that too. */
+  #gone(task: number, message: string, unusable?: string): void {
     const reason = "payload_gone";
-    this.#note({ task, state: "failed", reason, error: { name: reason, message }, gone: true });
+    this.#note({
+      task,
+      state: "failed",
+      reason,
+      error: { name: reason, message },
+      gone: true,
+      unusable,
+    });
   }
 
   async #flush(): Promise<void> {

@@ -12,7 +12,14 @@ import { attemptStateOf, endsAttempt } from "../../storage/archive/ended-attempt
 import { heldDevices } from "../../workers/held-devices.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { checkArchived, findJob, seeJob } from "../jobs/lookup.ts";
-import { outcomeError, outcomeReason, parsed, runMsOf, storedOf } from "../jobs/outcome-json.ts";
+import {
+  outcomeError,
+  outcomeReason,
+  parsed,
+  runMsOf,
+  storedOf,
+  unusableOf,
+} from "../jobs/outcome-json.ts";
 import { specOfRow } from "../jobs/view.ts";
 import { taskCommandOf } from "./command-line.ts";
 import { memberAttempt } from "./members.ts";
@@ -167,8 +174,10 @@ export function inputOf(line: Uint8Array): unknown {
   return parsed(line.subarray(isReferenceLine(line) ? 1 : 0, end));
 }
 
-function endOf(outcome: RecordedOutcome): { result?: unknown; error?: unknown } {
+function endOf(outcome: RecordedOutcome): Pick<TaskDetailView, "result" | "unusable" | "error"> {
   if (outcomeReason(outcome.code).state !== "succeeded") return { error: outcomeError(outcome) };
+  const unusable = unusableOf(outcome);
+  if (unusable !== undefined) return { unusable };
   const stored = storedOf(outcome);
   if (stored) return { result: { stored } };
   return outcome.value.length === 0 ? {} : { result: parsed(outcome.value) };

@@ -3,6 +3,7 @@
 // there, many calls run at once.
 
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { isInstance } from "../../../lib/untrusted.ts";
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { parseDuration } from "../../../protocol/data/duration.ts";
@@ -87,7 +88,7 @@ export class FunctionCalls {
       const input = await this.#inputOf(prepared.task, await readBody(request));
       if (!response.destroyed) await this.#run(prepared, input, request, response);
     } catch (error) {
-      sendProblem(response, error instanceof SkeinError ? error : failure(name, error));
+      sendProblem(response, isInstance(error, SkeinError) ? error : failure(name, error));
     }
   }
 

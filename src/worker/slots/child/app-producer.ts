@@ -6,6 +6,7 @@
 // app, which every call outside an attempt uses.
 
 import { randomUUID } from "node:crypto";
+import { capture } from "../../../protocol/data/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
@@ -54,13 +55,14 @@ export class AppProducer {
   /** Each job gets its id and its key here, so that repeating a call cannot create it twice. */
   callsWith(token: Token): NamedCalls {
     return {
-      enqueue: async (task, input, options = {}) => {
+      enqueue: async (task, value, given = {}) => {
+        const [input, options] = [capture(value), capture(given)];
         const own = withId(options);
         const result = await this.#change(token, (jobs) => jobs.enqueue(task, input, own));
         return asFirstTry(result, options);
       },
       enqueueMany: async (all, options) => {
-        const given = [...all];
+        const given = Array.from(all, capture);
         const own = given.map(withId);
         const results = await this.#change(token, (jobs) => jobs.enqueueMany(own, options));
         return results.map((result, i) => asFirstTry(result, given[i]));

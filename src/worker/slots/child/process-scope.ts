@@ -1,8 +1,8 @@
 // The scope of a slot that has its own process. Its tasks come from one module, and its output is captured.
 
 import { basename } from "node:path";
-import { createLog } from "../../../lib/log.ts";
 import { limits } from "../../../protocol/limits.ts";
+import { taskLogAt } from "../common/task-log.ts";
 import { codeDigest } from "../steps/code-digest.ts";
 import { slotFolder } from "./own-folder.ts";
 import { checkInBundle, foundByName, hintForTask, loadTask, slotApp } from "./slot-module.ts";
@@ -11,14 +11,14 @@ import { exportTraces } from "./slot-trace.ts";
 
 export const slotEnd = new SlotEnd();
 
-const onStdout = createLog({ level: "debug", write: (line) => void process.stdout.write(line) });
-const onStderr = createLog({ level: "debug", write: (line) => void process.stderr.write(line) });
+const toStdout = (line: string) => void process.stdout.write(line);
+const toStderr = (line: string) => void process.stderr.write(line);
 
 export const taskLog: SlotTaskLog = {
-  debug: onStdout.debug,
-  info: onStdout.info,
-  warn: onStderr.warn,
-  error: onStderr.error,
+  debug: taskLogAt("debug", toStdout),
+  info: taskLogAt("info", toStdout),
+  warn: taskLogAt("warn", toStderr),
+  error: taskLogAt("error", toStderr),
 };
 
 let bundleCode: string | undefined;

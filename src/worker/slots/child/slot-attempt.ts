@@ -160,6 +160,14 @@ export function skeinOf(host: AttemptHost, attempt: RunnerAttempt): SlotSkein {
   return (attempt.skein = skein);
 }
 
+/** Lets the producers that have their own connections find the running attempt. Returns a function that stops this. */
+export function serveProducers(host: AttemptHost & { readonly isInSetup: boolean }): () => void {
+  return SlotSkein.offer(() => {
+    const attempt = host.isInSetup ? undefined : host.running;
+    return attempt && skeinOf(host, attempt);
+  });
+}
+
 /**
  * Pauses the attempt's run and idle timeouts until the returned function is called. `why` is a clause for
  * `skein why`, such as "its replay waits for a step".

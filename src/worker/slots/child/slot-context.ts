@@ -6,6 +6,8 @@ import { setTimeout } from "node:timers";
 import type { PutSource, SourceOptions } from "../../../files/source.ts";
 import type { StoredFile } from "../../../files/stored-file.ts";
 import type { LogFields, LogLevel } from "../../../lib/log.ts";
+import { orElse } from "../../../lib/untrusted.ts";
+import { capture } from "../../../protocol/data/capture.ts";
 import {
   RetryAfter,
   type RetryAfterOptions,
@@ -157,13 +159,16 @@ export class SlotTaskContext {
 
   /** Reports progress from 0 to 100 and resets the idle timeout. */
   progress(percent: number, message?: string): void {
+    // An untyped program may pass any value, and the message may be sent later.
+    const text = message === undefined ? message : orElse(() => String(message), "[unreadable]");
     this.#runner.watcher?.progress(this.#attempt, percent, message);
-    sendProgress(this.#runner, this.#attempt, percent, message);
+    sendProgress(this.#runner, this.#attempt, percent, text);
   }
 
   // These are getters, so that a task can take them out of its context: `run: (input, { put }) => …`.
   get put(): (source: PutSource, options?: SourceOptions) => Promise<StoredFile> {
-    return (source, options) => this.#withFiles((files) => files.put(source, options));
+    return (source, options) =>
+      this.#withFiles((files) => files.put(capture(source), capture(options)));
   }
 
   get emit(): (value: unknown) => void {
@@ -339,6 +344,6 @@ export function sendProgress(
 
 function tell(runner: AttemptHost, seq: number, percent: number, message?: string): void {
   const known = Number.isFinite(percent) ? Math.min(100, Math.max(0, percent)) : 0;
-  const text = message === undefined ? {} : { message: String(message).slice(0, 1_000) };
+  const text = message === undefined ? {} : { message: message.slice(0, 1_000) };
   runner.outbox.send({ kind: "progress", seq, percent: known, ...text });
 }

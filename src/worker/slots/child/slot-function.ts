@@ -1,18 +1,26 @@
 // Runs a task's function: load and setup once, then input → run → result for every attempt. After setup, an
 // attempt whose `run` is synchronous creates no promise.
 
+import { types } from "node:util";
+import { isInstance } from "../../../lib/untrusted.ts";
 import { validateJson } from "../../../lib/validate-json.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
-import { isTooLong } from "../../../protocol/data/values.ts";
 import { endReasons } from "../../../protocol/model.ts";
 import { hookInputStart } from "../../../protocol/model/hooks.ts";
+import { awaitable } from "../common/returned-value.ts";
 import { phase } from "../common/rows.ts";
 import { checkReturn } from "./interruption.ts";
 import { type Prepared, SlotSetupContext, SlotTaskContext } from "./slot-context.ts";
 import { ModuleProblem, type TaskDefinition, type Validated } from "./slot-scope.ts";
 import { asWrapOf, runWrapped } from "./slot-wrap.ts";
 import { traceAttempt } from "./slot-trace.ts";
-import { endTooLarge, endWithText, type Failure, failureOf, serialise } from "./slot-result.ts";
+import {
+  encodeResult,
+  endWithoutResult,
+  endWithText,
+  type Failure,
+  failureOf,
+} from "./slot-result.ts";
 import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
@@ -167,10 +175,9 @@ export class FunctionRunner {
       const validated = validateJson((value) => schema.validate(value), input);
       if (!isThenable(validated))
         return this.#callValidated(attempt, input, validated as Validated);
-      validated.then(
-        (value) => this.#callValidated(attempt, input, value as Validated),
-        (error: unknown) => this.#fail(attempt, error),
-      );
+      Promise.resolve(validated)
+        .then((value) => this.#callValidated(attempt, input, value as Validated))
+        .catch((error: unknown) => this.#fail(attempt, error));
     } catch (error) {
       this.#fail(attempt, error);
     }
@@ -215,7 +222,7 @@ export class FunctionRunner {
     } finally {
       attempt.isStarting = false;
     }
-    if (!isThenable(result)) return this.#returned(attempt, result);
+    if (!types.isPromise(result)) return this.#returned(attempt, result);
     attempt.promise ??= result;
     result.then(
       (value) => this.#returned(attempt, value),
@@ -239,7 +246,7 @@ export class FunctionRunner {
   /** The steps have the last word. Inside a `wrap` they have had it already. */
   #endSteps(attempt: RunnerAttempt, end: FunctionEnd): void {
     const succeed = (value: unknown) =>
-      value instanceof Halt
+      isInstance(value, Halt)
         ? void suspendSkein(attempt).then(() => endHalted(this.#runner, attempt, value))
         : this.#succeed(attempt, value);
     const fail = (error: unknown) => this.#fail(attempt, error);
@@ -250,21 +257,16 @@ export class FunctionRunner {
 
   #succeed(attempt: RunnerAttempt, result: unknown): void {
     const runner = this.#runner;
-    let text: string | undefined;
     runner.watcher?.settled(attempt, { value: result });
-    try {
-      const codec = this.#ready.task[codecMark];
-      text = codec ? codec.encode(result ?? null) : serialise(result ?? null);
-    } catch (error) {
-      return this.#refuseResult(attempt, error);
-    }
+    const text = encodeResult(this.#ready.task, result, runner.scope);
+    const end = () =>
+      typeof text === "string"
+        ? endWithText(runner, attempt, text)
+        : endWithoutResult(runner, attempt, text);
     const leaving = attempt.member?.leave?.();
     const settling = attempt.skein?.settle();
-    if (!leaving && !settling) return endWithText(runner, attempt, text);
-    Promise.all([leaving, settling]).then(
-      () => endWithText(runner, attempt, text),
-      (error: unknown) => this.#fail(attempt, error),
-    );
+    if (!leaving && !settling) return end();
+    Promise.all([leaving, settling]).then(end, (error: unknown) => this.#fail(attempt, error));
   }
 
   #fail(attempt: RunnerAttempt, thrown: unknown): void {
@@ -272,21 +274,15 @@ export class FunctionRunner {
     this.#runner.watcher?.settled(attempt, { error: thrown });
     // It may have waited for the same read as a neighbour that was cancelled.
     const isExcused =
-      this.#hasNeighbours && thrown instanceof Unanswered && ![0, attempt.seq].includes(thrown.seq);
+      this.#hasNeighbours &&
+      isInstance(thrown, Unanswered) &&
+      ![0, attempt.seq].includes(thrown.seq);
     this.#runner.end(attempt, isExcused ? endReasons.slotDied.code : code, errorJson(error));
   }
 
   #refuse(attempt: RunnerAttempt, message: string): void {
     const error = { name: "BadInput", message };
     this.#runner.end(attempt, endReasons.badInput.code, errorJson(error));
-  }
-
-  #refuseResult(attempt: RunnerAttempt, error: unknown): void {
-    if (isTooLong(error)) return endTooLarge(this.#runner, attempt, "more than 512 MiB");
-    const why = error instanceof Error ? (error.message.split("\n", 1)[0] ?? "") : String(error);
-    const message = `the result cannot be serialized as JSON: ${why}. Return plain values`;
-    const text = errorJson({ name: "BadResult", message });
-    this.#runner.end(attempt, endReasons.badResult.code, text);
   }
 }
 
@@ -298,8 +294,8 @@ function runTask(
   context: SlotTaskContext,
 ): unknown {
   const wrap = host.scope.app?.wrap;
-  if (!wrap) return task.run?.(input, context);
-  const run = () => untilHalt(host, attempt, () => task.run?.(input, context));
+  if (!wrap) return awaitable(task.run?.(input, context));
+  const run = () => untilHalt(host, attempt, () => awaitable(task.run?.(input, context)));
   return asWrapOf(attempt, () => runWrapped(wrap, context, run));
 }
 

@@ -9,9 +9,11 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bundleHint } from "../../../files/bundle-hint.ts";
 import { withFoundPackages } from "../../../files/bundle-packages.ts";
+import { calledWhileLoading } from "../../../protocol/apps/while-loading.ts";
 import { slotKey, type SlotMark } from "../../../protocol/data/slot-mark.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { slotFolder } from "./own-folder.ts";
+import { type NamedCalls, namedCallsOver } from "./slot-skein.ts";
 import type { Wrap } from "./slot-wrap.ts";
 import { webhookTask } from "../../../protocol/model/hooks.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
@@ -43,8 +45,14 @@ const mark: { -readonly [Name in keyof SlotMark]: SlotMark[Name] } = {
 };
 Reflect.set(globalThis, slotKey, mark);
 
-/** Sets what `connect()` returns in this slot once the bundle is loaded. */
+/** Sets what `connect()` returns and what producers use in this slot, once the bundle is loaded. */
 export function offerConnect(skein: () => unknown): void {
+  const calls = namedCallsOver(async () => {
+    // It is a `ctx.skein`.
+    if (!mark.loading) return skein() as NamedCalls;
+    throw calledWhileLoading();
+  });
+  mark.producer = () => calls;
   mark.connect = async ({ url, token }) => {
     const { SKEIN_URL, SKEIN_TOKEN } = process.env;
     if ((url ?? SKEIN_URL) === SKEIN_URL && (token ?? SKEIN_TOKEN) === SKEIN_TOKEN) return skein();

@@ -4,13 +4,17 @@
 import { writeFileSync } from "node:fs";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { orElse } from "../../../lib/untrusted.ts";
+import { undoneName } from "../../../protocol/apps/undos.ts";
 import { codecMark } from "../../../protocol/data/codec.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
+import { unusableResultWarning, unusableText } from "../../../protocol/data/unusable.ts";
 import { isTooLong } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import { filesIn } from "../../../protocol/lines.ts";
 import { endReasons, type TaskError } from "../../../protocol/model.ts";
+import { whyNotStored } from "../common/returned-value.ts";
 import { mayPass, whenRoom } from "./disk-room.ts";
 import type { SlotScope, TaskDefinition } from "./slot-scope.ts";
 import type { AttemptHost, RunnerAttempt } from "./slot-attempt.ts";
@@ -21,6 +25,40 @@ import { pipeBytesMax, type SlotValue } from "../common/wire.ts";
 
 /** No File tag is shorter, so most results need no search. */
 const fileTagChars = 100;
+
+/** Why a result cannot be stored. `error` is what a task fails with if its result is required. */
+export interface Refusal extends Failure {
+  readonly why: string;
+}
+
+/** Returns the JSON of what a function has returned. Never throws. */
+export function encodeResult(
+  task: TaskDefinition,
+  result: unknown,
+  scope: SlotScope,
+): string | Refusal {
+  try {
+    return task[codecMark]?.encode(result ?? null) ?? serialise(result ?? null);
+  } catch (thrown) {
+    if (orElse(() => isTooLong(thrown), false)) return tooManyBytes(scope, "more than 512 MiB");
+    const why = whyNotStored(result, thrown);
+    const message = `the result cannot be serialized as JSON: ${why}. Return plain values`;
+    return { why, code: endReasons.badResult.code, error: { name: "BadResult", message } };
+  }
+}
+
+/** A named job or an undo runs for its effects, so it succeeds without its result (Y1). A script's task fails. */
+export function endWithoutResult(
+  runner: AttemptHost,
+  attempt: RunnerAttempt,
+  { why, code, error }: Refusal,
+): void {
+  const { scope } = runner;
+  if (!scope.app && undoneName(attempt.job.name) === undefined)
+    return runner.end(attempt, code, errorJson(error));
+  runner.within(attempt, () => scope.warn(unusableResultWarning(why)));
+  runner.end(attempt, endReasons.succeeded.code, unusableText(why));
+}
 
 /** Ends an attempt with a result that is JSON already. */
 export function endWithText(runner: AttemptHost, attempt: RunnerAttempt, text: string): void {
@@ -39,8 +77,8 @@ function endWithFiles(runner: AttemptHost, attempt: RunnerAttempt, text: string)
   const names = filesIn(Buffer.from(text)).map(({ hash, size }) => ({ hash, size }));
   const { resultFilesMax } = limits;
   if (names.length <= resultFilesMax) return endWithValue(runner, attempt, text, { names });
-  const message = `the result has ${names.length} files, more than the ${resultFilesMax} allowed: store their directory instead`;
-  runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
+  const why = `the result has ${names.length} files, more than the ${resultFilesMax} allowed: store their directory instead`;
+  endWithoutResult(runner, attempt, tooLarge(why));
 }
 
 function endWithValue(
@@ -51,7 +89,8 @@ function endWithValue(
 ): void {
   const size = Buffer.byteLength(text);
   const { folder, valueBytesMax } = runner.scope;
-  if (size > valueBytesMax) return endTooLarge(runner, attempt, `${size} bytes`);
+  if (size > valueBytesMax)
+    return endWithoutResult(runner, attempt, tooManyBytes(runner.scope, `${size} bytes`));
   if (size <= pipeBytesMax || folder === undefined) {
     return runner.endWithValue(attempt, { value: { bytes: Buffer.from(text) }, ...files });
   }
@@ -81,10 +120,13 @@ async function writeWhole(file: string, text: string): Promise<void> {
   });
 }
 
-export function endTooLarge(runner: AttemptHost, attempt: RunnerAttempt, size: string): void {
-  const most = Math.floor(runner.scope.valueBytesMax / 1_048_576);
-  const message = `the result is ${size}, more than the ${most} MiB allowed: split the task`;
-  runner.end(attempt, endReasons.tooLarge.code, errorJson({ name: "ResultTooLarge", message }));
+function tooManyBytes({ valueBytesMax }: SlotScope, size: string): Refusal {
+  const most = Math.floor(valueBytesMax / 1_048_576);
+  return tooLarge(`the result is ${size}, more than the ${most} MiB allowed: split the task`);
+}
+
+function tooLarge(why: string): Refusal {
+  return { why, code: endReasons.tooLarge.code, error: { name: "ResultTooLarge", message: why } };
 }
 
 /** Writes the value of `ctx.checkpoint` as a result is written. @throws SkeinError `invalid`, `too_large` */
@@ -133,6 +175,6 @@ export interface Failure {
 export function failureOf(thrown: unknown, { finalErrors }: SlotJob, scope: SlotScope): Failure {
   const usual = isFinalError(thrown, finalErrors) ? endReasons.finalError : endReasons.error;
   const { code } = isRetryAfter(thrown) ? endReasons.retryLater : usual;
-  const hint = scope.hintFor(thrown);
+  const hint = orElse(() => scope.hintFor(thrown), undefined);
   return { code, error: { ...(hint && { hint }), ...toTaskError(thrown), ...errorFields(thrown) } };
 }

@@ -8,20 +8,24 @@
 
 import { setImmediate } from "node:timers/promises";
 import { isGeneratorObject } from "node:util/types";
+import { offerAttempts } from "../../../client/named/attempt-line.ts";
 import { namedQueue } from "../../../client/named/queue.ts";
 import { enqueueSql } from "../../../client/named/sql.ts";
 import type { NamedJob } from "../../../client/named/types.ts";
 import type { Transport } from "../../../client/transport.ts";
 import { asError } from "../../../lib/as-error.ts";
 import { handledIf } from "../../../lib/handled.ts";
-import { standIn } from "../../../lib/stand-in.ts";
+import { isInstance } from "../../../lib/untrusted.ts";
+import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import { sendNamed } from "../../../protocol/data/slot-mark.ts";
+import { deferUnusable } from "../../../protocol/data/unusable.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import type { JobHandle } from "../../../sdk/job-handle.ts";
 import { allOutputs } from "../../../sdk/refs.ts";
 import type { Skein } from "../../../sdk/skein.ts";
 import type { Saved } from "../../../sdk/data/saves.ts";
 import type { AttemptPass } from "../common/file-questions.ts";
+import { standIn } from "../common/stand-in.ts";
 import { type AttemptFiles, Unanswered } from "./slot-files.ts";
 import { type AttemptStalls, isRecordingStalled } from "./slot-stalls.ts";
 import type { AttemptAccess } from "../../../sdk/flows/slot-transport.ts";
@@ -65,25 +69,41 @@ export type NamedCalls = Pick<Skein, "enqueue" | "enqueueMany" | typeof sendName
   job(task: string, id: string): NamedJob;
 };
 
+type UseCalls = <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>;
+
 /** Returns a connection of an app that belongs to no attempt. Without `token`, it uses the app's pass. */
 export async function openForApp(pass: AttemptPass, token: string | undefined): Promise<Skein> {
   return (await import("../../../sdk/flows/app-client.ts")).openForApp(pass, token);
 }
 
 /** Returns a handle that passes each call to the handle that `use` provides. */
-export function namedStandIn(
-  task: string,
-  id: string,
-  use: <T>(act: (jobs: NamedCalls) => T) => Promise<Awaited<T>>,
-): NamedJob {
+export function namedStandIn(task: string, id: string, use: UseCalls): NamedJob {
   return standIn<NamedJob>({ task, id }, { stream: true }, (act) =>
     use((jobs) => act(jobs.job(task, id))),
   );
 }
 
+/** Returns calls that copy their arguments, and then wait for the connection that `open` provides. */
+export function namedCallsOver(open: () => Promise<NamedCalls>): NamedCalls {
+  const use = async <T>(act: (jobs: NamedCalls) => T): Promise<Awaited<T>> =>
+    await act(await open());
+  const own: Omit<NamedCalls, "enqueue"> = {
+    enqueueMany: (...given) => enqueueCopies(use, ...given),
+    job: (task, id) => namedStandIn(task, id, use),
+    [sendNamed]: (...all) => use((jobs) => jobs[sendNamed](...all)),
+  };
+  return standIn<NamedCalls>(own, {}, use);
+}
+
+/** The jobs may come from a generator that reuses one object. */
+async function enqueueCopies(use: UseCalls, ...[jobs, given]: Parameters<Skein["enqueueMany"]>) {
+  const [copies, options] = [Array.from(jobs, capture), capture(given)];
+  return use((calls) => calls.enqueueMany(copies, options));
+}
+
 /** Settles as the call does. If it fails only because its attempt is over, that is never an unhandled rejection. */
 export function handledIfOver<T>(call: Promise<T>): Promise<T> {
-  return handledIf(call, (error) => isAttemptOver(error) || error instanceof Unanswered);
+  return handledIf(call, (error) => isAttemptOver(error) || isInstance(error, Unanswered));
 }
 
 export class SlotSkein {
@@ -114,6 +134,15 @@ export class SlotSkein {
 
   constructor(options: SlotSkeinOptions) {
     this.#o = options;
+  }
+
+  /** Ties the calls of other connections to the attempt that `find` returns. Returns a function that stops this. */
+  static offer(find: () => SlotSkein | undefined): () => void {
+    return offerAttempts(() => {
+      const found = find();
+      const patience = found && found.#o.stalls;
+      return patience && { patience, track: found.track, over: found.#over.signal };
+    });
   }
 
   get skein(): Skein {
@@ -217,7 +246,8 @@ export class SlotSkein {
           if (!this.#o.mayBeRetry) return skein.job(child).results();
           return (await import("../../../sdk/flows/invoke.ts")).mergedResults(skein, child);
         });
-        return this.#stalled(results, "it is waiting for a finished child's results");
+        const readable = results.catch((error: unknown) => [deferUnusable(error)]);
+        return this.#stalled(readable, "it is waiting for a finished child's results");
       },
       ready: () => {
         if (!this.#stepLink?.isBlocked && !isRecordingStalled()) return undefined;
@@ -367,7 +397,8 @@ export class SlotSkein {
       return act();
     };
     const whileRunning = <T>(act: () => Promise<T>) => handledIfOver(ifRunning(act));
-    const put: Skein["put"] = (source, options) => whileRunning(() => files.put(source, options));
+    const put: Skein["put"] = (source, options) =>
+      whileRunning(() => files.put(capture(source), capture(options)));
     const close = async () => {};
     const send: Skein[typeof sendNamed] = (...all) => this.#use((one) => one[sendNamed](...all));
     return standIn<Skein>(
@@ -394,15 +425,11 @@ export class SlotSkein {
         sql: enqueueSql,
         [sendNamed]: send,
         queue: (name) => namedQueue(send, name),
-        map: (task, inputs, options) => {
-          this.#canSeeEnd = true;
-          markHandled(inputs);
-          return this.#use((skein) => skein.map(task, inputs, options));
+        map: (task, inputs, given) => {
+          const [copies, options] = [captureInputs(inputs), capture(given)];
+          return this.#use((skein) => skein.map(task, copies, options));
         },
-        submit: (...call) => {
-          this.#canSeeEnd = true;
-          return this.#use((skein) => skein.submit(...call));
-        },
+        enqueueMany: (...given) => handledIfOver(enqueueCopies((act) => this.#use(act), ...given)),
         ...(!isReplica && { put }),
         // The type of a kept value is not checked.
         kept: <Value>(name: string) => whileRunning(() => files.kept(name) as Promise<Value>),
@@ -425,10 +452,4 @@ export class SlotSkein {
       (act) => this.#use((skein) => act(skein.job(id))),
     );
   }
-}
-
-/** Suppresses unhandled rejections of inputs while the SDK loads. `map` reports those errors later. */
-function markHandled(inputs: unknown): void {
-  if (!Array.isArray(inputs) && !(inputs instanceof Set)) return;
-  for (const input of inputs) if (input instanceof Promise) input.catch(() => {});
 }

@@ -4,6 +4,7 @@ import type { KeySource } from "../../../lib/step-key.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
 import type { StepHost, StepPort } from "../steps/step-port.ts";
+import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
 import { restoreDefaults, type Default } from "../steps/input-defaults.ts";
 
@@ -22,7 +23,12 @@ export async function undoneTask({ origin, state, error, records }: UndoWork, re
   const ofType = (type: StepRecord["type"]) => all.filter((one) => one.type === type);
   const values: [name: string, value: unknown][] = [];
   // An event that was accepted belongs to the task, even if the task never read it. A step of the same name wins.
-  for (const { name, value } of [...ofType("event"), ...ofType("value")]) {
+  for (const { name, value, call } of [...ofType("event"), ...ofType("value")]) {
+    // With undefined, an undo would conclude that the step had no effect.
+    if (call?.unusable !== undefined) {
+      values.push([name, unusableValue(name, call.unusable)]);
+      continue;
+    }
     const json = value.startsWith("@") ? await reader.port.load(value) : value;
     values.push([name, json === "" ? undefined : reader.decode(json)]);
   }

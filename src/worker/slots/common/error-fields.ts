@@ -1,6 +1,8 @@
 // Picks the own fields of a thrown error that are worth keeping, such as `code` and `status`. Nested objects are
 // dropped, because those of HTTP clients hold credentials.
 
+import { orElse } from "../../../lib/untrusted.ts";
+import { mayKeep } from "../../../protocol/data/redact.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 
@@ -13,12 +15,15 @@ const elsewhere: ReadonlySet<string> = new Set([
   "hint",
   "final",
 ]);
-/** Every viewer of the cluster can read an error. */
-const secretName = /passw|secret|token|authorization|cookie|credential|(?:api|private).?key/i;
 /** The fields leave most of `errorBytesMax` to the message and the stack, which are cut to fit. */
 const bytesMax = 2_048;
 
+/** Never throws. */
 export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
+  return orElse(() => ownFields(thrown), {});
+}
+
+function ownFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> {
   if (typeof thrown !== "object" || thrown === null || !("message" in thrown)) return {};
   const kept: [string, string | number | boolean][] = [];
   let bytes = 0;
@@ -27,7 +32,7 @@ export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> 
     // A getter is not called, because it may throw.
     const value: unknown = Object.getOwnPropertyDescriptor(thrown, name)?.value;
     if (elsewhere.has(name) || !isPlain(value)) continue;
-    if (typeof value === "string" && isSecretName(name)) continue;
+    if (!mayKeep(name, value)) continue;
     const isShort = String(value).length <= limits.errorFieldCharsMax;
     const size = isShort ? Buffer.byteLength(JSON.stringify([name, value])) : Infinity;
     if (kept.length === limits.errorFieldsMax || bytes + size > bytesMax) cut = true;
@@ -37,10 +42,6 @@ export function errorFields(thrown: unknown): Pick<TaskError, "fields" | "cut"> 
     }
   }
   return { ...(kept.length > 0 && { fields: Object.fromEntries(kept) }), ...(cut && { cut }) };
-}
-
-export function isSecretName(name: string): boolean {
-  return secretName.test(name);
 }
 
 function isPlain(value: unknown): value is string | number | boolean {

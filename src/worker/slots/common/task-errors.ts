@@ -1,10 +1,17 @@
-// Encodes the value of a failed attempt: a TaskError as JSON, truncated to the size limit.
+// Encodes the value of a failed attempt: a TaskError as JSON, truncated to the size limit. A task may throw
+// any value, so nothing here throws, whatever it is given (Y2).
 
 import { inspect } from "node:util";
+import { fieldOf, orElse } from "../../../lib/untrusted.ts";
+import { mayKeep } from "../../../protocol/data/redact.ts";
+import { isError } from "../../../protocol/data/values.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 
 const hintCharsMax = 1_000;
+const inspectDepth = 2;
+/** Such a text is truncated later anyway, and a much longer one could not even be converted to JSON. */
+const textCharsMax = 4 * limits.errorBytesMax;
 
 /** Begins the line of each cause in a stack. */
 export const causePrefix = "caused by: ";
@@ -26,58 +33,58 @@ export function toTaskError(thrown: unknown): TaskError {
     return { name: "Error", message: `a non-Error value was thrown: ${shortInspect(thrown)}` };
   }
   const stack = stackOf(thrown);
+  const hint = textOf(thrown, "hint");
   return {
-    name: textOr(thrown.name, "Error"),
+    name: textOf(thrown, "name") ?? "Error",
     message: messageOf(thrown),
     ...(stack === "" ? {} : { stack }),
-    ...(typeof thrown.hint === "string" ? { hint: thrown.hint.slice(0, hintCharsMax) } : {}),
+    ...(hint === undefined ? {} : { hint: hint.slice(0, hintCharsMax) }),
   };
 }
 
 /** Whether an error must not be retried, because the job lists its name or it has `final: true`. */
 export function isFinalError(thrown: unknown, finalErrors: readonly string[]): boolean {
   if (typeof thrown !== "object" || thrown === null) return false;
-  const { name, final } = thrown as { name?: unknown; final?: unknown };
-  return final === true || (typeof name === "string" && finalErrors.includes(name));
+  const name = textOf(thrown, "name");
+  return fieldOf(thrown, "final") === true || (name !== undefined && finalErrors.includes(name));
 }
 
-interface ErrorLike {
-  readonly name?: unknown;
-  readonly message?: unknown;
-  readonly stack?: unknown;
-  readonly cause?: unknown;
-  readonly hint?: unknown;
-  readonly errors?: unknown;
-}
-
-function isErrorLike(thrown: unknown): thrown is ErrorLike {
+function isErrorLike(thrown: unknown): boolean {
   // Not instanceof: an error may come from another realm (node:vm).
-  return typeof thrown === "object" && thrown !== null && "message" in thrown;
+  return typeof thrown === "object" && thrown !== null && orElse(() => "message" in thrown, false);
 }
 
 const innerErrorsMax = 5;
 
 /** An `AggregateError` often has no message, as when every address of a host has refused a connection. */
-function messageOf({ name, message, errors }: ErrorLike): string {
-  const own = textOr(message, "");
-  if (name !== "AggregateError" || !Array.isArray(errors) || errors.length === 0) return own;
+function messageOf(thrown: unknown): string {
+  const own = textOf(thrown, "message") ?? "";
+  if (textOf(thrown, "name") !== "AggregateError") return own;
+  const inner = orElse(() => innerMessages(fieldOf(thrown, "errors")), "");
+  return [own, inner].filter((text) => text !== "").join(": ");
+}
+
+function innerMessages(errors: unknown): string {
+  if (!Array.isArray(errors)) return "";
   const inner = errors
     .slice(0, innerErrorsMax)
     .map((error: unknown) =>
-      isErrorLike(error) ? textOr(error.message, "") : shortInspect(error),
+      isErrorLike(error) ? (textOf(error, "message") ?? "") : shortInspect(error),
     );
   if (errors.length > innerErrorsMax) inner.push(`and ${errors.length - innerErrorsMax} more`);
-  return own === "" ? inner.join("; ") : `${own}: ${inner.join("; ")}`;
+  return inner.join("; ");
 }
 
-function stackOf(thrown: ErrorLike): string {
-  let text = textOr(thrown.stack, "");
-  let cause = thrown.cause;
+function stackOf(thrown: unknown): string {
+  let text = textOf(thrown, "stack") ?? "";
+  let cause = fieldOf(thrown, "cause");
   for (let depth = 0; depth < 5 && cause !== undefined && cause !== null; depth++) {
-    const known: ErrorLike | undefined = isErrorLike(cause) ? cause : undefined;
-    const why = known ? textOr(known.stack, textOr(known.message, "")) : shortInspect(cause);
-    text += `\n${causePrefix}${why}`;
-    cause = known?.cause;
+    const isKnown = isErrorLike(cause);
+    const why = isKnown
+      ? (textOf(cause, "stack") ?? textOf(cause, "message"))
+      : shortInspect(cause);
+    text += `\n${causePrefix}${why ?? ""}`;
+    cause = isKnown ? fieldOf(cause, "cause") : undefined;
   }
   return asWritten(text);
 }
@@ -92,12 +99,26 @@ const bundleFolder = /(?:file:\/\/)?\/[^\s()]*\/bundles\//;
 const ownFrame =
   /^\s+at .*[\\/]worker[\\/](?:slots[\\/](?:child[\\/])?slot-[a-z]+\.m?[jt]s|replicas[\\/]replica-main\.mjs)/;
 
-function textOr(value: unknown, otherwise: string): string {
-  return typeof value === "string" ? value : otherwise;
+function textOf(thrown: unknown, field: string): string | undefined {
+  const value = fieldOf(thrown, field);
+  return typeof value === "string" ? value.slice(0, textCharsMax) : undefined;
 }
 
 function shortInspect(value: unknown): string {
-  return inspect(value, { depth: 2, breakLength: Infinity }).slice(0, 1_000);
+  const options = { depth: inspectDepth, breakLength: Infinity };
+  const show = () => inspect(withoutSecrets(value, inspectDepth), options).slice(0, 1_000);
+  return orElse(show, "[unreadable]");
+}
+
+/** `inspect` would show all fields of the error in `throw { error }`, including the headers of its request. */
+function withoutSecrets(value: unknown, depth: number): unknown {
+  if (typeof value !== "object" || value === null || ArrayBuffer.isView(value)) return value;
+  if (isError(value)) return `${textOf(value, "name")}: ${textOf(value, "message")}`;
+  if (depth < 0 || Object.keys(value).length === 0) return value;
+  if (Array.isArray(value)) return value.map((item) => withoutSecrets(item, depth - 1));
+  const kept = Object.entries(value).filter(([name, part]) => mayKeep(name, part));
+  const fields = kept.map(([name, part]) => [name, withoutSecrets(part, depth - 1)]);
+  return Object.setPrototypeOf(Object.fromEntries(fields), Reflect.getPrototypeOf(value));
 }
 
 /** Shortens the stack first, then the tail, then the message. */

@@ -4,6 +4,7 @@ import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
+import { unusableText } from "../../../protocol/data/unusable.ts";
 import { type FileRef, fileTag } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -265,7 +266,7 @@ function notStored(
   entry: SentAttempt,
   error: unknown,
   micros: number,
-  { isForced, cancelled }: StoreContext,
+  { isForced, cancelled, log }: StoreContext,
 ): SlotOutcome {
   const code = cancelled();
   if (code !== undefined) {
@@ -273,6 +274,13 @@ function notStored(
     return errorItem(entry, code, { name, message: text }, micros);
   }
   const why = toTaskError(error);
+  if (isTooLarge(error) && entry.job.code.kind === "app") {
+    log.warn("a job has succeeded, but its result is too large to store", {
+      job: entry.job.id,
+      error,
+    });
+    return outcomeItem(entry, 0, micros, Buffer.from(unusableText(why.message)));
+  }
   if (isTooLarge(error)) return errorItem(entry, endReasons.tooLarge.code, why, micros);
   if (isForced()) {
     const message = "the worker was stopped before the result was stored";

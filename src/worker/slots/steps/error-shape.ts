@@ -1,10 +1,13 @@
-// Copies what a step has thrown into JSON, and builds it again for a replay: its class and its own data.
+// Copies what a step has thrown into JSON, and builds it again for a replay: its class, its own data, and the
+// values of its getters, which may depend on private state that a rebuilt error lacks.
 //
 // A copy has gaps: secrets, large and deep fields, and classes that the task has not declared. A replay that looks
 // into a gap may take another branch than the first run did, so the rebuilt error reports that.
 
+import { fieldOf, orElse } from "../../../lib/untrusted.ts";
+import { mayKeep } from "../../../protocol/data/redact.ts";
+import { ignoreFailure } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
-import { isSecretName } from "../common/error-fields.ts";
 
 export type Shape =
   | string
@@ -32,8 +35,8 @@ const bytesMax = 8_192;
 const depthMax = 5;
 const fieldsMax = 64;
 const textCharsMax = 1_024;
-/** HTTP clients keep credentials in these. */
-const neverKept: ReadonlySet<string> = new Set(["request", "config", "headers"]);
+/** Getters often repeat fields, so they have their own budget, and never displace one. */
+const getterBytesMax = 2_048;
 /** A `Response` has these as getters, and a `catch` is most likely to ask for them. */
 const statusFields = ["status", "statusText", "ok"];
 
@@ -53,10 +56,12 @@ const builtIn: readonly ErrorClass[] = [
 /** Keeps as many levels as fit, and at least the first. Returns undefined for what cannot be kept. */
 export function shapeOf(thrown: unknown): Shape | undefined {
   for (let depth = depthMax; depth > 0; depth--) {
-    const room = { bytes: bytesMax };
+    const room = { bytes: bytesMax, getters: { bytes: getterBytesMax } };
     try {
       const shape = copy(thrown, depth, room);
-      if (room.bytes >= 0 || depth === 1) return shape;
+      if (room.bytes >= 0) return shape;
+      // The names of the dropped fields take room too.
+      if (depth === 1 && JSON.stringify(shape ?? null).length <= 2 * bytesMax) return shape;
     } catch {
       // A proxy or a getter has thrown, and fewer levels may avoid it.
     }
@@ -66,6 +71,8 @@ export function shapeOf(thrown: unknown): Shape | undefined {
 
 interface ByteBudget {
   bytes: number;
+  /** Absent inside the value of a getter, where no further getter is called. */
+  readonly getters?: ByteBudget;
 }
 
 /** Returns undefined for what cannot be kept. */
@@ -80,7 +87,10 @@ function copy(value: unknown, depth: number, room: ByteBudget): Shape | undefine
   if (value === undefined) return { is: "undefined" };
   if (typeof value === "number")
     return Number.isFinite(value) ? value : { is: "number", text: `${value}` };
-  if (typeof value === "bigint") return { is: "bigint", text: `${value}` };
+  if (typeof value === "bigint")
+    return copy(`${value}`, depth, room) === undefined
+      ? undefined
+      : { is: "bigint", text: `${value}` };
   if (value instanceof Date) return { is: "date", text: `${value.getTime()}` };
   if (typeof value !== "object" || depth === 0 || room.bytes < 0) return undefined;
   if (!Array.isArray(value)) return copyObject(value, depth, room);
@@ -93,22 +103,27 @@ function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape
   const isError = value instanceof Error;
   const classes = classesOf(value);
   const inherited = isError ? ["name", "message"] : value instanceof Response ? statusFields : [];
-  const names = new Set([...inherited, ...Object.getOwnPropertyNames(value)]);
+  const getters = isError ? gettersOf(value).filter((name) => !inherited.includes(name)) : [];
+  const names = new Set([...inherited, ...Object.getOwnPropertyNames(value), ...getters]);
   // The record has the stack of the outermost error.
   if (isError) names.delete("stack");
   if (ArrayBuffer.isView(value) || (names.size > fieldsMax && !isError)) return undefined;
   const own: [string, Shape, boolean][] = [];
   const dropped: string[] = [];
-  for (const name of names) {
-    room.bytes -= name.length + 8;
-    // Any other getter is not called, because it may have an effect.
+  // An instance's objects are its insides, such as the socket of a response.
+  const below = isError || classes.length === 0 ? depth - 1 : 0;
+  const copyField = (name: string) => {
     const field = inherited.includes(name)
       ? { value: Reflect.get(value, name) }
       : Object.getOwnPropertyDescriptor(value, name);
-    const isKept = field && "value" in field && mayKeep(name, field.value);
-    // An instance's objects are its insides, such as the socket of a response.
-    const below = isError || classes.length === 0 ? depth - 1 : 0;
-    const shape = isKept ? copy(field.value, below, room) : undefined;
+    if (field && "value" in field)
+      return mayKeep(name, field.value) ? copy(field.value, below, room) : undefined;
+    // The getter of any other object than an error may have an effect, such as locking the body of a response.
+    return isError && room.getters ? copyGetter(value, name, below, room.getters) : undefined;
+  };
+  for (const name of names) {
+    room.bytes -= name.length + 8;
+    const shape = orElse(() => copyField(name), undefined);
     if (shape === undefined) dropped.push(name);
     else own.push([name, shape, Object.prototype.propertyIsEnumerable.call(value, name)]);
   }
@@ -118,15 +133,35 @@ function copyObject(value: object, depth: number, room: ByteBudget): ObjectShape
   return { is, classes, own, dropped, ...(marks.length > 0 && { marks }) };
 }
 
+/** The getters that an error inherits. Those of the built-in classes work on a rebuilt error. */
+function gettersOf(value: object): string[] {
+  const above = Reflect.getPrototypeOf(value);
+  if (!above || builtIn.some(({ name }) => name === above.constructor.name)) return [];
+  const fields = Object.entries(Object.getOwnPropertyDescriptors(above));
+  const getters = fields.filter(([, field]) => field.get !== undefined).map(([name]) => name);
+  return [...getters, ...gettersOf(above)];
+}
+
+/** A partial copy is not kept, because it would hide the getter of a declared class, which may still work. */
+function copyGetter(
+  error: object,
+  name: string,
+  depth: number,
+  room: ByteBudget,
+): Shape | undefined {
+  const value: unknown = Reflect.get(error, name);
+  ignoreFailure(value);
+  const left = { bytes: room.bytes };
+  const shape = mayKeep(name, value) ? copy(value, depth, left) : undefined;
+  if (left.bytes < 0 || hasGaps(shape)) return undefined;
+  room.bytes = left.bytes;
+  return shape;
+}
+
 function marksOf(value: object): string[] {
   return Object.getOwnPropertySymbols(value)
     .filter((key) => Object.getOwnPropertyDescriptor(value, key)?.value === true)
     .flatMap((key) => Symbol.keyFor(key) ?? []);
-}
-
-function mayKeep(name: string, value: unknown): boolean {
-  if (typeof value === "number" || typeof value === "boolean") return true;
-  return !neverKept.has(name) && !isSecretName(name);
 }
 
 function classesOf(value: object): string[] {
@@ -137,7 +172,7 @@ function classesOf(value: object): string[] {
     prototype && Reflect.getPrototypeOf(prototype);
     prototype = Reflect.getPrototypeOf(prototype)
   )
-    classes.push(prototype.constructor.name);
+    classes.push(String(fieldOf(prototype.constructor, "name")));
   return classes;
 }
 

@@ -1,16 +1,24 @@
 // The members of `ctx` that belong to steps. They are plain functions, so a task can take them out of its context.
+// A call begins only after the earlier records have been read, so its arguments are copied here (Y4).
 
+import { capture, captureInputs } from "../../../protocol/data/capture.ts";
 import type { StepRun } from "./step-run.ts";
 
 export function stepCallsOf(run: StepRun) {
   const invoking =
     (isMany: boolean) => (name: string, task: unknown, input: unknown, options?: unknown) =>
-      run.invoke({ name, task, input, options, isMany });
+      run.invoke({
+        name,
+        task,
+        input: isMany ? captureInputs(input) : capture(input),
+        options: capture(options),
+        isMany,
+      });
   return {
     step: (name: string, act: unknown) => run.step(name, act),
-    sleep: (name: string, time: unknown) => run.wait("sleep", name, time),
+    sleep: (name: string, time: unknown) => run.wait("sleep", name, capture(time)),
     waitFor: (name: string, options?: { readonly timeout?: unknown }) =>
-      run.wait("wait", name, options?.timeout),
+      run.wait("wait", name, capture(options?.timeout)),
     stopWaiting: (name: string) => run.stopWaiting(name),
     invoke: invoking(false),
     invokeAll: invoking(true),

@@ -3,6 +3,7 @@
 // run gets the live one. A replay that looks for something that its copy lacks must make the same calls as before (Q3).
 
 import { types } from "node:util";
+import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
 import type { TaskError } from "../../../protocol/model.ts";
 import { errorFields } from "../common/error-fields.ts";
 import { errorJson, toTaskError } from "../common/task-errors.ts";
@@ -116,7 +117,8 @@ export function retriedLine(thrown: unknown): string {
 }
 
 function errorLine(thrown: unknown, wasLive: boolean): string {
-  const inner = thrown instanceof Error && thrown.cause instanceof Error ? thrown.cause : undefined;
+  const given = fieldOf(thrown, "cause");
+  const inner = isInstance(given, Error) ? toTaskError(given) : undefined;
   const cause = inner && { name: inner.name.slice(0, 200), message: inner.message.slice(0, 500) };
   const error: RecordedError = {
     ...toTaskError(thrown),

@@ -1,6 +1,7 @@
 // What the steps of an attempt need from outside. A slot connects this to the leader, and `runTask` to memory.
 
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
+import { fieldOf, isInstance } from "../../../lib/untrusted.ts";
 import type { StepAsk, StepRecord, StepTiming } from "../../../protocol/model/steps.ts";
 import type { ErrorClass } from "./error-shape.ts";
 import type { Halt } from "./step-halts.ts";
@@ -131,8 +132,8 @@ export class Suspended extends Error {
 
 /** The suspension that has caused this error, if any. Node's own functions put a signal's reason into `cause`. */
 export function suspensionBehind(error: unknown): Suspended | undefined {
-  const reasons = [error, error instanceof Error && error.cause];
-  return reasons.find((reason) => reason instanceof Suspended);
+  const reasons = [error, fieldOf(error, "cause")];
+  return reasons.find((reason) => isInstance(reason, Suspended));
 }
 
 /** A promise that never settles. Each is a new one, so that whatever awaits it can be garbage collected. */

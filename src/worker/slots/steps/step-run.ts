@@ -9,6 +9,7 @@
 // - No call hangs once the function has ended. If a step is still running, the open waits are rejected, because that
 //   step may be awaiting one. The open calls of an app's `wrap` are rejected too.
 
+import { isInstance } from "../../../lib/untrusted.ts";
 import { checkStepName, isStepName } from "../../../protocol/apps/step-name.ts";
 import { isAttemptOver, SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -295,7 +296,7 @@ export class StepRun {
   #checkEnd(end: FunctionEnd): void {
     // Any other error may come from a read and not recur in the next attempt, so it is no evidence of divergence.
     const mayBeGap =
-      "value" in end || this.#errors.isOutcome(end.error) || end.error instanceof TypeError;
+      "value" in end || this.#errors.isOutcome(end.error) || isInstance(end.error, TypeError);
     if (mayBeGap && this.#diverge()) return;
     if (!("value" in end) || this.#doom) return;
     this.#work.reportDoubt();
@@ -311,7 +312,7 @@ export class StepRun {
 
   /** Handles an error that was raised by Skein rather than by the task's function. */
   #broke(error: unknown): void {
-    if (!(error instanceof SkeinError && error.code === "archive_gone"))
+    if (!(isInstance(error, SkeinError) && error.code === "archive_gone"))
       return this.#condemn(finalIfLasting(error));
     // Replaying an incomplete log would run finished steps again (Q7).
     this.#doom ??= { error };

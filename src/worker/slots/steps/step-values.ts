@@ -1,9 +1,11 @@
 // Writes and reads the values of steps, and checks the arguments of waits.
 
+import { isInstance } from "../../../lib/untrusted.ts";
 import { parseDuration, type Duration } from "../../../protocol/data/duration.ts";
+import { placeholder } from "../../../protocol/data/unusable.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import { toTaskError } from "../common/task-errors.ts";
+import { whyNotStored } from "../common/returned-value.ts";
 import type { StepHost } from "./step-port.ts";
 import { exactTime } from "../../../protocol/data/time.ts";
 import { invalid, unusable } from "./step-texts.ts";
@@ -21,7 +23,7 @@ const finalCodes: readonly ErrorCode[] = [
 
 /** Marks an error of Skein that no retry can fix. */
 export function finalIfLasting(error: unknown): unknown {
-  const lasts = error instanceof SkeinError && finalCodes.includes(error.code);
+  const lasts = isInstance(error, SkeinError) && finalCodes.includes(error.code);
   return lasts ? Object.assign(error, { final: true }) : error;
 }
 
@@ -36,28 +38,19 @@ export async function lineOf(
   try {
     json = host.encode(value);
   } catch (error) {
-    return unusableFor(error);
+    return { unusable: whyNotStored(value, error) };
   }
   if (Buffer.byteLength(json) <= limits.inlineBytesMax) return json;
   return host.port.store(json, name).catch((error: unknown) => {
-    if (error instanceof SkeinError && error.code === "too_large") return unusableFor(error);
+    if (error instanceof SkeinError && error.code === "too_large")
+      return { unusable: whyNotStored(value, error) };
     throw error;
   });
 }
 
-function unusableFor(error: unknown): { readonly unusable: string } {
-  const [why = ""] = toTaskError(error).message.split("\n", 1);
-  return { unusable: why.slice(0, 500) };
-}
-
 /** Stands for a value that could not be recorded. A function that ignores it loses nothing, and any use of it throws. */
 export function unusableValue(name: string, why: string): object {
-  const refuse = (): never => {
-    throw finalIfLasting(unusable(name, why));
-  };
-  // `await` looks for `then`.
-  const get = (_: object, key: string | symbol) => (key === "then" ? undefined : refuse());
-  return new Proxy({}, { get, has: refuse, ownKeys: refuse, getPrototypeOf: refuse });
+  return placeholder(why, () => finalIfLasting(unusable(name, why)));
 }
 
 export async function jsonOf({ port }: StepHost, line: string): Promise<string> {

@@ -2,10 +2,12 @@
 // turns a call's last record into its outcome. step-run.ts decides when.
 
 import { AsyncLocalStorage } from "node:async_hooks";
+import { isInstance } from "../../../lib/untrusted.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
 import type { CallFacts, StepAsk, StepTiming } from "../../../protocol/model/steps.ts";
+import { awaitable } from "../common/returned-value.ts";
 import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
 import { retriedLine, type StepErrors } from "./step-errors.ts";
@@ -152,7 +154,7 @@ export class StepWork {
     const stopTiming = this.#o.host.timeStep?.(call.name);
     this.running.add(call);
     try {
-      value = await inStep.run(scope, (): unknown => act());
+      value = await inStep.run(scope, (): unknown => awaitable(act()));
     } catch (error) {
       thrown = { error };
     }
@@ -172,7 +174,7 @@ export class StepWork {
       child = await this.#o.host.port.submit(invocation);
     } catch (error) {
       // Without the history of the child, the task would repeat what that has done (Q7).
-      if (error instanceof SkeinError && error.code === "archive_gone") throw error;
+      if (isInstance(error, SkeinError) && error.code === "archive_gone") throw error;
       return this.#threw(call, finalIfLasting(error));
     }
     const { holdsUp } = await this.#record(call, { type: "child", name: call.name, value: child });

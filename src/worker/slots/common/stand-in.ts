@@ -1,6 +1,8 @@
 // Makes an object that stands for another one, whose code is not loaded yet. `ctx.skein` must be there at
 // once, while the SDK behind it takes longer to load than most tasks take to run.
 
+import { capture } from "../../../protocol/data/capture.ts";
+
 type Method = (...values: unknown[]) => unknown;
 
 /** The names of the methods that return a stream instead of a promise. */
@@ -17,7 +19,7 @@ export type AtOnce<T> = {
   ]: T[Name];
 };
 
-/** Any method that `own` lacks is passed on to the object that `use` provides. */
+/** Any method that `own` lacks is passed on to the object that `use` provides, with copies of its arguments. */
 export function standIn<T extends object>(
   own: AtOnce<T> & Partial<T>,
   streams: Streams<T>,
@@ -25,12 +27,13 @@ export function standIn<T extends object>(
 ): T {
   const call = (name: string, values: unknown[]) =>
     use((real) => (Reflect.get(real, name) as Method).apply(real, values));
-  const methodOf = (name: string): Method =>
-    name in streams
-      ? async function* (...values) {
-          yield* (await call(name, values)) as AsyncGenerator;
-        }
-      : (...values) => call(name, values);
+  async function* stream(name: string, values: unknown[]) {
+    yield* (await call(name, values)) as AsyncGenerator;
+  }
+  const methodOf = (name: string): Method => {
+    const passOn = name in streams ? stream : call;
+    return (...values) => passOn(name, values.map(capture));
+  };
   // `await` and JSON look for these two, and must not find them.
   const isOwn = (name: string) => name in own || name === "then" || name === "toJSON";
   const get = (_: unknown, name: string | symbol): unknown =>

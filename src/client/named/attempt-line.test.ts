@@ -1,0 +1,76 @@
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { SkeinError } from "../../protocol/errors.ts";
+import { offerAttempts } from "./attempt-line.ts";
+import { NamedJobs } from "./named-jobs.ts";
+
+beforeEach(() => void vi.useFakeTimers());
+afterEach(() => void vi.useRealTimers());
+
+/** Makes an enqueue, a change, a read and a wait during an attempt, while every request fails with `error`. */
+function callsDuring(error: SkeinError) {
+  const world = {
+    isDown: true,
+    stalls: 0,
+    tracked: 0,
+    ends: [] as string[],
+    over: new AbortController(),
+  };
+  const during = <T>(wait: Promise<T>) => {
+    world.stalls++;
+    return wait.finally(() => world.stalls--);
+  };
+  const track = <T>(change: Promise<T>) => {
+    world.tracked++;
+    return change;
+  };
+  onTestFinished(
+    offerAttempts(() => ({ over: world.over.signal, track, patience: { during, failed() {} } })),
+  );
+  const jobs = new NamedJobs(async () => {
+    if (world.isDown) throw error;
+    return { items: [{ id: "7", created: true }], state: "succeeded" };
+  });
+  const job = jobs.job("mail", "7");
+  for (const call of [jobs.enqueue("mail"), job.cancel(), job.view(), job.result({ timeout: 0 })]) {
+    call.then(
+      () => world.ends.push("done"),
+      ({ code }: SkeinError) => world.ends.push(code),
+    );
+  }
+  return world;
+}
+
+const outage = new SkeinError("unreachable", "No master responds.");
+
+test("a producer's calls wait out an outage during an attempt, which is stalled meanwhile", async () => {
+  const world = callsDuring(outage);
+  await vi.advanceTimersByTimeAsync(20_000);
+  expect(world).toMatchObject({ ends: [], stalls: 4, tracked: 2 });
+  world.isDown = false;
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(world).toMatchObject({ ends: Array(4).fill("done"), stalls: 0 });
+});
+
+test("a call that outlasts its attempt gets its callTimeout from then on", async () => {
+  const world = callsDuring(outage);
+  await vi.advanceTimersByTimeAsync(10_000);
+  world.over.abort();
+  await vi.advanceTimersByTimeAsync(4_000);
+  expect(world.ends).toEqual([]);
+  await vi.advanceTimersByTimeAsync(2_000);
+  expect(world.ends.toSorted()).toEqual([
+    "outcome_unknown",
+    "outcome_unknown",
+    "unreachable",
+    "unreachable",
+  ]);
+});
+
+test.each([
+  new SkeinError("queue_full", "The queue is full."),
+  new SkeinError("unreachable", "The connection was closed.", { closed: true }),
+])("the callTimeout still limits what is not an outage: $message", async (error) => {
+  const world = callsDuring(error);
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect([world.ends.length, world.stalls]).toEqual([4, 0]);
+});

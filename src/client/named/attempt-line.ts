@@ -1,0 +1,116 @@
+// Makes a producer that has its own connection, such as `worker.jobs`, behave like `ctx.skein` during an attempt:
+// its calls wait out an outage, and its changes delay the attempt's success (Y5). The requests stay its own, so
+// its token and its cluster do not change, and its jobs are not children.
+//
+// A call may only have inherited the attempt's context, from a timer or a rate limiter. So the end of the attempt
+// does not end the call, but starts its `callTimeout`. This code belongs to the slot, and not to a producer's bundle.
+
+import { isOutage, SkeinError } from "../../protocol/errors.ts";
+import { isRetryable, namedRetries } from "../retry.ts";
+import { pause, type OutageTolerance } from "../wait.ts";
+import { attemptLineKey, type AttemptLineHolder, type Line } from "./named-job.ts";
+import type { Limit } from "./tries.ts";
+
+export interface CallingAttempt extends Pick<Line, "track"> {
+  readonly patience: OutageTolerance;
+  /** Aborted when the attempt is aborted, is suspended or ends. */
+  readonly over: AbortSignal;
+}
+
+/** Returns the attempt whose code is being executed. */
+type FindAttempt = () => CallingAttempt | undefined;
+
+/** A process may have several hosted workers, and each may have its own copy of this module. */
+const findersKey: unique symbol = Symbol.for("skein.attemptFinders");
+/** A read tries this many masters before it backs off. */
+const quickTries = 3;
+
+/** Returns a function that withdraws the offer. */
+export function offerAttempts(find: FindAttempt): () => void {
+  // Only this function sets these keys.
+  const holder = globalThis as AttemptLineHolder & { [findersKey]?: Set<FindAttempt> };
+  const finders = (holder[findersKey] ??= new Set()).add(find);
+  holder[attemptLineKey] = (line) => {
+    if (line.isOfAttempt) return line;
+    for (const finder of finders) {
+      const attempt = finder();
+      if (attempt && !attempt.over.aborted) return lineDuring(attempt, line);
+    }
+    return line;
+  };
+  return () => void finders.delete(find);
+}
+
+function lineDuring(attempt: CallingAttempt, line: Line): Line {
+  return {
+    ...line,
+    track: (change) => attempt.track(attempt.patience.during(change)),
+    limitOf: (options) => pausedInOutages(attempt, line.limitOf(options)),
+    async send(request, signal) {
+      if (request.method !== "GET") return line.send(request, signal);
+      // A read is not tracked, so its backoff is what stalls the attempt.
+      for (let tries = 0; ; tries++) {
+        try {
+          return await line.send(request, signal);
+        } catch (error) {
+          if (signal.aborted || !waitsOut(attempt, error)) throw error;
+          if (tries >= quickTries) await backOff(attempt, error, signal);
+        }
+      }
+    },
+    // Without a result, the caller falls back to a read.
+    wait: (job, options) =>
+      line.wait(job, { ...options, retryMs: 0 }).catch((error: unknown) => {
+        if (options.signal?.aborted) throw error;
+        return undefined;
+      }),
+    async *stream(job, options) {
+      for (let { after } = options; ;) {
+        try {
+          for await (const item of line.stream(job, { ...options, after })) {
+            after = item.cursor;
+            yield item;
+          }
+          return;
+        } catch (error) {
+          if (!waitsOut(attempt, error)) throw error;
+          await backOff(attempt, error, options.signal);
+        }
+      }
+    },
+  };
+}
+
+/** The `callTimeout` limits only how long other refusals, such as `queue_full`, are retried. */
+function pausedInOutages(attempt: CallingAttempt, limit: Limit): Limit {
+  let isRefused = false;
+  return {
+    ...limit,
+    isPaused: () => !isRefused && !attempt.over.aborted,
+    retries(error) {
+      isRefused = !mayPass(error);
+      if (isRefused) return isRetryable(error, namedRetries);
+      attempt.patience.failed(error.message);
+      return true;
+    },
+  };
+}
+
+function waitsOut({ over }: CallingAttempt, error: unknown): error is SkeinError {
+  return !over.aborted && error instanceof SkeinError && mayPass(error);
+}
+
+/** A connection that was closed looks like an outage, but never recovers. */
+function mayPass(error: SkeinError): boolean {
+  return isOutage(error) && !error.details.closed;
+}
+
+function backOff(
+  { patience }: CallingAttempt,
+  cause: SkeinError,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const waiting = patience.during(pause(namedRetries.backoffMsMax, signal));
+  patience.failed(cause.message);
+  return waiting;
+}

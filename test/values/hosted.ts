@@ -1,0 +1,29 @@
+// A master and a hosted worker in the test's own process, where Vitest reports whatever would crash an application.
+
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Closer } from "../../src/lib/closer.ts";
+import { silentLog } from "../../src/lib/log.ts";
+import { startMaster } from "../../src/master/master.ts";
+import { connect, type Task } from "../../src/sdk/index.ts";
+import { createWorker, type HostedWorkerOptions } from "../../src/worker/hosted/index.ts";
+
+export async function startHosted(
+  tasks: readonly Task<never, unknown>[],
+  options: Partial<HostedWorkerOptions> = {},
+) {
+  await using opening = new Closer();
+  const dataDir = await mkdtemp(join(tmpdir(), "skein-values-"));
+  opening.defer(() => rm(dataDir, { recursive: true, force: true, maxRetries: 3 }));
+  const { url, token } = opening.use(
+    await startMaster({ dataDir, port: 0, journalUrl: "memory:", log: silentLog }),
+  );
+  const skein = opening.use(await connect({ url, token }));
+  const worker = opening.use(createWorker({ app: "values", url, token, ...options }));
+  // A job that waits for another must not take its place.
+  for (const task of tasks) worker.handle(task).setConcurrency({ task: task.name }, 20);
+  await worker.start();
+  const closer = opening.move();
+  return { url, token, skein, worker, [Symbol.asyncDispose]: () => closer[Symbol.asyncDispose]() };
+}
