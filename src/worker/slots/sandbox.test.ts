@@ -128,7 +128,7 @@ describe.skipIf(!maySandbox)("in a sandbox (needs bubblewrap)", () => {
 
   test("a slot outlasts a SIGTERM to all of its processes", async () => {
     const body = `await new Promise((done) => {
-      process.once("SIGTERM", () => setTimeout(done, 200)); process.kill(0, "SIGTERM"); });`;
+      setTimeout(done, 200); process.kill(0, "SIGTERM"); });`;
     await using trial = boxed(running(body));
     expect([(await trial.one()).reason, trial.exit]).toEqual(["succeeded", undefined]);
   });

@@ -206,11 +206,11 @@ describe.each([1, 10])("with perSlot %i", (perSlot) => {
   });
 
   test("a cancel begins no step, and keeps the value of the one that was running", async () => {
-    const { job, ledger, release } = await enqueue("sale");
+    const { job, ledger, touch } = await enqueue("sale");
     await expect.poll(ledger).toEqual(["charge"]);
     await job.cancel();
     await expect.poll(ledger).toContain("aborted");
-    await release("charged");
+    await touch("charged");
     await job.retry();
     await job.result();
     expect(await ledger()).toEqual(["charge", "aborted", "ship"]);

@@ -4,7 +4,6 @@ import { setImmediate } from "node:timers/promises";
 import { describe, expect, test, vi } from "vitest";
 import { endReasons } from "../../../protocol/model.ts";
 import { isInterrupted, recordsForUndo, type StepRecord } from "../../../protocol/model/steps.ts";
-import { defer } from "../../../sdk/deferred.ts";
 import { HostedRunner } from "../../hosted/hosted-runner.ts";
 import type { SlotJob } from "../common/wire.ts";
 import type { StepPort } from "../steps/step-port.ts";
@@ -24,7 +23,8 @@ async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
     return { records: records.slice(after), holdsUp: false };
   };
   using _ = vi.spyOn(SlotSkein.prototype, "stepPort").mockReturnValue({ exchange } as StepPort);
-  const settled = defer<FunctionEnd>();
+  let onSettled: (end: FunctionEnd) => void = () => {};
+  const settled = new Promise<FunctionEnd>((resolve) => (onSettled = resolve));
   const warnings: string[] = [];
   const end = new SlotEnd();
   const abort: Abort = (reason = "drained") => {
@@ -34,7 +34,7 @@ async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
   const task = { name: "t", run: (_input: unknown, ctx: SlotTaskContext) => run(ctx, abort) };
   const tasks = { app: { wrap }, end, load: async () => task, codeOf: () => "v1" };
   const slot = new HostedRunner(tasks, () => {}, {
-    settled: (_attempt, how) => settled.resolve(how),
+    settled: (_attempt, how) => onSettled(how),
     logged: (_attempt, _level, message) => warnings.push(message),
     started() {},
     progress() {},
@@ -51,7 +51,7 @@ async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
   slot.take(job as unknown as SlotJob);
   const inputs = Buffer.from("null\n");
   slot.take({ kind: "give", first: 1, tasks: [0], attempts: [1], fences: [1], inputs });
-  const outcome = await settled.promise;
+  const outcome = await settled;
   slot.close("the test is over");
   return { outcome, records, warnings };
 }
