@@ -105,6 +105,22 @@ test("another job with the unique name of the runs is named while it blocks them
   expect(texts()).toEqual([]);
 });
 
+test("a failed run is named while its undo hangs", () => {
+  set({}, { undo: true });
+  cluster.behaviour = (_, { spec }) => (spec.undoOf ? "runs" : "fails");
+  run(40);
+  const text = expect.stringContaining("is still waiting for its undo");
+  expect(problems()).toMatchObject([{ text, link: `/jobs/${cluster.job(1).id}` }]);
+});
+
+test("the holder of the key that the runs wait for is named", () => {
+  const concurrency = { key: "stock", limit: 1, hold: true } as const;
+  const holder = cluster.submit({ spec: { concurrency } });
+  set({}, { concurrency });
+  run(35);
+  expect(problems()).toMatchObject([{ link: `/jobs/${holder.id}` }]);
+});
+
 test("neither a backfill, a cancelled successor nor a snapshot hides a hung run, but a pause does", () => {
   set();
   cluster.behaviour = (_, { number }) => (number === 1 ? "runs" : "succeeds");

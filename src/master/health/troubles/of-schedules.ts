@@ -3,11 +3,15 @@
 
 import { namesakesOf } from "../../../core/flows/unique.ts";
 import { phaseOf } from "../../../core/jobs/phases.ts";
+import { isPacked } from "../../../core/packing/scanned.ts";
 import { hasEnded } from "../../../core/schedules/bounds.ts";
 import { noNextTime, ownerGone } from "../../../core/schedules/fire.ts";
 import { stallOf } from "../../../core/schedules/progress.ts";
 import type { Schedule } from "../../../core/schedules/schedule.ts";
-import type { ScannedJob, State } from "../../../core/state.ts";
+import { keyBlockerOf } from "../../../core/settling/held-keys.ts";
+import { unfinishedIn } from "../../../core/settling/settled.ts";
+import { undoingPredecessorsOf } from "../../../core/settling/successors.ts";
+import type { Job, ScannedJob, State } from "../../../core/state.ts";
 import { vouchingCommand } from "../../../core/tokens/token-table.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
@@ -97,9 +101,10 @@ function whyStalled(state: State, schedule: Schedule): Stop | undefined {
 /** Returns undefined if nothing is in the way of the next run any longer. */
 function causeOf(state: State, schedule: Schedule): { text: string; job?: string } | undefined {
   const { settings, outstanding, last, skipped } = schedule;
-  const job = oldestUnfinished(state, schedule);
-  if (job) {
-    const phase = phaseOf(job);
+  const oldest = oldestUnfinished(state, schedule);
+  if (oldest) {
+    const job = blockerOf(state, oldest) ?? oldest;
+    const phase = phaseOf(job) ?? "waiting for its undo";
     const doing = phase === "ready" ? "waiting to start" : phase;
     const text = `Job ${shortId(job.id)} (${job.spec.task}) is still ${doing}.`;
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
@@ -120,4 +125,11 @@ function oldestUnfinished(state: State, schedule: Schedule): ScannedJob | undefi
     state.jobs.peek(state.jobNumbers.get(id ?? "") ?? 0),
   );
   return [...namesakes, ...runs].find((job) => job?.ended === "");
+}
+
+/** A run that waits for an undo or a held key is not at fault, and the next run may soon replace it. */
+function blockerOf(state: State, run: ScannedJob): Job | undefined {
+  if (isPacked(run) || phaseOf(run) !== "blocked") return undefined;
+  const blocker = undoingPredecessorsOf(state, run)[0] ?? keyBlockerOf(state, run);
+  return blocker && unfinishedIn(state, blocker);
 }
