@@ -8,11 +8,12 @@ export interface UndoneTask {
   /** The error that the task failed with, or the reason that it was cancelled. */
   readonly error: TaskError;
   /**
-   * The recorded values of the task's steps, invokes and events, by name. A step that is missing here may still have
+   * The recorded values of the task's steps, invokes and events, by name, even if the task never read them. The list of
+   * an `invokeAll` has holes where tasks did not succeed. A step that is missing here may still have
    * had its effect, so prefer `keyOf`. The value of an interrupted step may be incomplete. The types are not checked.
    */
   readonly values: Readonly<Record<string, unknown>>;
-  /** The job ids of the children that the task has invoked, by name. One may have succeeded without being in `values`. */
+  /** The job ids of the children that the task has invoked, by name. */
   readonly children: Readonly<Record<string, string>>;
   /** Returns what `ctx.stepKey(name)` returned in the task. The undo's own `ctx.stepKey` returns different keys. */
   readonly keyOf: (name: string) => string;

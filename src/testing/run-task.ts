@@ -141,6 +141,9 @@ interface FlowPosition {
   readonly runs?: Promise<unknown>[];
 }
 
+/** What the children of one task have returned so far, by the name of their invoke. */
+type ChildValues = Map<string, { readonly value: unknown }>;
+
 async function runWith(
   task: AnyTask,
   input: unknown,
@@ -155,7 +158,8 @@ async function runWith(
   const json = encodeValue(input ?? null);
   const failed = new AbortController();
   const runs: Promise<unknown>[] = [];
-  const below = { flow, stop: AbortSignal.any([stop, failed.signal]), runs };
+  const childValues: ChildValues = new Map();
+  const below = { childValues, flow, stop: AbortSignal.any([stop, failed.signal]), runs };
   const runChild = (invocation: Invocation) =>
     childResults(invocation, base.stepKey(invocation.name), options, below);
   const port = new MemorySteps({ events: eventsOf(options), runChild });
@@ -178,6 +182,7 @@ async function runWith(
     skein,
     flow,
     stop,
+    childValues,
     emitted: [],
   };
   try {
@@ -194,15 +199,19 @@ async function runWith(
 
 /** Never rejects, because a parent must not take a failed undo for the failure of its child. */
 async function runUndo(
-  { task, port, base, flow }: Trial,
+  { task, port, base, flow, childValues }: Trial,
   { input, ...end }: Pick<UndoWork, "state" | "error"> & { readonly input: unknown },
   { children, context }: RunTaskOptions,
 ): Promise<void> {
   const { undo } = task;
   if (!undo) return;
   const work = { ...end, records: port.records, origin: { seed: base.job, task: base.task } };
+  const childValue = async (child: string) => childValues.get(child);
   // The test may have given the context its own keys.
-  const undone = { ...(await undoneTask(work, { port, decode })), keyOf: base.stepKey };
+  const undone = {
+    ...(await undoneTask(work, { port, decode, warn, childValue })),
+    keyOf: base.stepKey,
+  };
   const run = (value: never, ctx: never) => {
     restoreTaskDefaults(value, defaultsIn(copied(input), value), work);
     // The cast stands for the type that `defineTask` has checked.
@@ -279,6 +288,7 @@ interface Trial extends FlowPosition {
   readonly finalErrors: readonly string[];
   readonly base: Required<TaskContext<unknown>>;
   readonly skein: Skein;
+  readonly childValues: ChildValues;
   emitted: EmittedValue[];
   hasStarted?: boolean;
   /** The function of the last attempt, if that was suspended provisionally. */
@@ -400,7 +410,7 @@ async function childResults(
   invocation: Invocation,
   seed: string,
   { children = {}, context }: RunTaskOptions,
-  place: Required<FlowPosition>,
+  place: Required<FlowPosition> & Pick<Trial, "childValues">,
 ): Promise<unknown[]> {
   const { name, input, isMany } = invocation;
   const task = invokedTask(invocation);
@@ -420,6 +430,7 @@ async function childResults(
       const value = await checked(task, encodeValue(one ?? null));
       results.push(storedResult(await awaitable(children[standIn]?.(value as never))));
     }
+    place.childValues.set(name, { value: isMany ? results : results[0] });
   }
   return results;
 }

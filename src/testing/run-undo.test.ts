@@ -119,3 +119,14 @@ test("a task that stops early at the test's own signal does not succeed", async 
   const context = { signal: AbortSignal.abort(new Error("enough")) };
   await expect(runTask(load, null, { context })).rejects.toThrow("enough");
 });
+
+test("an undo gets the results of the children that succeeded before their sibling failed", async () => {
+  const group = defineTask({
+    name: "group",
+    run: (_: null, ctx) => ctx.invokeAll("trips", trip, [{}, { fails: "once" }]),
+    undo: (_, _ctx, task) => void undone.push(task),
+  });
+  const trips = ({ fails }: { fails?: string }) => (fails ? Promise.reject(new Error(fails)) : 7);
+  await expect(runTask(group, null, { children: { trips } })).rejects.toThrow("once");
+  expect(undone[0]?.values).toEqual({ trips: [7] });
+});

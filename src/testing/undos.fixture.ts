@@ -76,3 +76,22 @@ export const agency = defineTask({
     await ctx.invoke("trip", trip, input);
   },
 });
+
+export const fare = defineTask({
+  name: "fare",
+  queue: "fares",
+  run: (cents: number) => (cents > 0 ? cents : Promise.reject(new Error("declined"))),
+});
+
+export const party = defineTask({
+  name: "party",
+  queue: "parties",
+  run: (_: Trip, ctx) =>
+    Promise.all([
+      ctx.invoke("one", fare, 1),
+      ctx.invoke("declined", fare, 0),
+      ctx.invokeAll("list", fare, [2]),
+      ctx.invokeAll("some", fare, [3, 0, 4]),
+    ]),
+  undo: (input, _ctx, { values }) => note(input, "repay", { values }),
+});

@@ -119,6 +119,23 @@ test("the children of a cancelled task are undone before it is", async () => {
   expect(ledger().at(-1)).toEqual({ effect: "apologize ", trips: child?.id });
 });
 
+test("an undo gets the results that its task never collected, and no cleanup removes them first", async () => {
+  const [fares, parties] = [skein.queue("fares"), skein.queue("parties")];
+  await fares.set({ paused: true });
+  const { jobId } = await skein.enqueue("party", input("wait"));
+  await untilSuspended(jobId);
+  await parties.set({ paused: true });
+  await fares.set({ paused: false });
+  await expect.poll(() => fares.counts()).toMatchObject({ succeeded: 2, failed: 2 });
+  await skein.client.cancelJob(jobId);
+  expect(await fares.delete({ state: "succeeded" })).toMatchObject({ done: 0 });
+  await parties.set({ paused: false });
+  await undoOf(jobId);
+  expect(ledger()).toEqual([
+    { effect: "repay a", values: { one: 1, list: [2], some: [3, null, 4] } },
+  ]);
+});
+
 test("a job runs again only after its undo has succeeded, from its start and with new keys", async () => {
   writeFileSync(join(folder, "A"), "");
   const id = await enqueued(input("throw"));

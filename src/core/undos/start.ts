@@ -3,7 +3,7 @@
 
 import { undoName } from "../../protocol/apps/undos.ts";
 import type { JobSpec } from "../../protocol/model.ts";
-import { stepLabel } from "../../protocol/model/steps.ts";
+import { listLabel, stepLabel } from "../../protocol/model/steps.ts";
 import { jobIdOf } from "../hooks/fire.ts";
 import { present } from "../invariants.ts";
 import { createJob } from "../jobs/create.ts";
@@ -40,7 +40,7 @@ function specOf(job: Job, task: number): JobSpec {
     unique: _unique,
     uniqueScope: _uniqueScope,
     overlap: _overlap,
-    labels: { [stepLabel]: _step, ...labels },
+    labels: { [stepLabel]: _step, [listLabel]: _list, ...labels },
     ...spec
   } = wholeSpec(job);
   const origin = originOfUndo(job, task);

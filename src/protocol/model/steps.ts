@@ -187,3 +187,6 @@ export function withoutVersionRank(record: StepRecord): StepRecord {
   const { versionRank: _rank, ...call } = record.call;
   return { ...record, call };
 }
+
+/** Marks a child of `ctx.invokeAll` that may have exactly one task, so that an undo still gets its result as a list. */
+export const listLabel = "skein.list";

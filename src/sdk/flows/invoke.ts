@@ -1,7 +1,7 @@
 // Submits the child of a `ctx.invoke` or `ctx.invokeAll`. Its label lets a later attempt find it by its step (Q6).
 
 import { SkeinError } from "../../protocol/errors.ts";
-import { stepLabel } from "../../protocol/model/steps.ts";
+import { listLabel, stepLabel } from "../../protocol/model/steps.ts";
 import type { Skein } from "../skein.ts";
 import type { SubmitOptions } from "../spec.ts";
 import { isTask, type Task } from "../task.ts";
@@ -31,7 +31,13 @@ export async function submitInvoked(skein: Skein, invocation: Invocation): Promi
   const task = invokedTask(invocation);
   // The submit checks them.
   const given = (invocation.options ?? {}) as SubmitOptions;
-  const options = { ...given, labels: { ...given.labels, [stepLabel]: name } };
+  const mayLookSingle = isMany && (!Array.isArray(input) || input.length === 1);
+  const labels = {
+    ...given.labels,
+    [stepLabel]: name,
+    ...(mayLookSingle && { [listLabel]: "true" }),
+  };
+  const options = { ...given, labels };
   const job = isMany
     ? await skein.map(task, input as Iterable<unknown>, options)
     : await skein.submit(task, input, options);

@@ -167,4 +167,18 @@ export const appMutants: readonly Mutant[] = [
     "continue;",
     6_500_001,
   ),
+  one(
+    "held key: it is released when its job ends",
+    "src/core/settling/held-keys.ts",
+    "const belongs = !isSettled(state, job);",
+    'const belongs = job.ended === "";',
+    6_600_001,
+  ),
+  one(
+    "successor: it does not wait for an undo",
+    "src/core/settling/successors.ts",
+    "if (!undoing) return undefined;",
+    "return undefined;",
+    6_600_001,
+  ),
 ];

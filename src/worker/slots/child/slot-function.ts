@@ -21,7 +21,7 @@ import {
   type Failure,
   failureOf,
 } from "./slot-result.ts";
-import { skeinOf, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
+import { skeinOf, warn, type AttemptHost, type RunnerAttempt } from "./slot-attempt.ts";
 import { Unanswered } from "./slot-files.ts";
 import type { AttemptPerformer, Runner } from "./slot-runner.ts";
 import { errorJson, toTaskError } from "../common/task-errors.ts";
@@ -120,6 +120,8 @@ export class FunctionRunner {
       const work = await skein.undoWork();
       const undone = await undoneTask(work, {
         port: skein.stepPort(),
+        childValue: (child) => skein.childValue(child),
+        warn: (text) => warn(runner, attempt, text),
         decode: (json) => codec?.decode(json, runner.files.makeFile),
       });
       if (runner.endsUnstarted(attempt)) return;

@@ -214,6 +214,16 @@ export class SlotSkein {
     return this.#stalled(work, "it is waiting for the steps of the task being undone");
   }
 
+  childValue(child: string): Promise<{ readonly value: unknown } | undefined> {
+    const found = this.#use(async (skein) =>
+      (await import("../../../sdk/flows/child-value.ts")).childValue(skein, child),
+    );
+    return this.#stalled(
+      found,
+      "it is waiting for the results of a child of the task being undone",
+    );
+  }
+
   stepPort(): StepPort {
     const { files, scope } = this.#o;
     return {

@@ -1,6 +1,22 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decodeValue } from "../../../protocol/data/decode.ts";
 import { undoneTask } from "./undone-task.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
+
+const reader = {
+  port: { load: async (line: string) => line },
+  decode: (json: string) => decodeValue(json, String),
+  childValue: () => Promise.reject(new SkeinError("not_found", "There is no job c.")),
+  warn: vi.fn(),
+};
+
+test("an undo whose uncollected child was deleted runs with a warning", async () => {
+  const records = [{ type: "invoked", name: "charge", value: "c" }] as const;
+  const end = { state: "failed", error: { name: "Error", message: "" } } as const;
+  const { values } = await undoneTask({ origin: { seed: "a", task: 0 }, ...end, records }, reader);
+  expect(values).toEqual({});
+  expect(reader.warn).toHaveBeenCalledWith(expect.stringContaining('"charge" may have succeeded'));
+});
 
 test("an undo gets the 64-bit id in an event with all its digits, as the task does", async () => {
   const records = [{ type: "event", name: "paid", value: '{"id":9007199254740993}' }] as const;
@@ -11,7 +27,7 @@ test("an undo gets the 64-bit id in an event with all its digits, as the task do
       error: { name: "cancelled", message: "" },
       records,
     },
-    { port: { load: async (line) => line }, decode: (json) => decodeValue(json, String) },
+    reader,
   );
   expect(values).toEqual({ paid: { id: 9007199254740993n } });
 });

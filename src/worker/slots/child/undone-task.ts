@@ -7,6 +7,7 @@ import type { StepHost, StepPort } from "../steps/step-port.ts";
 import { unusableValue } from "../steps/step-values.ts";
 import { checkedKey } from "./slot-keys.ts";
 import { restoreDefaults, type Default } from "../steps/input-defaults.ts";
+import { SkeinError } from "../../../protocol/errors.ts";
 
 /** The response of GET /v1/attempt/undo. */
 export interface UndoWork {
@@ -16,7 +17,11 @@ export interface UndoWork {
   readonly records: readonly StepRecord[];
 }
 
-type Reader = Pick<StepHost, "decode"> & { readonly port: Pick<StepPort, "load"> };
+interface Reader extends Pick<StepHost, "decode" | "warn"> {
+  readonly port: Pick<StepPort, "load">;
+  /** What the invoke of this child would have returned, or undefined if none of its tasks has succeeded. */
+  childValue(child: string): Promise<{ readonly value: unknown } | undefined>;
+}
 
 export async function undoneTask({ origin, state, error, records }: UndoWork, reader: Reader) {
   const all = recordsForUndo(records);
@@ -32,14 +37,36 @@ export async function undoneTask({ origin, state, error, records }: UndoWork, re
     const json = value.startsWith("@") ? await reader.port.load(value) : value;
     values.push([name, json === "" ? undefined : reader.decode(json)]);
   }
-  const children = [...ofType("invoked"), ...ofType("child")];
+  const invokes = [...ofType("invoked"), ...ofType("child")];
+  const children = new Map(invokes.map(({ name, value }) => [name, value]));
+  // A child that has succeeded gets no undo of its own, so its result counts even if the task never read it.
+  const collected = new Set(ofType("value").map(({ name }) => name));
+  for (const [name, child] of children) {
+    const found = collected.has(name) ? undefined : await uncollected(reader, name, child);
+    if (found) values.push([name, found.value]);
+  }
   return {
     state,
     error,
     values: Object.fromEntries(values),
-    children: Object.fromEntries(children.map(({ name, value }) => [name, value])),
+    children: Object.fromEntries(children),
     keyOf: (name: string) => checkedKey(origin, name),
   };
+}
+
+/** A deletion is permanent, so failing here would also prevent the rest of the undo. */
+async function uncollected(reader: Reader, name: string, child: string) {
+  try {
+    return await reader.childValue(child);
+  } catch (error) {
+    const isGone =
+      error instanceof SkeinError && ["not_found", "archive_gone"].includes(error.code);
+    if (!isGone) throw error;
+    reader.warn(
+      `The invoke ${JSON.stringify(name)} may have succeeded, but is missing from values: ${error.message}`,
+    );
+    return undefined;
+  }
 }
 
 /** Gives the undo's input the defaults that the task's input had. `added` are those that the schema has just added. */
