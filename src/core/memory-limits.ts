@@ -101,7 +101,7 @@ export function queuesHoldingDelays(sized: Sized): ReadonlySet<string> {
   const queues = new Set<string>();
   if (!isAboveDelayLimit(sized)) return queues;
   const { state, memory } = sized;
-  let awake = state.unsettled.size;
+  let awake = state.wakeChecks.size;
   for (const kind of state.kinds.byNumber.values()) {
     const ready = jobsInPhase(kind, "ready", false) + jobsInPhase(kind, "ready", true);
     if (ready > 0) queues.add(kind.spec.queue);

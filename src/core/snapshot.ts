@@ -1,5 +1,5 @@
 // Converts the state to plain data and back, for snapshots. Derived data, such as classes, timers, and
-// unsettled jobs, is omitted and rebuilt on load. The master serializes the plain data to bytes.
+// pending checks, is omitted and rebuilt on load. The master serializes the plain data to bytes.
 
 import { taskState } from "../protocol/model.ts";
 import { servicesQueue } from "../protocol/model/services.ts";
@@ -132,7 +132,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     wallDoubtedUntil,
     nameTimers: _nameTimers,
     copiesWanted: _copiesWanted,
-    unsettled: _unsettled,
+    wakeChecks: _wakeChecks,
     underway: _underway,
     outgrown: _outgrown,
     sweeping: _sweeping,
@@ -477,7 +477,7 @@ function decodeKinds(state: State, { next, keys, unused }: Loose): void {
   for (const number of unused as number[]) state.kinds.unused.add(kindNumbered(state, number));
 }
 
-/** Rebuilds the job's share of the derived state: its class, and any pending sweep or settling. */
+/** Rebuilds the job's share of the derived state: its class, and any pending sweep or check. */
 function derive(state: State, job: Job): void {
   const queue = state.queues.get(job.spec.queue);
   if (queue) queue.held += job.tasks.held;
@@ -487,11 +487,11 @@ function derive(state: State, job: Job): void {
   if (job.ended !== "") return;
   if (job.outgrown) state.outgrown.add(job);
   if (job.stopping !== null) state.sweeping.add(job.number);
-  // A delayed job is settled when its timer fires. So is any job that may be packed, even if its delay has passed.
+  // A delayed job is checked when its timer fires. So is any job that may be packed, even if its delay has passed.
   else if (
     (job.tasks.counts[taskState.waiting] ?? 0) > 0 &&
     !isSimple(job) &&
     !onlyWaitsForTime(state, job)
   )
-    state.unsettled.set(job.number, 0);
+    state.wakeChecks.set(job.number, 0);
 }

@@ -107,7 +107,7 @@ export interface State {
   /** Derived: the sum of `copies` over all payloads. */
   copiesWanted: number;
   /** Derived: jobs whose waiting tasks may now be able to start or end → the next task to check. */
-  readonly unsettled: Map<JobNumber, number>;
+  readonly wakeChecks: Map<JobNumber, number>;
   /** Derived: unfinished jobs that are open or have run columns. No other job runs, backs off or asks. */
   readonly underway: Set<Job>;
   /** Derived: the unfinished jobs that have `outgrown`. */
@@ -807,7 +807,7 @@ function createDerived() {
     wallTimers: createTimers(),
     nameTimers: createTimers(),
     copiesWanted: 0,
-    unsettled: new Map(),
+    wakeChecks: new Map(),
     underway: new Set(),
     outgrown: new Set(),
     sweeping: new Set(),

@@ -7,7 +7,7 @@ import { outboxClient } from "./ids/outbox.ts";
 import { limits } from "../protocol/limits.ts";
 import { endReasons, taskState } from "../protocol/model.ts";
 import { endUnanswered, giveUp } from "./flows/asking.ts";
-import { settle, sweepSlice } from "./jobs/stop.ts";
+import { wakeOrEnd, sweepSlice } from "./jobs/stop.ts";
 import { partOf } from "./parts.ts";
 import { forgetHosted, forgetWorkers } from "./workers/forget-worker.ts";
 import { finishDrains } from "./workers/worker.ts";
@@ -58,7 +58,7 @@ export function expire(turn: Turn): boolean {
     if (job) sweepSlice(turn, job);
     else turn.state.sweeping.delete(number);
   }
-  settleSome(turn);
+  wakeSome(turn);
   if (turn.state.orphans.size + turn.state.rested.size > 0) releaseOrphans(turn);
   if (turn.state.undosReady.size > 0) startUndos(turn);
   if (turn.state.outgrown.size > 0) raiseMemory(turn);
@@ -73,9 +73,9 @@ export function expire(turn: Turn): boolean {
   retireSome(turn, fresh);
   const hasMoreHooks = turn.state.hooks.size > 0 && fireHooks(turn);
   if (finishDeletions(turn, fresh) || hasMoreHooks) return true;
-  const { timers, sweeping, unsettled, orphans, rested, undosReady } = turn.state;
+  const { timers, sweeping, wakeChecks, orphans, rested, undosReady } = turn.state;
   if (hasMoreWaits || rested.size + undosReady.size > 0) return true;
-  return nextTimerAt(timers) <= turn.time || sweeping.size + unsettled.size + orphans.size > 0;
+  return nextTimerAt(timers) <= turn.time || sweeping.size + wakeChecks.size + orphans.size > 0;
 }
 
 /** This turn's remaining budget for queue timeouts: how many tasks may be checked, and how many may end. */
@@ -219,23 +219,23 @@ function forgetClient(turn: Turn, client: string): void {
   else emit(turn, { kind: "keysForgotten", v: 1, clients: [client], userKeys: [] });
 }
 
-/** The fixed cost of settling a job, measured in tasks. */
+/** The fixed cost of checking a job, measured in tasks. */
 const jobWeight = 100;
 
-/** Settles at most one slice of waiting tasks, across all unsettled jobs. */
-function settleSome(turn: Turn): void {
+/** Checks at most one slice of waiting tasks, across all jobs in `wakeChecks`. */
+function wakeSome(turn: Turn): void {
   const { state } = turn;
   let left: number = limits.sliceTasksMax;
-  // The loop also visits jobs that become unsettled along the way, so a chain advances many links per turn.
-  for (const [number, from] of state.unsettled) {
+  // The loop also visits jobs that are added along the way, so a chain advances many links per turn.
+  for (const [number, from] of state.wakeChecks) {
     const job = state.jobs.get(number);
-    state.unsettled.delete(number);
+    state.wakeChecks.delete(number);
     if (!job || job.ended !== "") continue;
     if (isRoundOver(job)) endRound(turn, job);
-    else settle(turn, job, from, left);
+    else wakeOrEnd(turn, job, from, left);
     const next = from + left;
     left -= Math.max(jobWeight, Math.min(left, job.tasks.count - from));
-    if (next < job.tasks.count && !state.unsettled.has(number)) state.unsettled.set(number, next);
+    if (next < job.tasks.count && !state.wakeChecks.has(number)) state.wakeChecks.set(number, next);
     if (left <= 0) return;
   }
 }

@@ -37,7 +37,7 @@ export function delayEndWall({
   return delayMs === 0 || ignoresWall ? undefined : createdWall + delayMs;
 }
 
-/** Such a job need not be settled until its timer fires. */
+/** Such a job need not be checked until its timer fires. */
 export function onlyWaitsForTime(state: State, job: Job): boolean {
   return job.wakeTime > state.time && job.waitsFor.size === 0 && !job.gang;
 }

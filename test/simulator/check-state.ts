@@ -1,5 +1,5 @@
 // Recounts a state from its columns and throws at the first counter that differs. It also checks that the
-// derived structures (timers, unsettled, sweeping) cover everything that they must.
+// derived structures (timers, wakeChecks, sweeping) cover everything that they must.
 
 import { keyOfClass, restrictedKey } from "../../src/core/classes.ts";
 import { hasEnoughAsleep, parentKeyOf } from "../../src/core/flows/crowds.ts";
@@ -433,7 +433,7 @@ function checkProgress(state: State, job: Job, timers: readonly Timer[], isBlock
     holds(timers.some(isWake(job.number)), `${name} is delayed without a timer`);
     return;
   }
-  const looked = state.unsettled.has(job.number) || timers.some(isWake(job.number));
+  const looked = state.wakeChecks.has(job.number) || timers.some(isWake(job.number));
   holds(looked, `${name} waits for nothing and nobody looks`);
 }
 

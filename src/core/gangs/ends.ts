@@ -49,7 +49,7 @@ export function keepEnd(
   gang.ends.push(end);
   state.bytes += bytesOfEnd(end);
   awaitRound(state, job, task);
-  if (isRoundOver(job)) state.unsettled.set(job.number, 0);
+  if (isRoundOver(job)) state.wakeChecks.set(job.number, 0);
 }
 
 const bytesPerEnd = 400;

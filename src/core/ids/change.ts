@@ -113,5 +113,5 @@ function setTime(state: State, job: Job, waitMs: number): void {
   countPhase(job, 1);
   delete job.ignoresWall;
   if (waitMs > 0) beginDelay(state, job);
-  else state.unsettled.set(job.number, 0);
+  else state.wakeChecks.set(job.number, 0);
 }

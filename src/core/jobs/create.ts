@@ -359,7 +359,7 @@ export function applyPartAdded(state: State, entry: PartAdded, effects: Effect[]
   addTasks(state, job, entry.count, areReady);
   if (areReady) takeKey(state, job);
   else if (!awaitsKey && !onlyWaitsForTime(state, job))
-    state.unsettled.set(job.number, Math.min(first, state.unsettled.get(job.number) ?? first));
+    state.wakeChecks.set(job.number, Math.min(first, state.wakeChecks.get(job.number) ?? first));
   if (job.spec.timeouts.queuedMs > 0) {
     const at = state.time + job.spec.timeouts.queuedMs;
     addTimer(state.timers, { at, kind: "queued", job: job.number, first, count });
@@ -420,11 +420,11 @@ export function close(turn: Turn, request: CloseRequest): Answer {
 
 export function applyJobClosed(state: State, entry: JobClosed, effects: Effect[]): void {
   const job = jobNumbered(state, entry.job);
-  if (awaitsInputs(job)) state.unsettled.set(job.number, 0);
+  if (awaitsInputs(job)) state.wakeChecks.set(job.number, 0);
   job.open = false;
   noteUnderway(state, job);
   state.touched.jobs.add(job.number);
-  if (job.pairedWith.length > 0 || job.gang) state.unsettled.set(job.number, 0);
-  for (const dependent of job.dependents) state.unsettled.set(dependent, 0);
+  if (job.pairedWith.length > 0 || job.gang) state.wakeChecks.set(job.number, 0);
+  for (const dependent of job.dependents) state.wakeChecks.set(dependent, 0);
   endJobIfDone(state, job, effects);
 }

@@ -18,7 +18,7 @@ test("jobs that wait for a whole job cost its reports nothing; paired ones are t
   ]);
 });
 
-test("a report settles only so many paired tasks itself, the others follow in slices", () => {
+test("a report checks only so many paired tasks itself, the others follow in slices", () => {
   const cluster = new Cluster();
   const worker = cluster.worker("w", { cpu: 64_000 });
   const job = cluster.submit({ tasks: 64 });
@@ -30,7 +30,7 @@ test("a report settles only so many paired tasks itself, the others follow in sl
     Array.from({ length: 63 }, (_, task) => ({ task })),
   );
   for (const other of paired) expect(other.tasks.counts[0]).toBe(1);
-  expect(cluster.state.unsettled.size).toBe(0);
+  expect(cluster.state.wakeChecks.size).toBe(0);
 });
 
 test("what is paired is known after a snapshot", () => {

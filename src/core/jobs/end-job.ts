@@ -53,12 +53,12 @@ export function endJobIfDone(state: State, job: Job, effects: Effect[]): void {
   noteUnderway(state, job);
   state.finished.add(job.number);
   state.finishedTasks += job.tasks.count;
-  state.unsettled.delete(job.number);
+  state.wakeChecks.delete(job.number);
   state.sweeping.delete(job.number);
   if (job.outgrown) state.outgrown.delete(job);
   present(state.queues.get(job.spec.queue), "queue").jobs--;
   for (const dependent of job.dependents) {
-    state.unsettled.set(dependent, 0);
+    state.wakeChecks.set(dependent, 0);
     noteUpstream(state, jobNumbered(state, dependent));
   }
   for (const upstream of [...job.waitsFor, ...job.pairedWith]) {

@@ -7,7 +7,7 @@ import { checkLevel } from "../masters/feature-level.ts";
 import { levelOf } from "../masters/level-table.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import { emit, type Turn } from "../turn.ts";
-import { refuseVersion, settlePairedLater, stopJob } from "./stop.ts";
+import { refuseVersion, wakePairedLater, stopJob } from "./stop.ts";
 
 export interface MarkTaskRequest {
   readonly kind: "markTask";
@@ -38,7 +38,7 @@ export function markTask(turn: Turn, request: MarkTaskRequest): Answer {
   if (early) return early;
   const reason = (wanted === "failed" ? endReasons.markedFailed : endReasons.succeeded).code;
   emit(turn, { kind: "swept", v: 2, job: job.number, first: task, count: 1, reason, error: value });
-  settlePairedLater(turn.state, job, task);
+  wakePairedLater(turn.state, job, task);
   if (wanted === "failed" && job.spec.onFailure === "stop") stopJob(turn, job.number, "stopped");
   return { ok: true };
 }

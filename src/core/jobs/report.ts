@@ -55,7 +55,7 @@ import { noteEnds } from "../placement/small-jobs.ts";
 import { mayWrite } from "../masters/level-table.ts";
 import { useStored } from "../data/payload-uses.ts";
 import { replicaEnded } from "../services/replica-ends.ts";
-import { settlePaired, settlePairedLater, stopJob, sweep } from "./stop.ts";
+import { wakePaired, wakePairedLater, stopJob, sweep } from "./stop.ts";
 import { noteSlotDeath } from "./suspects.ts";
 import { heedRetryAfter, noteRetryLater } from "../rates/retry-later.ts";
 import { mayFitOtherVersion, policyOf } from "../apps/policy.ts";
@@ -202,20 +202,20 @@ function recordOutcomes(
   if (job.paired.size === 0) return;
   const tasks = [...columns.tasks.subarray(0, columns.count)].toSorted((a, b) => a - b);
   const first = tasks[0] ?? 0;
-  if (tasks.length * job.paired.size > settledAtOnce) {
-    settlePairedLater(turn.state, job, first);
+  if (tasks.length * job.paired.size > checkedAtOnce) {
+    wakePairedLater(turn.state, job, first);
     return;
   }
   for (let from = 0; from < tasks.length;) {
     let to = from + 1;
     while (to < tasks.length && tasks[to] === (tasks[from] ?? 0) + to - from) to++;
-    settlePaired(turn, job, tasks[from] ?? 0, to - from);
+    wakePaired(turn, job, tasks[from] ?? 0, to - from);
     from = to;
   }
 }
 
-/** The most dependent tasks that a report settles immediately. Larger numbers are settled later, in slices. */
-const settledAtOnce = 1_024;
+/** The most dependent tasks that a report checks immediately. Larger numbers are checked later, in slices. */
+const checkedAtOnce = 1_024;
 
 interface Judged {
   readonly items: readonly CheckedItem[];

@@ -89,7 +89,7 @@ export function applyJobStopping(state: State, entry: JobStopping, effects: Effe
   job.open = false;
   noteUnderway(state, job);
   state.sweeping.add(job.number);
-  state.unsettled.delete(job.number);
+  state.wakeChecks.delete(job.number);
   state.touched.jobs.add(job.number);
   effects.push({ kind: "note", note: { about: "job.cancelled", job: job.number, ...why } });
   endJobIfDone(state, job, effects);
@@ -116,7 +116,7 @@ export function sweepSlice(turn: Turn, job: Job): void {
 }
 
 /**
- * Ends the unfinished tasks in a range. Paired tasks are settled later, because a long chain of jobs would
+ * Ends the unfinished tasks in a range. Paired tasks are checked later, because a long chain of jobs would
  * otherwise cause deep recursion and a long turn.
  */
 export function sweep(
@@ -136,13 +136,13 @@ export function sweep(
     reason,
     ...said,
   });
-  settlePairedLater(turn.state, job, first);
+  wakePairedLater(turn.state, job, first);
 }
 
-/** Schedules the tasks of paired jobs, starting at `first`, to be settled in slices. */
-export function settlePairedLater(state: State, job: Job, first: number): void {
+/** Schedules the tasks of paired jobs, starting at `first`, to be checked in slices. */
+export function wakePairedLater(state: State, job: Job, first: number): void {
   for (const number of job.paired) {
-    state.unsettled.set(number, Math.min(first, state.unsettled.get(number) ?? first));
+    state.wakeChecks.set(number, Math.min(first, state.wakeChecks.get(number) ?? first));
   }
 }
 
@@ -185,21 +185,21 @@ export function applySwept(state: State, entry: Swept, effects: Effect[]): void 
 // ── waiting for other jobs ───────────────────────────────────────────────────────────────
 
 /** Wakes or ends the tasks of paired jobs that were waiting for this range. */
-export function settlePaired(turn: Turn, job: Job, first: number, count: number): void {
+export function wakePaired(turn: Turn, job: Job, first: number, count: number): void {
   for (const number of [...job.paired]) {
     const dependent = turn.state.jobs.get(number);
-    if (dependent) settle(turn, dependent, first, count);
+    if (dependent) wakeOrEnd(turn, dependent, first, count);
   }
 }
 
 /** Decides whether each waiting task in the range becomes ready, ends, or keeps waiting. */
-export function settle(turn: Turn, job: Job, first: number, count: number): void {
+export function wakeOrEnd(turn: Turn, job: Job, first: number, count: number): void {
   // The waiting tasks of a version are free numbers, and only its service wakes them.
   if (job.stopping !== null || job.ended !== "" || job.spec.serves) return;
   const verdict = waitsForJobs(turn.state, job);
   if (verdict === "failed") return stopJob(turn, job.number, "upstream");
   if (verdict === "waits" || job.wakeTime > turn.time || awaitsInputs(job)) return;
-  if (job.gang) return job.open || job.gang.round > 0 ? undefined : settleGang(turn, job);
+  if (job.gang) return job.open || job.gang.round > 0 ? undefined : wakeGang(turn, job);
   const over = Math.min(first + count, job.tasks.count);
   let from = first;
   while (from < over) {
@@ -214,7 +214,7 @@ export function settle(turn: Turn, job: Job, first: number, count: number): void
 }
 
 /** The tasks of a gang become ready together, or end together (R1). */
-function settleGang(turn: Turn, job: Job): void {
+function wakeGang(turn: Turn, job: Job): void {
   const { count } = job.tasks;
   const fates = new Set(Array.from({ length: count }, (_, task) => fateOf(turn.state, job, task)));
   if (fates.has("ends")) sweep(turn, job, 0, count, endReasons.upstream.code);
@@ -280,5 +280,5 @@ function forgetPredecessors(state: State, job: Job): void {
 export function applyDelayEnded(state: State, entry: DelayEnded): void {
   jobNumbered(state, entry.job).wakeTime = state.time;
   state.touched.jobs.add(entry.job);
-  state.unsettled.set(entry.job, 0);
+  state.wakeChecks.set(entry.job, 0);
 }

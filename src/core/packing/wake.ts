@@ -7,16 +7,16 @@ import { addTimer, createTimers, nextTimerAt, takeTimer, type WakeTimer } from "
 import type { Turn } from "../turn.ts";
 import { isPacked } from "./scanned.ts";
 
-/** No more than a turn settles, so that a long line does not become objects faster than it becomes ready. */
+/** No more than a turn checks, so that a long line does not become objects faster than it becomes ready. */
 const overduePerTurn = 100;
 
 /** While memory is short, the delays of packed jobs line up in `state.overdueDelays`, by queue and oldest first. */
 export function endDelayAt(turn: Turn, timer: WakeTimer): void {
   const { jobs, overdueDelays } = turn.state;
   const job = jobs.peek(timer.job);
-  if (!job || !isPacked(job)) return unsettle(turn.state, timer);
+  if (!job || !isPacked(job)) return queueCheck(turn.state, timer);
   const { queue } = job.kind.spec;
-  if (!overdueDelays.has(queue) && !isAboveDelayLimit(turn)) return unsettle(turn.state, timer);
+  if (!overdueDelays.has(queue) && !isAboveDelayLimit(turn)) return queueCheck(turn.state, timer);
   const line = overdueDelays.get(queue) ?? createTimers();
   overdueDelays.set(queue, line);
   addTimer(line, timer);
@@ -35,7 +35,7 @@ export function endOverdueDelays(turn: Turn): boolean {
   for (let left = overduePerTurn; left > 0; left--) {
     const timer = takeTimer(line, Infinity);
     if (timer?.kind !== "wake") break;
-    unsettle(turn.state, timer);
+    queueCheck(turn.state, timer);
   }
   if (line.heap.length === 0) overdueDelays.delete(queue);
   return overdueDelays.size > 0;
@@ -44,11 +44,11 @@ export function endOverdueDelays(turn: Turn): boolean {
 /** The same rule for a delay that ends by the wall clock. Jobs that have just woken are not ready yet, so they count too. */
 export function mustStayDelayed(turn: Turn, job: PackedJob): boolean {
   if (!isAboveDelayLimit(turn)) return false;
-  if (turn.state.unsettled.size >= overduePerTurn) return true;
+  if (turn.state.wakeChecks.size >= overduePerTurn) return true;
   return queuesHoldingDelays(turn).has(job.kind.spec.queue);
 }
 
-/** The job is unpacked here instead of when it is settled, so that the next check of the memory includes it. */
-function unsettle({ jobs, unsettled }: State, { job }: WakeTimer): void {
-  if (jobs.get(job)) unsettled.set(job, 0);
+/** The job is unpacked here instead of when it is checked, so that the next check of the memory includes it. */
+function queueCheck({ jobs, wakeChecks }: State, { job }: WakeTimer): void {
+  if (jobs.get(job)) wakeChecks.set(job, 0);
 }

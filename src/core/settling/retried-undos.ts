@@ -74,5 +74,5 @@ export function applyJobBlocked(state: State, entry: JobBlocked): void {
   addDependent(state, jobNumbered(state, entry.by), job);
   setWaitsFor(state, job, [...job.waitsFor, entry.by]);
   changeLine(state, job, releaseKey);
-  state.unsettled.set(job.number, 0);
+  state.wakeChecks.set(job.number, 0);
 }

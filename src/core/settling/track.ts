@@ -65,5 +65,5 @@ function recheck(state: State, job: Job): void {
     return;
   }
   noteUpstream(state, job);
-  state.unsettled.set(job.number, 0);
+  state.wakeChecks.set(job.number, 0);
 }

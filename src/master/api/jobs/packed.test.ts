@@ -92,5 +92,5 @@ test("a leader and its standby both pack a backlog without being asked", async (
   await submit(1e6);
   for (const one of [world, standby])
     await expect.poll(() => stateOf(one).jobs.packedCount).toBeGreaterThan(4 * jobsPerPage);
-  expect(stateOf(standby).unsettled.size).toBe(0);
+  expect(stateOf(standby).wakeChecks.size).toBe(0);
 });
