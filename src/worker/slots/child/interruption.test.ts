@@ -56,18 +56,20 @@ async function attempt(run: Run, records: StepRecord[] = [], wrap?: Wrap) {
   return { outcome, records, warnings };
 }
 
+function caught(call: Promise<unknown>, abort: Abort): Promise<unknown> {
+  abort();
+  return call.catch(() => {});
+}
+
 const failed = { error: expect.any(Error) };
 const passOn: Wrap = (_, next) => next();
 
 describe.each<[string, Run]>([
   ["has read the signal before", (ctx, abort) => [ctx.signal, abort()]],
   ["reads the signal afterward", (ctx, abort) => [abort("runTimeout"), ctx.signal]],
-  [
-    "catches a failed call of ctx.skein",
-    (ctx, abort) => Promise.allSettled([ctx.saved(), abort()]),
-  ],
-  ["catches a failed read of a file", (ctx, abort) => Promise.allSettled([ctx.kept("a"), abort()])],
-  ["catches a refused step", (ctx, abort) => Promise.allSettled([abort(), ctx.step("b", () => 1)])],
+  ["catches a failed call of ctx.skein", (ctx, abort) => caught(ctx.saved(), abort)],
+  ["catches a failed read of a file", (ctx, abort) => caught(ctx.kept("a"), abort)],
+  ["catches a refused step", (ctx, abort) => caught(ctx.step("b", Date.now), abort)],
   ["is told that its app exits", (_, abort) => abort("exit of the app")],
 ])("code that returns after an abort, and %s,", (_, notice) => {
   const half: Run = async (ctx, abort) => {
@@ -119,14 +121,16 @@ test.each([
   "a refused step is reported unless another attempt follows: %s",
   async (cause, said) => {
     const { warnings } = await attempt((ctx, abort) =>
-      ctx.step("book", () => abort(cause)).finally(() => ctx.step("release", () => {})),
+      ctx.step("book", () => abort(cause)).catch(() => ctx.step("release", () => {})),
     );
     expect(warnings).toEqual(said);
   },
 );
 
 test("a program may set its own members on ctx, such as id", async () => {
-  const own = { id: 7, name: "mine", queue: [], emit: null };
-  const { outcome } = await attempt((ctx) => ({ ...Object.assign(ctx, own) }));
+  const own: object = { id: 7, name: "mine", queue: [], emit: null };
+  const { outcome } = await attempt((ctx) =>
+    Object.fromEntries(Object.entries(Object.assign(ctx, own))),
+  );
   expect(outcome).toMatchObject({ value: own });
 });

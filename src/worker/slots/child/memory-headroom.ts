@@ -66,7 +66,7 @@ const processMemory: Memory = {
   },
 };
 
-let collect: (() => void) | undefined;
+let collect: (() => unknown) | undefined;
 
 export function collectGarbage(): void {
   // An application that has set the flag itself must keep it.
