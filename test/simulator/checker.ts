@@ -26,6 +26,7 @@ import { assertState } from "./check-state.ts";
 import { resultOf, type SimInput } from "./executor.ts";
 import { backTo } from "./replicas.ts";
 import type { World } from "./world.ts";
+import { PlacementChecker } from "./placement-checker.ts";
 
 /** More attempts of one task than this mean a livelock between master and worker, not bad luck. */
 const attemptsMax = 60;
@@ -59,6 +60,7 @@ export class Checker {
   /** An older copy was restored. Slots may still run erased attempts, whose numbers are being reused. */
   #isRewound = false;
   readonly #world: World;
+  readonly #placement = new PlacementChecker();
   readonly #dispatched = new Map<string, Dispatched>();
   readonly #lastAttempt = new Map<string, { attempt: number; fence: number }>();
   readonly #endedDelays = new Set<number>();
@@ -100,6 +102,7 @@ export class Checker {
       for (const key of refused) this.refusedKeys.add(key);
       for (const restore of back) restore();
       this.#isRewound = true;
+      this.#placement.rewind();
     };
   }
 
@@ -127,7 +130,8 @@ export class Checker {
       this.#world.services?.checker.before(entry, entries);
       this.#world.work?.checker.before(entry, entries);
       this.#world.hosts?.checker.before(entry);
-      const wrong = this.#world.troubles?.before(shadow, entry);
+      const wrong =
+        this.#world.troubles?.before(shadow, entry) ?? this.#placement.before(shadow, entry);
       if (wrong) this.#world.fail(wrong);
       apply(shadow, stored, effects);
       this.#world.work?.checker.after(entry);

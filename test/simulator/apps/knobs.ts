@@ -35,6 +35,8 @@ export function withApps(knobs: Knobs, random: Random): Knobs {
       retriesLaterMax: random.pick([1, 100]),
       hookJobsAtOnce: random.pick([1, 200]),
       oldAppVersionsMax: random.pick([1, 5]),
+      // Jobs must get to fall back before the faults are over.
+      versionWaitMs: 5_000,
     },
   };
 }

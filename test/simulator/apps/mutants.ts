@@ -5,6 +5,20 @@ import { one, type Mutant } from "../mutants.ts";
 
 export const appMutants: readonly Mutant[] = [
   one(
+    "deploy: a job with steps resumes on an older version",
+    "src/core/apps/pins.ts",
+    "if (rank <= (job.versionRank ?? 0)) return;",
+    "if (true) return;",
+    6_000_001,
+  ),
+  one(
+    "retry: it returns to the same worker without waiting for another",
+    "src/core/retries/avoidance.ts",
+    "retry.readyTime + limits.retryElsewhereMs",
+    "retry.readyTime",
+    6_000_001,
+  ),
+  one(
     "enqueue: an id whose job has retired is taken for new",
     "src/master/api/named/enqueue.ts",
     "&& master.archive.mayHave(one)",
