@@ -246,8 +246,8 @@ export function isEligible(state: State, job: Job, own: TaskClass, worker: Worke
 
 /** Checks state, labels, size, drills, apps, versions and builds. The result is the same for all classes of one shape. */
 export function isSuitable(state: State, job: Job, worker: Worker): boolean {
-  if (!isOpen(state, worker) || isPausedFor(job, worker)) return false;
-  return couldEverRun(state, job, worker) && isNewEnough(state, job, worker, state.time);
+  if (!isOpen(state, worker) || !isAbleAbove(state, job, worker, 0)) return false;
+  return isNewEnough(state, job, worker, state.time);
 }
 
 /** A job with steps does not return to an older version, unless it has to fall back (U11). */
@@ -272,8 +272,8 @@ export function eligibleForRetry(state: State, job: Job, time: number): Worker[]
 
 /** `isSuitable` without the worker's state, for callers that check many workers against one version floor. */
 export function isAbleAbove(state: State, job: Job, worker: Worker, floor: number): boolean {
-  if (isPausedFor(job, worker) || !couldEverRun(state, job, worker)) return false;
-  return floor === 0 || rankOn(state, worker) >= floor;
+  if (isPausedFor(job, worker)) return false;
+  return couldEverRun(state, job, worker) && (floor === 0 || rankOn(state, worker) >= floor);
 }
 
 /** What keeps a retry off the worker at this time, if anything does. */
