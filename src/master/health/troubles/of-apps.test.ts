@@ -64,6 +64,34 @@ test("jobs in a long backoff make their task a failing one, until they are cance
   expect(texts()).toEqual([]);
 });
 
+function declineAmongRunning(declined: number) {
+  deploy("v1");
+  cluster.run(30);
+  for (let n = 0; n < 60; n++) enqueue(cluster, "charge");
+  cluster.behaviour = (_, { number }) => (number <= declined ? "fails" : "runs");
+  cluster.run(40);
+}
+
+test("a few quick failures raise no trouble while most jobs are running, unless those hang", () => {
+  declineAmongRunning(4);
+  expect([texts(), cluster.story]).toEqual([[], []]);
+  skip(600_000);
+  expect(texts()).toHaveLength(1);
+});
+
+test("running jobs do not excuse many failures", () => {
+  declineAmongRunning(pastLimits.failingJobsMax);
+  expect(texts()).toHaveLength(1);
+});
+
+test("running jobs do not end a trouble", () => {
+  deploy("v1");
+  charge(3, "fails");
+  cluster.run(60);
+  for (let n = 0; n < 10; n++) enqueue(cluster, "charge");
+  expect(texts()).toHaveLength(1);
+});
+
 test("neither transient failures nor a single bad input raise a trouble", () => {
   deploy("v1", { retry: { ...once, attempts: 50, backoffMs: 1_000, backoffMaxMs: 1_000 } });
   cluster.run(30);

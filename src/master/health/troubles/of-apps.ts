@@ -4,7 +4,9 @@
 
 import { offers, workersOf } from "../../../core/apps/versions.ts";
 import type { Definition } from "../../../core/apps/app.ts";
+import { workOfNamedTask } from "../../../core/jobs/phases.ts";
 import type { State } from "../../../core/state.ts";
+import { troubleKey } from "../../../core/troubles/trouble.ts";
 import { failuresFilter, recentJobsText } from "../../../protocol/apps/task-activity-text.ts";
 import { pastLimits } from "../../../protocol/limits/past.ts";
 import { shortId } from "../../../protocol/text.ts";
@@ -12,17 +14,31 @@ import type { FailingTask } from "../../storage/archive/named/recent-jobs.ts";
 import { asTrouble, warn, type Problem } from "./problem.ts";
 import { failingTaskText } from "./sentences.ts";
 
-/** Leaves out the tasks that a deploy has removed, and those that have not failed for long. */
+/** How long running jobs can postpone the verdict on their task. */
+const undecidedMs = 600_000;
+
+/** Leaves out the tasks that a deploy has removed, that have not failed recently, or that cannot be judged yet. */
 export function stillFailing(
-  { definitions }: State,
+  state: State,
   failing: readonly FailingTask[],
   wall: number,
 ): FailingTask[] {
   return failing.flatMap((one) => {
-    const definition = definitions.get(one.task);
+    const definition = state.definitions.get(one.task);
     if (!definition?.isOffered || wall - one.lastAt > pastLimits.failingQuietMs) return [];
+    if (isUndecided(state, one, wall)) return [];
     return { ...one, deploy: one.deploy ?? (one.hasWorked ? null : addedBy(definition)) };
   });
+}
+
+/** Failures are often quicker than successes, so the first few results of a burst say little while the rest is running. */
+function isUndecided(state: State, failing: FailingTask, wall: number): boolean {
+  const { task, since, jobs, failed, retrying } = failing;
+  if (jobs >= pastLimits.failingJobsMax || wall - since > undecidedMs) return false;
+  if (state.troubles.has(troubleKey({ name: "TaskFailing", about: task }))) return false;
+  // A running job may be one of those that are retrying.
+  const others = workOfNamedTask(state, task).jobs.running - retrying;
+  return 2 * (failed + retrying) <= jobs + others;
 }
 
 /** The version that added the task to its app. Null if the oldest kept version has it. */

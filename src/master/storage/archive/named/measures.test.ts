@@ -156,3 +156,39 @@ test("jobs at their second wait hide no flow that always fails after it", () => 
   }
   expect(cluster.tasks.failingTasks).toMatchObject([{ task: "order", jobs: 3 }]);
 });
+
+test.for([0, 36])(
+  "one declined order with extra steps does not discount the sleepers: %i",
+  (first) => {
+    const { cluster, worker } = open(1);
+    for (let n = 0; n < 40; n++) {
+      const job = enqueue(cluster, "order");
+      for (const name of n === first ? ["a", "b", "c"] : [])
+        cluster.record(job, { type: "value", name, value: "1" });
+      cluster.record(job, { type: "wait", name: "paid", ms: 3_600_000 });
+      cluster.suspend(job);
+      cluster.send(job, "paid");
+      if (n >= first && n < first + 4) cluster.report(worker, job, failure);
+      else {
+        cluster.record(job, { type: "sleep", name: "cool-off", ms: 3_600_000 });
+        cluster.suspend(job);
+      }
+    }
+    expect(cluster.tasks.failingTasks).toEqual([]);
+  },
+);
+
+test("orders of different sizes hide no flow that always fails after its wait", () => {
+  const { cluster, worker } = open(1);
+  for (let n = 0; n < 60; n++) {
+    const job = enqueue(cluster, "order");
+    for (let item = 0; item < n % 7; item++)
+      cluster.record(job, { type: "value", name: `reserve ${item}`, value: "1" });
+    cluster.record(job, { type: "wait", name: "paid", ms: 3_600_000 });
+    cluster.suspend(job);
+    if (n % 3 !== 0) continue;
+    cluster.send(job, "paid");
+    cluster.report(worker, job, failure);
+  }
+  expect(cluster.tasks.failingTasks).toMatchObject([{ task: "order" }]);
+});

@@ -68,13 +68,11 @@ export function noteMeasure(recent: RecentJobs, measure: Measure, wall: number):
     else recent.jobs.push({ job, wall, state: "succeeded" });
     recent.hasWorked = true;
   }
-  const failedAt = furthestFailure(recent.jobs);
-  if (failedAt > 0)
-    recent.jobs = recent.jobs.filter((one) => !isSuspendedBefore(one, failedAt + 1));
-  dropOld(recent.jobs, wall);
+  recent.jobs = withoutOld(recent.jobs, wall);
   judge(recent);
   // During a rolling deploy, the successes of the old version prove nothing about the new one.
-  if (version !== "" && !recent.began && endsWell(recent.jobs)) recent.deploy = null;
+  if (recent.deploy && version !== "" && !recent.began && endsWell(countedAmong(recent.jobs)))
+    recent.deploy = null;
   return true;
 }
 
@@ -83,15 +81,22 @@ function isNoNews(recent: RecentJobs, { kind, version, position }: Measure, wall
   const { jobs } = recent;
   const isSound = kind === "attemptSucceeded" || kind === "attemptSuspended";
   if (!isSound || version !== recent.version) return false;
-  // Suspensions leave the window when a job fails after them, so jobs that have got further must take their place.
+  // Suspensions stop counting when a job fails after them, so jobs that have got further must take their place.
   const reached = kind === "attemptSucceeded" ? Infinity : position;
   if (jobs.some((one) => isSuspendedBefore(one, reached))) return false;
   const isFresh = wall - (jobs[0]?.wall ?? 0) < freshMs;
   return isFresh && jobs.length === pastLimits.failingJobsMax && !jobs.some(isBad);
 }
 
-function furthestFailure(jobs: readonly RecentJob[]): number {
-  return jobs.reduce((most, one) => (isBad(one) ? Math.max(most, one.position ?? 0) : most), 0);
+/**
+ * Leaves out the suspended jobs that have not passed the failures. A job with more items or retries has more records,
+ * so the furthest failure decides only until there are enough for a verdict. Then that many must agree.
+ */
+function countedAmong(jobs: readonly RecentJob[]): readonly RecentJob[] {
+  const positions = jobs.filter(isBad).map(({ position = 0 }) => position);
+  positions.sort((a, b) => b - a);
+  const failedAt = positions[pastLimits.failingJobsMin - 1] ?? positions[0] ?? 0;
+  return failedAt === 0 ? jobs : jobs.filter((one) => !isSuspendedBefore(one, failedAt + 1));
 }
 
 function isSuspendedBefore({ state, position = 0 }: RecentJob, later: number): boolean {
@@ -107,15 +112,28 @@ function noteVersion(recent: RecentJobs, version: string): void {
   recent.version = version;
 }
 
-function dropOld(jobs: RecentJob[], wall: number): void {
-  const isOld = () => jobs.length > fewJobs && wall - (jobs[0]?.wall ?? wall) > recentMs;
-  while (jobs.length > pastLimits.failingJobsMax || isOld()) jobs.shift();
+/** The jobs that do not count have a window of their own, so that they push no failure out. */
+function withoutOld(jobs: readonly RecentJob[], wall: number): RecentJob[] {
+  const counted = countedAmong(jobs);
+  if (counted.length === jobs.length) return windowOf(jobs, wall);
+  const ignored = jobs.filter((one) => !counted.includes(one));
+  const kept = new Set([...windowOf(counted, wall), ...windowOf(ignored, wall)]);
+  return jobs.filter((one) => kept.has(one));
+}
+
+function windowOf(all: readonly RecentJob[], wall: number): RecentJob[] {
+  const jobs = all.slice(-pastLimits.failingJobsMax);
+  while (jobs.length > fewJobs && wall - (jobs[0]?.wall ?? wall) > recentMs) jobs.shift();
+  return jobs;
 }
 
 function judge(recent: RecentJobs): void {
-  if (endsWell(recent.jobs) && recent.jobs.some(isBad)) recent.jobs = recent.jobs.slice(-fewJobs);
-  const bad = recent.jobs.filter(isBad);
-  const isFailing = bad.length >= pastLimits.failingJobsMin && 2 * bad.length > recent.jobs.length;
+  const jobs = countedAmong(recent.jobs);
+  const bad = jobs.filter(isBad);
+  const hasRecovered = bad.length > 0 && endsWell(jobs);
+  if (hasRecovered) recent.jobs = jobs.slice(-fewJobs);
+  const isFailing =
+    !hasRecovered && bad.length >= pastLimits.failingJobsMin && 2 * bad.length > jobs.length;
   recent.began = isFailing ? (recent.began ?? bad[0] ?? null) : null;
 }
 
@@ -142,7 +160,7 @@ export function failingAmong(tasks: Iterable<readonly [string, RecentJobs]>): Fa
       lastAt: last.wall,
       firstJob: began.id ?? "",
       lastJob: last.id ?? "",
-      jobs: jobs.length,
+      jobs: countedAmong(jobs).length,
       failed: countOf("failed"),
       retrying: countOf("retrying"),
     });
