@@ -36,6 +36,7 @@ import { isSuccess } from "../gangs/ends.ts";
 import { memberEnded } from "../gangs/reports.ts";
 import { refuse, type Answer } from "../refusal.ts";
 import type { Job, State, Stopped, Worker } from "../state.ts";
+import { noteRunSuspended } from "../schedules/runs.ts";
 import {
   chargeFailure,
   endTask,
@@ -446,6 +447,7 @@ export function applyAttemptFailed(state: State, entry: AttemptFailed, effects: 
   if (entry.reason === endReasons.slotDied.code) noteSlotDeath(state, job, entry.task);
   if (entry.reason === endReasons.retryLater.code)
     noteRetryLater(state, job, entry.task, entry.attempt);
+  if (entry.reason === endReasons.suspended.code) noteRunSuspended(state, job, effects);
   if (entry.reason === endReasons.suspended.code && entry.until > state.time)
     suspend(state, job, entry.task);
   else if (entry.reason === endReasons.outOfMemory.code && !entry.charged)

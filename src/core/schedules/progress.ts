@@ -54,9 +54,17 @@ export function withRunEnded(state: State, schedule: Schedule, job: Job): Schedu
   return isKept ? caughtUp : { ...caughtUp, longestRun: { ms, endedTime } };
 }
 
+/** Runs that may overlap can sleep for days, so the schedule is running as long as new ones reach their waits. */
+export function withRunSuspended(schedule: Schedule, job: Job): Schedule {
+  const { outstanding, ...caughtUp } = schedule;
+  const isNew = outstanding !== undefined && job.createdTime >= outstanding.sinceTime;
+  return isNew && schedule.settings.overlap === "allow" ? caughtUp : schedule;
+}
+
 /** Whether the run has finished, or somebody has cancelled it to make way for the next. */
 function isProgress({ settings }: Schedule, job: Job): boolean {
   const isBackfill = settings.overlap !== "allow" && job.spec.unique === undefined;
   if (isBackfill || job.stopping?.reason === endReasons.replaced.code) return false;
-  return job.startedWall !== 0 || (job.ended === "cancelled" && job.waitsFor.size === 0);
+  if (job.startedWall !== 0 || job.ended === "succeeded") return true;
+  return job.ended === "cancelled" && job.waitsFor.size === 0;
 }

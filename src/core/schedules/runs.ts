@@ -3,7 +3,7 @@
 
 import type { Effect } from "../effect.ts";
 import type { Job, State } from "../state.ts";
-import { withRunEnded } from "./progress.ts";
+import { withRunEnded, withRunSuspended } from "./progress.ts";
 import type { Schedule } from "./schedule.ts";
 
 /** Call this when a job with `spec.scheduled` has ended. */
@@ -14,6 +14,14 @@ export function noteRunEnded(state: State, job: Job, effects: Effect[]): void {
   const last = schedule.last?.job === id ? { ...schedule.last, ended } : schedule.last;
   const failures = ended === "succeeded" ? 0 : schedule.failures + (ended === "failed" ? 1 : 0);
   putSchedule(state, { ...withRunEnded(state, schedule, job), last, failures }, effects);
+}
+
+export function noteRunSuspended(state: State, job: Job, effects: Effect[]): void {
+  const { scheduled } = job.spec;
+  const before = scheduled && state.schedules.get(scheduled.name);
+  if (!before) return;
+  const schedule = withRunSuspended(before, job);
+  if (schedule !== before) putSchedule(state, schedule, effects);
 }
 
 export function putSchedule(state: State, schedule: Schedule, effects: Effect[]): void {

@@ -6,6 +6,7 @@ import { plainSpec } from "../../../core/cluster.fixture.ts";
 import { enqueueRate, totalOf } from "../../../protocol/apps/task-activity-text.ts";
 import { appActivitySchema } from "../../../protocol/apps/task-activity.ts";
 import type { Manifest } from "../../../protocol/model/apps.ts";
+import { propose } from "../../deciding/loop/propose.ts";
 import { startMessages } from "../../workers/orders.ts";
 import { ApiWorld, token, workerInfo } from "../api-world.fixture.ts";
 import { fail, running, succeed, viewOf } from "../jobs/flow-world.fixture.ts";
@@ -182,10 +183,21 @@ test("the figures, the verdict and the metrics tell failed attempts from failed 
   expect((await world.get("/v1/apps:activity?limit=1")).json["items"]).toHaveLength(1);
   expect(said(await world.get("/v1/apps:activity?app=bank"))).toMatch(/^404 There is no app bank/);
   expect((await world.get("/v1/status")).json["verdict"]).toContain("Task pay is failing.");
+  for (const name of ["UndoFailed", "ScheduleStopped"]) {
+    const trouble = {
+      name,
+      about: "pay",
+      level: "warn",
+      text: name,
+      hint: null,
+      since: 5,
+    } as const;
+    await propose(world.master, { kind: "setTrouble", trouble, until: null }, 64);
+  }
   const hashes = ["1".repeat(64), "2".repeat(64)];
   const body = JSON.stringify({ argv: ["true"], hashes, leader: true });
   const drill = await world.call("PUT", `/v1/drills/${"a".repeat(16)}`, { body });
-  expect(said(drill), "a failing task prevents no drill").toContain("no standby is up to date");
+  expect(said(drill), "an app's faults prevent no drill").toContain("no standby is up to date");
   expect((await world.get("/metrics")).text.split("\n")).toEqual(
     expect.arrayContaining([
       'skein_app_attempts_total{task="pay",outcome="failed"} 3',

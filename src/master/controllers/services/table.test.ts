@@ -94,6 +94,7 @@ test.for([
   ["silence, cordon", "silent"],
   ["cordon, silence, uncordon", "silent"],
   ["cordon, silence, ping", "ready"],
+  ["cordon, silence, registration", "ready"],
   ["cordon, silence, uncordon, ping, cordon", "ready"],
 ] as const)("after its worker's %s, a replica is listed as %s", ([story, expected]) => {
   const { leader, worker, states } = serving();
@@ -102,6 +103,7 @@ test.for([
   const news = { kind: "workerNews", worker, incarnation: "w1-1" } as const;
   for (const event of story.split(", ")) {
     if (event.endsWith("cordon")) leader.ask({ ...drain, undo: event === "uncordon" });
+    else if (event === "registration") leader.worker("w1");
     else leader.ask({ ...news, news: event === "ping" ? "heard" : "silent" });
   }
   expect(states()).toEqual([expected]);

@@ -6,6 +6,7 @@ import { ninthLevel } from "../../../core/masters/feature-level.ts";
 import { pauseAll } from "../../../core/schedules/records.ts";
 import type { ScheduleSettings } from "../../../core/schedules/schedule.ts";
 import { decodeState, encodeState } from "../../../core/snapshot.ts";
+import { StepCluster } from "../../../core/steps/steps.fixture.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { restoredReason } from "../../../protocol/schedules/schedule-words.ts";
 import { shortId } from "../../../protocol/text.ts";
@@ -31,7 +32,7 @@ const problems = (state = cluster.state) => ofSchedules(state, state.wall);
 const texts = () => problems().map(({ text }) => text);
 const cancel = (job: number) => cluster.ask({ kind: "cancelJob", job, reason: "cancelled" });
 
-function set(more: Partial<ScheduleSettings> = {}, spec: Partial<JobSpec> = {}): void {
+function settingsOf(more: Partial<ScheduleSettings>, spec: Partial<JobSpec>): ScheduleSettings {
   const usual = { timing: every(3_000), missed: "last", overlap: "follow" } as const;
   const given = {
     ...usual,
@@ -39,8 +40,11 @@ function set(more: Partial<ScheduleSettings> = {}, spec: Partial<JobSpec> = {}):
     spec: { ...plainSpec, by: owner.by, ...spec },
     ...more,
   };
-  const settings = { ...given, fingerprint: JSON.stringify(given) };
-  cluster.ask({ kind: "setSchedule", ...sync, settings });
+  return { ...given, fingerprint: JSON.stringify(given) };
+}
+
+function set(more: Partial<ScheduleSettings> = {}, spec: Partial<JobSpec> = {}): void {
+  cluster.ask({ kind: "setSchedule", ...sync, settings: settingsOf(more, spec) });
 }
 
 function runsTake(seconds: number): void {
@@ -171,6 +175,69 @@ test("runs that fail have not stopped, and an outage counts as one time", () => 
   runsTake(Infinity);
   cluster.restart(3_600_000);
   run(2);
+  expect(texts()).toEqual([]);
+});
+
+test.for([
+  ["allow", false, 0],
+  ["allow", true, 1],
+  ["follow", false, 1],
+] as const)(
+  "with %s (held key: %s), runs that sleep are a problem only if they block the next",
+  ([overlap, holds, expected]) => {
+    const flows = new StepCluster();
+    flows.worker("w1");
+    const spec = holds ? ({ concurrency: { key: "sync", limit: 1, hold: true } } as const) : {};
+    flows.ask({ kind: "setSchedule", ...sync, settings: settingsOf({ overlap }, spec) });
+    for (let n = 0; n < 15; n++) {
+      flows.wait(3_000);
+      flows.ask({ kind: "fire", ...sync, id: newId() });
+      const { active } = flows.workerOf(1);
+      // The loop also visits the jobs that start when an earlier one is suspended.
+      for (const number of active.keys()) {
+        flows.record(flows.job(number), { type: "sleep", name: `nap ${n}`, ms: 10_000 });
+        flows.suspend(flows.job(number));
+      }
+    }
+    expect(problems(flows.state)).toHaveLength(expected);
+  },
+);
+
+test("a run that succeeds without an attempt has finished", () => {
+  set({ input: lines(0) }, { delayMs: 1_000 });
+  run(45);
+  expect(cluster.job(1)).toMatchObject({ ended: "succeeded", startedWall: 0 });
+  set();
+  run(3);
+  expect(texts()).toEqual([]);
+});
+
+test.for(["a run starts", "it gets new settings"])(
+  "a schedule that is always too late has stopped until %s",
+  (cure) => {
+    const timing = every(600_000);
+    set({ timing, missed: "none" });
+    cluster.restart(120_000);
+    for (let n = 0; n < 11; n++) {
+      expect(texts()).toEqual([]);
+      cluster.restart(600_000);
+      fire();
+    }
+    expect(texts()).toEqual([expect.stringContaining("more than a minute late")]);
+    cluster.restart(480_000);
+    if (cure === "a run starts") fire();
+    else set({ timing, missed: "last" });
+    expect(texts()).toEqual([]);
+  },
+);
+
+test("the time of a pause does not count as lost runs", () => {
+  set();
+  run(7);
+  cluster.ask({ kind: "pauseSchedule", ...sync, paused: "" });
+  run(60);
+  cluster.ask({ kind: "pauseSchedule", ...sync, paused: null });
+  run(7);
   expect(texts()).toEqual([]);
 });
 

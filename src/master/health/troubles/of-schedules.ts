@@ -100,7 +100,7 @@ function whyStalled(state: State, schedule: Schedule): Stop | undefined {
 
 /** Returns undefined if nothing is in the way of the next run any longer. */
 function causeOf(state: State, schedule: Schedule): { text: string; job?: string } | undefined {
-  const { settings, outstanding, last, skipped } = schedule;
+  const { settings, outstanding, last, skipped, setWall, dueWall } = schedule;
   const oldest = oldestUnfinished(state, schedule);
   if (oldest) {
     const job = blockerOf(state, oldest) ?? oldest;
@@ -110,6 +110,8 @@ function causeOf(state: State, schedule: Schedule): { text: string; job?: string
     const replaces = settings.overlap === "replace" ? "Each run cancels the previous one. " : "";
     return { text: replaces + text, job: job.id };
   }
+  // As with a refusal, new settings may be the cure.
+  if (setWall > dueWall) return undefined;
   if (skipped?.kind === "late") return { text: `The last run was skipped. ${skipped.why}` };
   if (!outstanding?.job || last?.ended !== "failed") return undefined;
   return { text: `Job ${shortId(last.job)} failed before it could start.`, job: last.job };
