@@ -86,7 +86,6 @@ export type { MastersView, MasterView } from "../protocol/masters/master-views.t
 export type {
   ChangedView,
   EventView,
-  BulkView,
   JobView,
   ListedAttemptView,
   QueueDetailView,
@@ -107,3 +106,4 @@ export type {
   HookView,
 } from "../protocol/hooks/hook-routes.ts";
 export type { JobUseView } from "../protocol/compute/use-view.ts";
+export type { BulkView } from "../protocol/routes/bulk-view.ts";

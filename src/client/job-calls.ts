@@ -12,7 +12,6 @@ import type {
 } from "../protocol/picture-views.ts";
 import type { JobCountsView, JobErrorsView } from "../protocol/summary-views.ts";
 import type {
-  BulkView,
   JobLogsView,
   JobView,
   ListedAttemptView,
@@ -50,6 +49,7 @@ import type { TransportResponse } from "./transport.ts";
 import { jobLineParser } from "./wait-stream.ts";
 import { abortReason } from "./wait.ts";
 import type { JobUseView } from "../protocol/compute/use-view.ts";
+import type { BulkView } from "../protocol/routes/bulk-view.ts";
 
 /** A submitted job. After a waiting submit of one task, `outcome` is a base64 outcome stream. */
 export type SubmittedView = JobView & {

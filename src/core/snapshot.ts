@@ -117,49 +117,17 @@ function storesRows(state: State): boolean {
 }
 
 /**
- * A new field of `State` fails to compile here. Take it out of `rest`. Unless it is derived, write it while it is
- * set, and add it to `versionFor`, `decodeState` and the digest.
+ * A new field of `State` fails to compile here. If it is derived, list it in `withoutDerived`. Otherwise take it out
+ * of `rest`, write it while it is set, and add it to `versionFor`, `decodeState` and the digest.
  */
 export function encodeWithoutJobs(state: State): Record<string, Plain> {
   const {
     kinds,
-    sums: _sums,
-    footprint: _footprint,
-    timers: _timers,
-    overdue: _overdue,
-    overdueDelays: _overdueDelays,
-    wallTimers: _wallTimers,
     wallDoubtedUntil,
-    nameTimers: _nameTimers,
-    copiesWanted: _copiesWanted,
-    wakeChecks: _wakeChecks,
-    underway: _underway,
-    outgrown: _outgrown,
-    sweeping: _sweeping,
-    retirable: _retirable,
-    classesOf: _classesOf,
-    keyLines: _keyLines,
     keyPaces: _keyPaces,
     keyPauses,
     streaks,
-    reserved: _reserved,
-    passedOver: _passedOver,
-    away: _away,
-    gangs: _gangs,
-    asleep: _asleep,
-    orphans: _orphans,
-    rested: _rested,
-    undosReady: _undosReady,
-    failedUndos: _failedUndos,
-    outstanding: _outstanding,
-    predecessors: _predecessors,
-    heldKeys: _heldKeys,
-    unique: _unique,
-    readers: _readers,
     deleting,
-    callerIds: _callerIds,
-    definitions: _definitions,
-    touched: _touched,
     apps,
     tokens,
     pin,
@@ -171,7 +139,7 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     troubles,
     store,
     ...rest
-  } = state;
+  } = withoutDerived(state);
   const version = versionFor(state);
   return plain({
     ...(rest satisfies Record<Exclude<keyof typeof rest, AlwaysStored>, never>),
@@ -195,6 +163,45 @@ export function encodeWithoutJobs(state: State): Record<string, Plain> {
     queues: encodeQueues(state),
     classes: [...state.classes.values()].map((own) => [own.key, own.headSince, own.reserved]),
   }) as Record<string, Plain>; // an object stays an object
+}
+
+function withoutDerived(state: State) {
+  const {
+    sums: _sums,
+    footprint: _footprint,
+    timers: _timers,
+    overdue: _overdue,
+    overdueDelays: _overdueDelays,
+    wallTimers: _wallTimers,
+    nameTimers: _nameTimers,
+    copiesWanted: _copiesWanted,
+    wakeChecks: _wakeChecks,
+    underway: _underway,
+    outgrown: _outgrown,
+    sweeping: _sweeping,
+    retirable: _retirable,
+    classesOf: _classesOf,
+    keyLines: _keyLines,
+    reserved: _reserved,
+    passedOver: _passedOver,
+    away: _away,
+    gangs: _gangs,
+    asleep: _asleep,
+    orphans: _orphans,
+    rested: _rested,
+    undosReady: _undosReady,
+    failedUndos: _failedUndos,
+    outstanding: _outstanding,
+    predecessors: _predecessors,
+    heldKeys: _heldKeys,
+    unique: _unique,
+    readers: _readers,
+    callerIds: _callerIds,
+    definitions: _definitions,
+    touched: _touched,
+    ...stored
+  } = state;
+  return stored;
 }
 
 /** The caller fills in `jobs`. With `indexSizes`, a load allocates each index only once. */

@@ -25,7 +25,6 @@ import { submitRoutes } from "./routes/submit-routes.ts";
 import { mastersSchema } from "./masters/master-views.ts";
 import {
   eventSchema,
-  bulkSchema,
   jobSchema,
   listedAttemptSchema,
   queueDetailSchema,
@@ -47,6 +46,7 @@ import { stepRoutes } from "./routes/step-routes.ts";
 import { appRoutes } from "./apps/app-routes.ts";
 import { cacheRoutes } from "./compute/cache-routes.ts";
 import { jobLogsSchema } from "./data/log-views.ts";
+import { bulkSchema } from "./routes/bulk-view.ts";
 
 /** The user's reason for a change, shown to other users. */
 const reason = z.string().max(200).optional();

@@ -4,7 +4,7 @@ import { parseDuration, type Duration } from "../../protocol/data/duration.ts";
 import { SkeinError } from "../../protocol/errors.ts";
 import { namePattern } from "../../protocol/ids.ts";
 import type { JobCountsView } from "../../protocol/summary-views.ts";
-import type { BulkView, JobView, QueueView } from "../../protocol/views.ts";
+import type { JobView, QueueView } from "../../protocol/views.ts";
 import { producerPaths } from "../paths.ts";
 import { unlessMissing } from "./named-job.ts";
 import type { NamedQueue, QueueBulkResult, QueuedJob, QueueListOptions } from "./queue-types.ts";
@@ -12,6 +12,7 @@ import { callsOf, type Page } from "./requests.ts";
 import type { SendNamed } from "./tries.ts";
 import type { NamedCallOptions } from "./types.ts";
 import type { jobPhases } from "../../protocol/model.ts";
+import type { BulkView } from "../../protocol/routes/bulk-view.ts";
 
 /** A request for this many takes a fraction of a second, so a producer does not take its master for silent. */
 const jobsAtOnce = 200;

@@ -8,9 +8,10 @@ import { command } from "../flows/flows.fixture.ts";
 import type { Job } from "../state.ts";
 import { undoable, UndoCluster } from "../undos/undos.fixture.ts";
 import { held, SettlingCluster } from "./settling.fixture.ts";
+import { assertState } from "../../../test/simulator/check-state.ts";
 
 let cluster: SettlingCluster;
-beforeEach(() => void (cluster = new SettlingCluster()));
+beforeEach(() => void (cluster = new SettlingCluster(assertState)));
 
 const submit = (more: Partial<JobSpec> = {}) => cluster.submit({ spec: { ...held(), ...more } });
 const after = ({ id }: Job) => ({ after: [{ job: id, mode: "all", on: "ended" } as const] });

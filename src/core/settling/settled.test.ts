@@ -4,9 +4,10 @@ import type { JobSpec } from "../../protocol/model.ts";
 import { apply } from "../apply.ts";
 import { undoable } from "../undos/undos.fixture.ts";
 import { held, SettlingCluster } from "./settling.fixture.ts";
+import { assertState } from "../../../test/simulator/check-state.ts";
 
 let cluster: SettlingCluster;
-beforeEach(() => void (cluster = new SettlingCluster()));
+beforeEach(() => void (cluster = new SettlingCluster(assertState)));
 
 const submit = (spec: Partial<JobSpec> = {}) => cluster.submit({ spec });
 const ways = {

@@ -1,6 +1,5 @@
 // A cluster for the tests of settling. It has one large worker, and recounts its state after each turn.
 
-import { assertState } from "../../../test/simulator/check-state.ts";
 import { endReasons, type JobSpec } from "../../protocol/model.ts";
 import { lines, plainSpec } from "../cluster.fixture.ts";
 import { digestOf } from "../digest.ts";
@@ -12,7 +11,7 @@ import { phaseOf } from "../jobs/phases.ts";
 import type { AnswerOf, Request } from "../machine.ts";
 import { packPages } from "../packing/pack.ts";
 import { decodeState, encodeState } from "../snapshot.ts";
-import type { Job } from "../state.ts";
+import type { Job, State } from "../state.ts";
 import { UndoCluster } from "../undos/undos.fixture.ts";
 
 export function held(key = "k"): Pick<JobSpec, "concurrency"> {
@@ -20,14 +19,17 @@ export function held(key = "k"): Pick<JobSpec, "concurrency"> {
 }
 
 export class SettlingCluster extends UndoCluster {
-  constructor() {
+  readonly #recount: (state: State) => void;
+
+  constructor(recount: (state: State) => void) {
     super();
+    this.#recount = recount;
     this.join("w", { cpu: 64_000 });
   }
 
   override ask<R extends Request>(request: R): AnswerOf<R> {
     const answer = super.ask(request);
-    assertState(this.state);
+    this.#recount(this.state);
     return answer;
   }
 

@@ -74,10 +74,10 @@ test("a bulk retry makes one job of each that did not succeed, once for one key"
   const headers = { "idempotency-key": "skein:c:1" };
   const first = await world.post("/v1/jobs:retry", body, { headers });
   expect(first.json).toMatchObject({ matched: 2, done: 2 });
-  expect(items(first).map(({ id }) => id)).toEqual([b, a]);
+  expect(items(first).map(({ id }) => id)).toEqual([a, b]);
   const again = await world.post("/v1/jobs:retry", body, { headers });
   expect(items(again)).toEqual(items(first));
-  const made = await world.get(`/v1/jobs/${String(items(first)[1]?.["job"])}`);
+  const made = await world.get(`/v1/jobs/${String(items(first)[0]?.["job"])}`);
   expect(made.json).toMatchObject({ retryOf: a, tasks: 1 });
   expect((await list("/v1/jobs")).json["total"]).toBe(5);
 });

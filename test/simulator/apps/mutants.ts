@@ -193,6 +193,6 @@ export const appMutants: readonly Mutant[] = [
     "src/core/settling/successors.ts",
     "if (!undoing) return undefined;",
     "return undefined;",
-    6_600_001,
+    6_600_004,
   ),
 ];

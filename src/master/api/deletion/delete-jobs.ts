@@ -5,7 +5,7 @@
 
 import { checkDeletion } from "../../../core/deletion/delete.ts";
 import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
-import type { BulkView } from "../../../protocol/views.ts";
+import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
 import { changeAll, changed, fittingJobs, joined, planned } from "../jobs/bulk.ts";
@@ -14,7 +14,7 @@ import { isNotFound, lackingPart, seeJob } from "../jobs/lookup.ts";
 import { holdingIdOf } from "../jobs/retry-named.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import { deleteWithKin } from "./delete-job.ts";
-import { ancestorsOf } from "../jobs/ancestors.ts";
+import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
 import { parseFilter } from "../../../protocol/filter.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
 

@@ -9,7 +9,7 @@ import { may } from "../../../protocol/access/may.ts";
 import { SkeinError, type ErrorCode } from "../../../protocol/errors.ts";
 import { parseFilter, type Term } from "../../../protocol/filter.ts";
 import { servicesQueue } from "../../../protocol/model/services.ts";
-import type { BulkView, JobView } from "../../../protocol/views.ts";
+import type { JobView } from "../../../protocol/views.ts";
 import { isAmong, type Bearer } from "../../access/bearer.ts";
 import { propose } from "../../deciding/loop/propose.ts";
 import type { ApiContext, Call } from "../http/handler.ts";
@@ -28,6 +28,7 @@ import { retry, type KeyOf } from "./retry.ts";
 import { undoneName } from "../../../protocol/apps/undos.ts";
 import { retryInOrder } from "./retrying/in-order.ts";
 import type { PlaceInOrder } from "./retrying/submit-retry.ts";
+import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 
 /** The number of concurrent requests to the loop. Concurrent requests share batches. */
 const atOnce = 256;

@@ -30,7 +30,7 @@ import { failedTasks, planRetry, type RetryPlan, type Source } from "./retrying/
 import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying/runs.ts";
 import { whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
-import { ancestorsOf } from "./ancestors.ts";
+import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
 import { checkNotReversed, checkSuperseded } from "./retrying/superseded.ts";
 import { overtakerOf } from "../../../core/settling/retried-undos.ts";
 
@@ -154,8 +154,7 @@ async function retryEnded(
   const tasks = await tasksToRetry(context, source, old, request);
   const ancestors = await ancestorsOf(master.archive, source.spec);
   if (!isRepeat) await checkNotReversed(master, source, ancestors);
-  if (!isRepeat && unlessSuperseded)
-    await checkSuperseded(master, { ...old, ...source }, ancestors);
+  if (!isRepeat && unlessSuperseded) await checkSuperseded(master, source, ancestors);
   // Undone jobs need `fromStart`, and the same filter matches failed undos. With new keys, those would refund twice.
   const isOfUndo = ancestors.some(({ isAboveUndo }) => isAboveUndo);
   const mode: RetryMode = place && isOfUndo ? { kind: "resume" } : request.mode;

@@ -1,4 +1,4 @@
-// Conformance cases for the figures of named tasks.
+// Conformance cases for the figures of named tasks, and for unique names.
 
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { noPhaseCounts } from "../../../core/jobs/phases.ts";
@@ -7,6 +7,8 @@ import { limits } from "../../../protocol/limits.ts";
 import type { ArchiveCase } from "./conformance.fixture.ts";
 import type { Measure } from "./named/measures.ts";
 import type { TaskActivityQuery, TasksMeasured } from "./named/task-activity.ts";
+import { endEvent, jobEvent } from "./job-events.fixture.ts";
+import { decodeJob } from "./job-json.ts";
 
 export const noon = 1_700_000_000_000;
 
@@ -23,6 +25,34 @@ export function queryOf(names: readonly string[], more: Partial<TaskActivityQuer
 }
 
 export const namedCases: readonly ArchiveCase[] = [
+  {
+    name: "a deleted job supersedes the nearest remaining job with its unique name, however far back",
+    async run({ open }) {
+      await using archive = await open();
+      const own = { unique: "price" };
+      const jobs = [
+        [1, "a"],
+        [2, "a"],
+        [3, "b"],
+        [65_536, "a"],
+        [200_000, "a"],
+        [200_001, "a"],
+      ] as const;
+      const events = jobs.flatMap(([job, by]) => [
+        jobEvent(job, { own, by }),
+        endEvent(job, "failed", { own, by }),
+      ]);
+      archive.add(1, noon, events);
+      archive.add(
+        2,
+        noon,
+        [65_536, 200_000].map((job) => ({ kind: "deleted", job })),
+      );
+      const { items } = await archive.jobs({ terms: [], order: "oldest", limit: 9 });
+      const marks = items.map(({ json }) => decodeJob(json).supersededBy);
+      deepEqual(marks, [undefined, jobEvent(200_000).facts.id, undefined, undefined]);
+    },
+  },
   {
     name: "the figures of a task and its verdict outlast a restart, and a replay counts nothing twice",
     async run({ open }) {

@@ -78,6 +78,8 @@ export interface JobRecord {
 
 export interface JobJson extends JobRecord {
   readonly spec: JobSpec;
+  /** A later job with its unique name that has been deleted, so that no search finds it anymore (I14). */
+  readonly supersededBy?: string | undefined;
 }
 
 /** This runs in the master's loop, twice for each job. */
@@ -92,16 +94,21 @@ export function factsOf(job: Job): JobFacts {
   return { id, spec: kind.key, own, labels, created, progress, caller };
 }
 
-/** The fields that name the job which has taken over from this one, by the kind of the archive's event. */
-export const takeoverFields = { retried: "retriedBy", idReused: "idReusedBy" } as const;
+/** The fields that name the job which has taken over from this one, by how it has. */
+export const takeoverFields = {
+  retried: "retriedBy",
+  idReused: "idReusedBy",
+  superseded: "supersededBy",
+} as const;
 
 /** Adds such a field to a job's `own`, or to its JSON. */
 export function withTakeover(json: string, kind: keyof typeof takeoverFields, by: string): string {
   return JSON.stringify({ ...(JSON.parse(json) as object), [takeoverFields[kind]]: by });
 }
 
-/** The last three are no part of the spec. */
-type StoredOwn = OwnFields & Pick<JobRecord, "callerId" | "retriedBy" | "idReusedBy">;
+/** The last four are no part of the spec. */
+type StoredOwn = OwnFields &
+  Pick<JobJson, "callerId" | "retriedBy" | "idReusedBy" | "supersededBy">;
 
 /** What a job adds to the archive's size, without its kind, inputs and outcomes. The constant is measured. */
 export function bytesOfJob({ own, labels }: Pick<JobFacts, "own" | "labels">): number {
@@ -115,14 +122,20 @@ export function bytesOfOldJob({ spec, own, labels }: JobFacts): number {
 
 export function encodeJob(number: number, facts: JobFacts): string {
   // `factsOf` wrote these.
-  const { callerId = "", retriedBy, idReusedBy, ...fields } = JSON.parse(facts.own) as StoredOwn;
+  const {
+    callerId = "",
+    retriedBy,
+    idReusedBy,
+    supersededBy,
+    ...fields
+  } = JSON.parse(facts.own) as StoredOwn;
   const own = { ...fields, labels: labelsOf(facts) };
   const spec = specFrom(JSON.parse(facts.spec) as JobSettings, own);
   const { id, created: createdWall } = facts;
   const job = { id, number, spec, createdWall, callerId, retriedBy, idReusedBy };
   const record = recordOf(job, spec.labels, JSON.parse(facts.progress) as Progress);
   // Spreading the record would take longer than building it.
-  return JSON.stringify(Object.assign(record, { spec }) satisfies JobJson);
+  return JSON.stringify(Object.assign(record, { spec, supersededBy }) satisfies JobJson);
 }
 
 export function decodeJob(json: string): JobJson {

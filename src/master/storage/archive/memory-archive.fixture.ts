@@ -33,10 +33,11 @@ import type {
 import type { JobsPage, JobsQuery, Pruned, PruneQuery, RecordedBlock } from "./archive.ts";
 import type { AttemptRecord, ResultsPage, ResultsQuery, TaskRecord } from "./archive.ts";
 import type { TimelinePage, TimelineQuery, TimelineSpan } from "./archive.ts";
-import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob, withTakeover } from "./job-json.ts";
+import { bytesOfJob, bytesOfOldJob, decodeJob, encodeJob } from "./job-json.ts";
 import { errorGroupsOf, firstFailure, previewOf } from "./job-summaries.ts";
 import { noJobs, type JobCounts, type JobErrors, type JobPreview } from "./summary-reads.ts";
-import { copied, itemsOf, valueOf, type Block, type Job } from "./memory-rows.fixture.ts";
+import { copied, itemsOf, markSuperseded, takeOver, valueOf } from "./memory-rows.fixture.ts";
+import type { Block, Job } from "./memory-rows.fixture.ts";
 import {
   activityOf,
   activitySpans,
@@ -142,6 +143,7 @@ export class MemoryArchive extends MemoryTasks implements Archive {
     for (const event of piece.events) {
       if (event.kind !== "deleted") continue;
       this.#timeline.removeJob(this.#jobs.get(event.job)?.row.id);
+      markSuperseded(this.#jobs, event.job);
       this.#drop(event.job);
     }
   }
@@ -196,11 +198,8 @@ export class MemoryArchive extends MemoryTasks implements Archive {
         return;
       }
       case "retried":
-      case "idReused": {
-        const job = this.#jobs.get(event.job);
-        if (job) job.row = { ...job.row, json: withTakeover(job.row.json, event.kind, event.by) };
-        return;
-      }
+      case "idReused":
+        return takeOver(this.#jobs, event);
       case "retired": {
         const job = this.#jobs.get(event.job);
         if (job) job.row = { ...job.row, retired: true };

@@ -7,6 +7,9 @@ import type { ArchiveEvent, JobRow, RecordedBlock } from "./archive.ts";
 import { decodeJob, type JobFacts } from "./job-json.ts";
 import { isTrait, traitsOf } from "./job-traits.ts";
 import { appOfJob } from "../../../core/apps/scope.ts";
+import { supersededBy, type Superseded } from "./namesakes.ts";
+import { withTakeover } from "./job-json.ts";
+import type { JobTakenOver } from "./archive.ts";
 
 export interface Job {
   row: JobRow;
@@ -43,4 +46,19 @@ export function copied(event: ArchiveEvent): ArchiveEvent {
   if (event.kind === "outcomes") return { ...event, block: event.block.slice() };
   if (event.kind === "attempt") return { ...event, error: event.error?.slice() ?? null };
   return event;
+}
+
+/** Call this just before a job is deleted. */
+export function markSuperseded(jobs: ReadonlyMap<number, Job>, deleted: number): void {
+  const row = jobs.get(deleted)?.row;
+  const earlier = () =>
+    Array.from(jobs.values(), (job) => job.row)
+      .filter(({ number }) => number < deleted)
+      .sort((a, b) => b.number - a.number);
+  for (const mark of supersededBy(row ? [row] : [], earlier)) takeOver(jobs, mark);
+}
+
+export function takeOver(jobs: ReadonlyMap<number, Job>, event: JobTakenOver | Superseded): void {
+  const job = jobs.get(event.job);
+  if (job) job.row = { ...job.row, json: withTakeover(job.row.json, event.kind, event.by) };
 }

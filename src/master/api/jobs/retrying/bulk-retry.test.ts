@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { setImmediate } from "node:timers/promises";
 import { manifestOf } from "../../../../core/apps/apps.fixture.ts";
 import { stepLabel } from "../../../../protocol/model/steps.ts";
-import { bulkSchema } from "../../../../protocol/views.ts";
+import { bulkSchema } from "../../../../protocol/routes/bulk-view.ts";
 import { ApiWorld } from "../../api-world.fixture.ts";
 import { fail, jobsThat, running, succeed, viewOf } from "../flow-world.fixture.ts";
 
@@ -65,7 +65,8 @@ test.each([{ id: "7", reuseId: true }, { unique: "7" }, { unique: "7", uniqueSco
       { id: last, ok: true },
     ]);
     await succeed(world, items[1]?.job ?? "");
-    expect((await bulk("retry")).done).toBe(0);
+    expect((await bulk("delete", { filter: "state:succeeded" })).done).toBe(1);
+    expect(await bulk("retry")).toMatchObject({ matched: 1, done: 0 });
     expect((await world.post(`/v1/jobs/${first}/retry`, { unlessSuperseded: true })).status).toBe(
       409,
     );

@@ -9,13 +9,10 @@ import { toError } from "../../../deciding/loop/propose.ts";
 import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
-import type { Ancestor } from "../ancestors.ts";
+import type { Ancestor } from "../../../storage/archive/job-ancestors.ts";
 import type { Source } from "./plan.ts";
 
-interface Earlier extends Source {
-  readonly callerId?: string | undefined;
-  readonly idReusedBy?: string | undefined;
-}
+type Earlier = Source & Pick<JobJson, "callerId" | "idReusedBy" | "supersededBy">;
 
 /** The first later job nearly always decides. */
 const rowsAtOnce = 8;
@@ -28,14 +25,16 @@ const rowsAtOnce = 8;
  */
 export async function checkSuperseded(
   master: Master,
-  source: Earlier,
+  source: Source,
   ancestors: readonly Ancestor[],
 ): Promise<void> {
-  for (const { job, isAboveUndo } of [{ job: source, isAboveUndo: false }, ...ancestors]) {
+  const [row] = await master.archive.job(source.number);
+  const own: Earlier = row ? decodeJob(row.json) : source;
+  for (const { job, isAboveUndo } of [{ job: own, isAboveUndo: false }, ...ancestors]) {
     const successor = await (isAboveUndo ? startedSuccessorOf : successorOf)(master, job);
     if (successor === undefined) continue;
     if (isAboveUndo) throw toError(refuseOvertaken(source.id, successor));
-    const what = job === source ? "" : ` belongs to job ${job.id}, which`;
+    const what = job === own ? "" : ` belongs to job ${job.id}, which`;
     const message = `Job ${source.id}${what} was superseded by job ${successor}, a later job with the same id or unique name.`;
     throw new SkeinError("conflict", message, {
       hint: `To run it anyway, retry it by its id: \`skein job retry ${shortId(source.id)}\`.`,
@@ -44,7 +43,7 @@ export async function checkSuperseded(
 }
 
 async function successorOf(master: Master, job: Earlier): Promise<string | undefined> {
-  return job.idReusedBy ?? laterNamesake(master, job, () => true);
+  return job.idReusedBy ?? job.supersededBy ?? laterNamesake(master, job, () => true);
 }
 
 async function startedSuccessorOf(master: Master, job: Earlier): Promise<string | undefined> {

@@ -110,6 +110,12 @@ export class JobHashes {
     span.stale++;
   }
 
+  /** The newest job below this number that may have the value, or 0. Sees only flushed rows. */
+  previous(value: string, below: number): number {
+    const found = this.#statements.previous.get({ $hash: hashOfValue(value), $below: below });
+    return (found as Pick<Row, "number"> | undefined)?.number ?? 0;
+  }
+
   flush(): void {
     const { insert, setSpan } = this.#statements;
     for (const [{ span, jobs, stale, times, counts }, entries] of this.#changed) {
@@ -185,6 +191,12 @@ function prepareAll({ db }: ArchiveConnection) {
   return {
     insert: db.prepare("INSERT OR IGNORE INTO hashes SELECT (? << 43) | value FROM json_each(?)"),
     spans: db.prepare("SELECT * FROM spans"),
+    previous: db.prepare(
+      "SELECT number FROM spans CROSS JOIN hashes ON key BETWEEN (span << 43) | ($hash << 16) " +
+        "AND (span << 43) | ($hash << 16) | min(65535, $below - 1 - (span << 16)) " +
+        `CROSS JOIN job_rows ON number = ${numberOfKey} ` +
+        "WHERE span <= ($below - 1) >> 16 ORDER BY span DESC, key DESC LIMIT 1",
+    ),
     setSpan: db.prepare("REPLACE INTO spans VALUES (?, ?, ?, ?)"),
     removeSpan: db.prepare("DELETE FROM spans WHERE span = ?"),
     removeAll: db.prepare(remove),

@@ -21,6 +21,7 @@ import { OldJobs, type OldRow } from "./old-jobs.ts";
 import { InternedTexts } from "./interned-texts.ts";
 import { endStateAt } from "./wire.ts";
 import { appOfJob } from "../../../../core/apps/scope.ts";
+import type { Superseded } from "../namesakes.ts";
 
 export interface JobTablePorts {
   /** The group of a job's first failure. */
@@ -152,7 +153,7 @@ export class JobTable implements JobsKnown {
     this.#ports.onState(this.#groups.get(row.job_group).value[0], row.state, wall);
   }
 
-  takenOver({ kind, job, by }: JobTakenOver): void {
+  takenOver({ kind, job, by }: JobTakenOver | Superseded): void {
     const row = this.#change(job);
     if (row) row.own = withTakeover(row.own, kind, by);
     if (kind === "retried") this.setRetried(job, true);

@@ -22,6 +22,9 @@ import { StepTable } from "./step-table.ts";
 import { bytesOfFacts } from "../attempt-facts.ts";
 import type { Backlogs } from "../named/task-activity.ts";
 import { FactTables } from "./fact-tables.ts";
+import { ownTraits } from "../job-traits.ts";
+import { supersededBy } from "../namesakes.ts";
+import type { JobRow } from "../archive.ts";
 
 export class ArchiveStore {
   readonly connection: ArchiveConnection;
@@ -102,6 +105,9 @@ export class ArchiveStore {
 
   /** This comes last in its batch, which may have added rows about these jobs to the timeline. */
   #remove(jobs: readonly number[]): void {
+    const unique = jobs
+      .filter((job) => ownTraits(this.jobs.row(job)?.own ?? "").unique !== undefined)
+      .flatMap((job) => this.jobs.byNumber(job));
     this.eraser.want();
     this.eraser.overwriting(() => {
       for (const job of jobs) {
@@ -109,6 +115,16 @@ export class ArchiveStore {
         if (id !== undefined) this.timeline.removeJob(id);
       }
     });
+    if (unique.length === 0) return;
+    this.jobs.flush();
+    const marks = supersededBy(unique, (name, below) => this.#earlierWith(name, below));
+    for (const mark of marks) this.jobs.takenOver(mark);
+  }
+
+  *#earlierWith(value: string, below: number): Generator<JobRow> {
+    const { hashes } = this.jobs;
+    for (let job = hashes.previous(value, below); job > 0; job = hashes.previous(value, job))
+      yield* this.jobs.byNumber(job);
   }
 
   skip({ first, last }: IndexRange): void {

@@ -3,8 +3,8 @@
 import { idAbove } from "../../../core/settling/settled.ts";
 import type { JobSpec } from "../../../protocol/model.ts";
 import { stepLabel } from "../../../protocol/model/steps.ts";
-import type { ArchiveReads } from "../../storage/archive/archive.ts";
-import { decodeJob, type JobJson } from "../../storage/archive/job-json.ts";
+import type { ArchiveReads } from "./archive.ts";
+import { decodeJob, type JobJson } from "./job-json.ts";
 
 export interface Ancestor {
   readonly job: JobJson;

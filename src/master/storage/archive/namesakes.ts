@@ -1,0 +1,36 @@
+// Keeps a job superseded when the later job with its unique name is deleted (I14). Queues often keep failures longer
+// than successes, and a bulk retry would then take an old failure for the latest job of its name.
+//
+// Only the nearest earlier job is marked. Its own row supersedes those before it, and passes the mark on in turn.
+
+import { uniqueKeyOf } from "../../../core/flows/unique.ts";
+import type { JobRow } from "./archive.ts";
+import { decodeJob } from "./job-json.ts";
+
+export interface Superseded {
+  readonly kind: "superseded";
+  readonly job: number;
+  readonly by: string;
+}
+
+/** Yields the remaining jobs below this number that may have this unique name, newest first. */
+type Candidates = (unique: string, below: number) => Iterable<JobRow>;
+
+/** Call this after the rows have been removed. */
+export function supersededBy(deleted: readonly JobRow[], candidates: Candidates): Superseded[] {
+  const marks: Superseded[] = [];
+  const seen = new Set<string>();
+  for (const { number, id, json } of deleted.toSorted((a, b) => b.number - a.number)) {
+    const { spec } = decodeJob(json);
+    const key = uniqueKeyOf(spec);
+    if (spec.unique === undefined || seen.has(key)) continue;
+    seen.add(key);
+    for (const earlier of candidates(spec.unique, number)) {
+      if (uniqueKeyOf(decodeJob(earlier.json).spec) !== key) continue;
+      // An unfinished job has outlasted its successor, so it is the latest again.
+      if (earlier.state !== null) marks.push({ kind: "superseded", job: earlier.number, by: id });
+      break;
+    }
+  }
+  return marks;
+}
