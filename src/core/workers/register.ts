@@ -121,8 +121,7 @@ export function applyWorkerRegistered(
 ): void {
   const { info } = entry;
   const known = state.workers.get(entry.worker);
-  if (known) noteServing(state, known);
-  if (known && known.info.app?.version !== info.app?.version) dropStreaks(state, known.number);
+  if (known) endRegistration(state, known, info);
   noteRegistered(known, info, effects);
   noteVersion(known?.info, info, effects);
   const total = new Map(
@@ -184,6 +183,12 @@ export function applyWorkerRegistered(
   state.workers.set(entry.worker, made);
   state.workerNumbers.set(info.id, entry.worker);
   state.nextWorker = Math.max(state.nextWorker, entry.worker + 1);
+}
+
+/** The next registration may have another version. */
+function endRegistration(state: State, worker: Worker, next: WorkerInfo): void {
+  noteServing(state, worker);
+  if (worker.info.app?.version !== next.app?.version) dropStreaks(state, worker.number);
 }
 
 /** Other limits may give the attempts other places, and may leave too many parents asleep (F8). */

@@ -1,0 +1,51 @@
+// Two versions of one app run side by side in hosted workers.
+
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { defineTask } from "../../../src/worker/hosted/index.ts";
+import { Stage, watched } from "./stage.ts";
+
+let stage: Stage;
+beforeAll(async () => void (stage = await Stage.start()));
+afterAll(() => stage[Symbol.asyncDispose]());
+
+/** Leaves a job that has failed after its first step on the new worker. Only the old worker is still running. */
+async function failedOnNew(oldVersion?: string, newVersion?: string) {
+  const access = await stage.newApp();
+  const name = `order-${access.app}`;
+  const old = watched({ ...access, version: oldVersion });
+  old.worker.setConcurrency({ task: name }, 0);
+  await old.worker.handle(defineTask({ name, run: () => "old" })).start();
+  const order = defineTask({
+    name,
+    retry: { attempts: 1 },
+    run: async (_: unknown, ctx) => {
+      await ctx.step("charge", () => 1);
+      throw new Error("bad deploy");
+    },
+  });
+  const { worker } = watched({ ...access, version: newVersion });
+  await worker.handle(order).start();
+  await old.jobs.enqueue(name, null, { id: "1" });
+  const job = old.jobs.job(name, "1");
+  await expect(job.result()).rejects.toThrow("bad deploy");
+  await worker.close();
+  old.worker.setConcurrency({ task: name }, 1);
+  return { app: access.app, job, problems: old.seen.problem };
+}
+
+test("a retry that inherits steps waits for their version, and then falls back with a warning", async () => {
+  const { app, job, problems } = await failedOnNew("v1", "v2");
+  await job.retry();
+  const { verdict } = await stage.admin.why((await job.view()).id, 0);
+  expect(verdict).toContain("runs the older version v1, and the job has steps from version v2");
+  // This ends the wait, because a version that is removed is not expected back.
+  await stage.admin.removeApp(app);
+  expect(await job.result()).toBe("old");
+  expect(problems).toMatchObject([{ message: expect.stringContaining("on an older version") }]);
+});
+
+test("workers without a version hold nothing back, although their tasks differ", async () => {
+  const { job, problems } = await failedOnNew();
+  await job.retry();
+  expect([await job.result(), problems]).toEqual(["old", []]);
+});
