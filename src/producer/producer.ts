@@ -158,7 +158,8 @@ export function producerOver<App>(options: ProducerOptions, exchange: Exchange):
         id,
         view: (given) => on((job) => job.view(timed(given))),
         result: (given) => on((job) => job.result(timed(given))),
-        async *stream<Value>(given?: StreamOptions) {
+        // Unlike its body, the parameters of a generator are evaluated at the call.
+        async *stream<Value>({ ...given }: StreamOptions = {}) {
           yield* await on(async (job) => job.stream?.<Value>(given) ?? tooOld());
         },
         cancel: (given) => on((job) => job.cancel(timed(given))),

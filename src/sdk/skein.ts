@@ -220,7 +220,7 @@ export class Skein implements AsyncDisposable {
     options: ScheduleOptions<Cores> = {},
   ): Promise<ScheduleChangedView> {
     this.#onLater?.("A schedule was set");
-    [timing, input, options] = capture([timing, input, options]);
+    [timing, input, options] = [capture(timing), capture(input), capture(options)];
     const { gangSize, ...ofJob } = options;
     const given = gangSize === undefined ? ofJob : { ...ofJob, gang: true };
     const isNamed = typeof task === "string";
@@ -372,7 +372,7 @@ export class Skein implements AsyncDisposable {
    * await skein.keep("genome", await skein.put({ path: "genome.fa" }), { for: "90d" });
    */
   async keep(name: string, value: unknown, options: KeepOptions = {}): Promise<void> {
-    [value, options] = capture([value, options]);
+    [value, options] = [capture(value), capture(options)];
     const loading = import("./data/names.ts");
     await this.#tracked(loading.then(({ keep }) => keep(this.client, name, value, options)));
   }

@@ -23,14 +23,15 @@ function callsDuring(error: SkeinError) {
     world.tracked++;
     return change;
   };
-  onTestFinished(
-    offerAttempts(() => ({ over: world.over.signal, track, patience: { during, failed() {} } })),
-  );
   const jobs = new NamedJobs(async () => {
     if (world.isDown) throw error;
     return { items: [{ id: "7", created: true }], state: "succeeded" };
   });
+  // A handle may be older than the attempt.
   const job = jobs.job("mail", "7");
+  onTestFinished(
+    offerAttempts(() => ({ over: world.over.signal, track, patience: { during, failed() {} } })),
+  );
   for (const call of [jobs.enqueue("mail"), job.cancel(), job.view(), job.result({ timeout: 0 })]) {
     call.then(
       () => world.ends.push("done"),

@@ -49,23 +49,23 @@ export function waitBy(participant: WaitParticipant, waits = new WaitMultiplexer
   return (job, options) => waits.wait(participant, job, options);
 }
 
-export function namedJob<Output>(line: Line, task: string, id: string): NamedJob<Output> {
-  const { limitOf } = line;
+/** A handle may outlive an attempt or predate it, so each call asks for its own `line`. */
+export function namedJob<Output>(line: () => Line, task: string, id: string): NamedJob<Output> {
+  const limitOf = (options: NamedCallOptions = {}) => line().limitOf(options);
   const path = producerPaths.namedJob
     .replace(":task", segment(task, "A task's name"))
     .replace(":id", segment(id, "A job's id"));
   const read = <T>(request: NamedRequest, limit: Limit) =>
-    resend<T>(line.send, request, limit, { id });
-  const change = <T>(method: string, to: string, json: object, options: NamedCallOptions) => {
+    resend<T>(line().send, request, limit, { id });
+  const change = <T>(method: string, to: string, json: object, options?: NamedCallOptions) => {
     const request = { method, path: path + to, body: JSON.stringify(json), key: randomId() };
-    return line.track(read<T>(request, limitOf(options)));
+    return line().track(read<T>(request, limitOf(options)));
   };
-  const remove = async (options: NamedCallOptions) => {
+  const view = (limit: Limit) => read<JobView>({ method: "GET", path: path + strong }, limit);
+  const remove = async (options?: NamedCallOptions) => {
     const [limit, begin] = [limitOf(options), performance.now()];
     // A request that comes late then spares a newer job with this id.
-    const job = await read<JobView>({ method: "GET", path: path + strong }, limit).catch(
-      unlessMissing,
-    );
+    const job = await view(limit).catch(unlessMissing);
     if (!job) return false;
     const left = { ...limit, ms: Math.max(1, Math.round(limit.ms - performance.now() + begin)) };
     const own = producerPaths.deleteJob.replace(":job", job.id);
@@ -75,26 +75,27 @@ export function namedJob<Output>(line: Line, task: string, id: string): NamedJob
   return {
     task,
     id,
-    view: async (options = {}) => read({ method: "GET", path: path + strong }, limitOf(options)),
+    view: async (options) => view(limitOf(options)),
     // Types do not cross the wire, so trust the task's definition.
-    result: (options = {}) => resultOf(line, { task, id }, path, options) as Promise<Output>,
+    result: (options = {}) => resultOf(line(), { task, id }, path, options) as Promise<Output>,
     // Nor are the types of emitted values checked.
-    stream: <Value>(options = {}) => line.stream({ task, id, path }, options) as TaskStream<Value>,
-    cancel: async (options = {}) => change("POST", "/cancel", {}, options),
+    stream: <Value>(options?: StreamOptions) =>
+      line().stream({ task, id, path }, { ...options }) as TaskStream<Value>,
+    cancel: async (options) => change("POST", "/cancel", {}, options),
     retry: async ({ fromStart, again, from, later, ...options } = {}) =>
       change("POST", "/retry", { fromStart, again, from, later }, options),
-    change: async (wanted, options = {}) => {
+    change: async (wanted, options) => {
       const json = { ...wanted, at: timeText(wanted.at) };
       checkPlain(json, "The change");
       return change("PATCH", "", json, options);
     },
-    send: async (name, value, options = {}) => {
+    send: async (name, value, options) => {
       const to = `/events/${segment(name, "An event's name")}`;
       checkPlain(value, `The value of event ${name}`);
       type Sent = { readonly outcome: Awaited<ReturnType<NamedJob["send"]>> };
       return (await change<Sent>("POST", to, { value }, options)).outcome;
     },
-    delete: (options = {}) => line.track(remove(options)),
+    delete: (options) => line().track(remove(options)),
   };
 }
 

@@ -54,7 +54,7 @@ export class NamedJobs {
   }
 
   job<Output>(task: string, id: string): NamedJob<Output> {
-    return namedJob(this.#line, task, id);
+    return namedJob(() => this.#line, task, id);
   }
 
   /** The calls about queues and schedules are built on this. */
@@ -68,7 +68,7 @@ export class NamedJobs {
     const { callTimeout: _time, signal: _signal, ...settings } = options;
     const job = encode(Object.assign(settings, { task, input }), this.#traceparent);
     const [answer] = await this.#enqueues.add([job], this.#line.limitOf(options));
-    if (answer === undefined || answer instanceof Error) throw answer;
+    if (!answer || answer instanceof Error) throw answer;
     return answer;
   }
 
@@ -84,13 +84,13 @@ export class NamedJobs {
   /** Each part has the whole time limit, so any number of jobs can be sent. A part that runs out of it is the last. */
   async #sendInParts(all: readonly EncodedJob[], options: NamedCallOptions) {
     const answers: (Enqueued | Error)[] = [];
+    const { limitOf } = this.#line;
     while (answers.length < all.length) {
-      const limit = this.#line.limitOf(options);
+      const limit = limitOf(options);
       const next = all.slice(answers.length, answers.length + requestJobsMax);
       const part = await this.#enqueues.add(next.slice(0, fitting(next)), limit);
       answers.push(...part);
-      if (limit.signal?.aborted) break;
-      if (part.some((one) => isRetried(one))) break;
+      if (limit.signal?.aborted || part.some((one) => isRetried(one))) break;
     }
     return answers;
   }

@@ -31,7 +31,7 @@ export function namedQueue(send: SendNamed, name: string): NamedQueue {
     throw invalid(`Invalid queue name ${name}.`, "Use letters, digits and _ . : @ # -.");
   const { read, change } = callsOf(send, `queue ${name}`);
   const path = producerPaths.queue.replace(":queue", encodeURIComponent(name));
-  const changeAll = async (to: string, json: object, options: NamedCallOptions | undefined) => {
+  const changeAll = async (to: string, json: object, { ...options }: NamedCallOptions = {}) => {
     const ask = (more: object) => change<BulkView>("POST", to, { ...json, ...more }, options);
     // The dry run finds the newest job, so that no later request takes a job that was created after it.
     const plan = await ask({ dryRun: true, limit: 1 });

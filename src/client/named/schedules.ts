@@ -72,7 +72,7 @@ export function scheduleCalls(send: SendNamed) {
     },
     unschedule: async (name: string, options?: NamedCallOptions) =>
       (await change("DELETE", name, undefined, options).catch(unlessMissing)) !== undefined,
-    schedules: async (options?: NamedCallOptions) => {
+    schedules: async ({ ...options }: NamedCallOptions = {}) => {
       const { read } = callsOf(send, "the schedules");
       const all: ScheduleView[] = [];
       for (let cursor: string | null | undefined; cursor !== null;) {

@@ -4,7 +4,7 @@
 import { attemptOf } from "../../core/columns.ts";
 import { isHookJob } from "../../core/hooks/fire.ts";
 import { suspectPerSlot } from "../../core/jobs/suspects.ts";
-import { stepsLevel, workLevel } from "../../core/masters/feature-level.ts";
+import { ninthLevel, stepsLevel, workLevel } from "../../core/masters/feature-level.ts";
 import { inputsOf, partOf } from "../../core/parts.ts";
 import type { Job, Kind, State, Worker } from "../../core/state.ts";
 import { present } from "../../core/invariants.ts";
@@ -172,7 +172,7 @@ function rangeBytes(inputs: Uint8Array, round: Round | undefined): number {
 
 function kindText(state: State, job: Job, unseal: Unseal): string {
   const passes = state.featureLevel >= workLevel;
-  const isCurrent = state.featureLevel >= stepsLevel;
+  const isCurrent = state.featureLevel >= ninthLevel;
   const { scheduled, serves, hook } = job.spec;
   const isLasting = isCurrent && !scheduled && !serves && hook === undefined && !job.raisedMemory;
   const isNamed = job.spec.code.kind === "app";
@@ -186,7 +186,8 @@ function kindText(state: State, job: Job, unseal: Unseal): string {
   const kind = {
     ...described,
     ...(passes && { passes }),
-    ...(isCurrent && { stepsVersion: 2 }),
+    ...(state.featureLevel >= stepsLevel && { stepsVersion: 2 }),
+    ...(isCurrent && (isNamed || job.spec.undoOf) && { isResultOptional: true }),
     ...hostsOf(state, job),
   };
   const text = JSON.stringify(kind);

@@ -55,12 +55,76 @@ test("a copy does not follow later changes of any kind of object", () => {
   expect(encodeValue(copy)).toBe(before);
 });
 
-test("what inputs share is copied once, and signals and generators are not copied", () => {
-  const [scene, { signal }] = [{ points: [1, 2] }, new AbortController()];
+test("a large part that inputs share is copied once, and signals and generators are not copied", () => {
+  const [scene, { signal }] = [{ points: Array(100).fill(1) }, new AbortController()];
   const [first, second] = captureInputs([1, 2].map((frame) => ({ frame, scene })));
   expect(first?.scene).toBe(second?.scene);
   expect(first?.scene).not.toBe(scene);
   expect(capture({ signal }).signal).toBe(signal);
   const source = [1].values();
   expect(captureInputs(source)).toBe(source);
+});
+
+class Digest extends Uint8Array {
+  toJSON(): string {
+    return this.join("-");
+  }
+}
+
+class Endpoint extends URL {
+  constructor(path: string) {
+    super(`http://127.0.0.1/${path}`);
+  }
+}
+
+class Tags extends Set<string> {
+  toJSON(): string {
+    return [...this].join();
+  }
+}
+
+test.each<[string, object]>([
+  ["bytes with a toJSON", Digest.of(1, 2)],
+  ["a subclass of URL", new Endpoint("a")],
+  ["a date with its own toJSON", Object.assign(new Date(0), { toJSON: () => "1970" })],
+  ["a toJSON that reads its key", { toJSON: (key: string) => key }],
+  ["an array with its own iterator", Object.assign([1], { [Symbol.iterator]: () => [].values() })],
+  [
+    "a toJSON that returns a copy of its object",
+    {
+      id: 1,
+      toJSON() {
+        return { ...this, id: 2 };
+      },
+    },
+  ],
+])("copying does not change how it is serialized: %s", (_, value) => {
+  expect(encodeValue(capture({ value }))).toBe(encodeValue({ value }));
+  expect(encodeValue(captureInputs([value])[0])).toBe(encodeValue(value));
+});
+
+test("a collection of inputs is iterated, even if it has a toJSON", () => {
+  const [set, list] = [new Tags(["a"]), Object.assign(["a"], { toJSON: () => "a" })];
+  const copies = [set, list].map(captureInputs);
+  set.clear();
+  list.pop();
+  expect(copies).toEqual([new Set(["a"]), ["a"]]);
+});
+
+test("the getters of a copy can read private fields", () => {
+  class Options {
+    readonly #queue = "mail";
+    priority = 1;
+    get queue(): string {
+      return this.#queue;
+    }
+  }
+  expect(capture(new Options()).queue).toBe("mail");
+  expect(encodeValue(capture(new Options()))).toBe('{"priority":1}');
+});
+
+test("a cycle is reported at the same place in a copy", () => {
+  const a = { b: [] as object[] };
+  a.b.push(a, a);
+  expect(() => encodeValue(capture({ a }))).toThrow("at .a.b[0]: it contains a circular");
 });

@@ -4,7 +4,7 @@
 // A copy is serialized, or rejected, exactly as its original would have been at the call. Serializing at the call
 // would be simpler, but the inputs of a map often share a large part, which would then be held once per input.
 
-import { copyBinary } from "./binary.ts";
+import { copyBinary, isBuffer } from "./binary.ts";
 import { objectInOrder } from "./exact-json.ts";
 import { redactError } from "./redact.ts";
 import { binaryTypes, hasToJson, ignoreFailure, isError } from "./values.ts";
@@ -15,8 +15,8 @@ type Fields = Record<string, unknown>;
 const taskMark = Symbol.for("skein.task");
 /** The constructors of these types copy their argument. */
 const selfCopying = new Set(["URL", "URLSearchParams", "Headers"]);
-/** Copying a flat object of this size again is cheaper than remembering its copy. */
-const smallFieldsMax = 8;
+/** Copying a part with this many values again is cheaper than remembering its copy. */
+const smallSizeMax = 16;
 
 /** Never throws. Whatever is not data, such as a task, a signal or a stream, stays the same object. */
 export function capture<T>(value: T): T {
@@ -27,8 +27,8 @@ export function capture<T>(value: T): T {
 /** For the inputs of a map. Any other source than an array or a set may be endless, so it is read on demand. */
 export function captureInputs<T>(inputs: T): T {
   try {
-    const isList = Array.isArray(inputs) || inputs instanceof Set || inputs instanceof Map;
-    return isList || ArrayBuffer.isView(inputs) ? capture(inputs) : inputs;
+    // A copy has the type of its original.
+    return isObject(inputs) && !isSource(inputs) ? (new Copier().inputs(inputs) as T) : inputs;
   } catch {
     // The call meets the same error when it reads the inputs.
     return inputs;
@@ -36,49 +36,87 @@ export function captureInputs<T>(inputs: T): T {
 }
 
 class Copier {
-  /** By their originals, so that shared parts stay shared and cycles stay cycles. */
-  #copies: Map<object, object> | undefined;
+  /** The copies of large parts, by their originals, so that shared parts stay shared. */
+  #large: Map<object, object> | undefined;
+  /** The objects that contain the current one, and their copies, so that cycles stay cycles. */
+  readonly #outer: object[] = [];
+  readonly #outerCopies: object[] = [];
+  /** How many values have been copied so far. */
+  #size = 0;
+
+  /** The collection is only iterated, and each input is serialized on its own. */
+  inputs(inputs: object): object {
+    if (!Array.isArray(inputs)) {
+      const isList = inputs instanceof Set || inputs instanceof Map || ArrayBuffer.isView(inputs);
+      return isList ? this.#data(inputs, typeOf(inputs)) : inputs;
+    }
+    const copy: unknown[] = [...inputs];
+    for (let i = 0; i < copy.length; i++) if (isObject(copy[i])) copy[i] = this.copy(copy[i], "");
+    return copy;
+  }
 
   copy(value: unknown, key: string | number): unknown {
     if (!isObject(value)) return value;
+    const outer = this.#outer.indexOf(value);
+    const known = outer < 0 ? this.#large?.get(value) : this.#outerCopies[outer];
+    if (known) return known;
+    const depth = this.#outer.length;
+    const sizeBefore = this.#size;
+    let copy = value;
     try {
-      return this.#copies?.get(value) ?? this.#object(value, key);
+      copy = this.#object(value, key);
+      if (this.#size - sizeBefore > smallSizeMax) (this.#large ??= new Map()).set(value, copy);
     } catch {
       // The call meets the same error when it serializes the original, and reports it with its path.
-      if (this.#copies?.has(value)) this.#copies.set(value, value);
-      return value;
     }
+    while (this.#outer.length > depth) this.#outer.pop();
+    return copy;
   }
 
   #object(value: object, key: string | number): object {
     if (taskMark in value || isMarked(value)) return value;
-    const isPlain = Reflect.getPrototypeOf(value) === Object.prototype;
-    // The names of the types stand for the casts.
-    const type = isPlain ? "Object" : typeOf(value);
-    if (binaryTypes.has(type)) return this.#note(value, copyBinary(type, value as ArrayBuffer));
-    if (type === "Date") return copyDate(value as Date);
-    if (selfCopying.has(type)) return Reflect.construct(value.constructor, [value]);
-    if (!isPlain && isError(value)) return this.#error(value, key);
     if (isSource(value)) {
       ignoreFailure(value);
       return value;
     }
-    if (hasToJson(value)) return this.#converted(value, key);
+    if (!hasToJson(value)) {
+      if (Array.isArray(value)) return this.#items(value);
+      if (Reflect.getPrototypeOf(value) === Object.prototype) return this.#fields(value);
+    }
+    const type = typeOf(value);
+    // The name of the type stands for the cast.
+    if (type === "Date") return copyDate(value as Date);
+    if (selfCopying.has(type) && value.constructor === Reflect.get(globalThis, type))
+      return Reflect.construct(value.constructor, [value]);
+    if (isError(value)) return this.#error(value, key);
+    if (hasToJson(value) && !isBuffer(value)) return this.#converted(value, key);
+    return this.#data(value, type);
+  }
+
+  /** Copies an object without regard to its `toJSON`. The names of the types stand for the casts. */
+  #data(value: object, type: string): object {
+    if (binaryTypes.has(type)) return this.#bytes(value as ArrayBuffer, type);
     if (Array.isArray(value)) return this.#items(value);
     if (type === "Map") return this.#pairs(value as Map<unknown, unknown>);
     if (type === "Set") return this.#members(value as Set<unknown>);
-    if (isPlain) return this.#fields(value);
-    if (type !== "Object" || Object.keys(value).length === 0) return value;
-    return Object.setPrototypeOf(this.#fields(value), Reflect.getPrototypeOf(value));
+    return type === "Object" ? this.#instance(value) : value;
   }
 
-  #note<Copy extends object>(value: object, copy: Copy): Copy {
-    (this.#copies ??= new Map()).set(value, copy);
+  /** Call this before copying the parts of an object. */
+  #enter<Copy extends object>(value: object, copy: Copy, size: number): Copy {
+    this.#outerCopies[this.#outer.length] = copy;
+    this.#outer.push(value);
+    this.#size += size;
     return copy;
   }
 
+  #bytes(bytes: ArrayBuffer, type: string): object {
+    this.#size += bytes.byteLength;
+    return copyBinary(type, bytes);
+  }
+
   #error(error: Error, key: string | number): Error {
-    const copy = this.#note(error, new Error());
+    const copy = this.#enter(error, new Error(), smallSizeMax);
     delete copy.stack;
     const data = this.copy(redactError(error, String(key)), key);
     return Object.assign(copy, hasToJson(error) ? { toJSON: () => data } : data);
@@ -87,43 +125,74 @@ class Copier {
   /** The copy inherits from the original, so that a refusal can still name its class. */
   #converted(value: { toJSON(key: string): unknown }, key: string | number): object {
     const json = value.toJSON(String(key));
-    const copy: object = this.#note(value, Object.create(value));
-    const data = json === value ? this.#fields({ ...value }) : this.copy(json, key);
+    const size = typeof json === "string" ? json.length : 1;
+    const copy: object = this.#enter(value, Object.create(value), size);
+    // As in JSON, the result of a `toJSON` is not converted again.
+    const isConvertible = isObject(json) && hasToJson(json) && !isMarked(json);
+    const data = isConvertible ? this.#data(json, typeOf(json)) : this.copy(json, key);
     return Object.defineProperty(copy, "toJSON", { value: () => data });
   }
 
   #items(items: readonly unknown[]): unknown[] {
-    const copy = this.#note(items, [...items]);
-    for (let i = 0; i < copy.length; i++) if (isObject(copy[i])) copy[i] = this.copy(copy[i], i);
+    const copy = this.#enter(items, Array<unknown>(items.length), items.length);
+    for (let i = 0; i < copy.length; i++) copy[i] = this.copy(items[i], i);
     return copy;
   }
 
   #pairs(map: ReadonlyMap<unknown, unknown>): object {
-    const copy = this.#note(map, new Map());
+    const copy = this.#enter(map, new Map(), map.size);
     for (const [key, value] of map) copy.set(this.copy(key, ""), this.copy(value, ""));
     return copy;
   }
 
   #members(set: ReadonlySet<unknown>): object {
-    const copy = this.#note(set, new Set());
+    const copy = this.#enter(set, new Set(), set.size);
     for (const member of set) copy.add(this.copy(member, ""));
     return copy;
+  }
+
+  #instance(value: object): object {
+    const prototype = Reflect.getPrototypeOf(value);
+    if (prototype && Object.keys(value).length === 0) return value;
+    const copy = this.#fields(value);
+    // Getters are not serialized, but an option may be one, and only the original has the private fields.
+    for (const name of gettersOf(prototype)) {
+      if (!Object.hasOwn(copy, name))
+        Object.defineProperty(copy, name, { get: () => Reflect.get(value, name) });
+    }
+    return Object.setPrototypeOf(copy, prototype);
   }
 
   #fields(value: object): object {
     const copy: Fields = { ...value };
     const names = Object.keys(copy);
-    if (names.length > smallFieldsMax) this.#note(value, copy);
+    this.#enter(value, copy, names.length);
     for (const name of names) {
-      if (!isObject(copy[name])) continue;
-      this.#note(value, copy);
-      copy[name] = this.copy(copy[name], name);
+      const part = copy[name];
+      if (isObject(part)) copy[name] = this.copy(part, name);
     }
     // The spread has moved integer keys to the front, which `objectInOrder` may have prevented in the original.
-    const order = /^\d/.test(names[0] ?? "") ? Object.keys(value) : names;
+    const first = names[0]?.[0] ?? "";
+    if (first < "0" || first > "9") return copy;
+    const order = Object.keys(value);
     if (order.every((name, i) => name === names[i])) return copy;
-    return this.#note(value, objectInOrder(order.map((name) => [name, copy[name]])));
+    return objectInOrder(order.map((name) => [name, copy[name]]));
   }
+}
+
+const knownGetters = new WeakMap<object, readonly string[]>();
+
+/** The getters of a class and of its superclasses. */
+function gettersOf(prototype: object | null): readonly string[] {
+  const above = prototype && Reflect.getPrototypeOf(prototype);
+  if (!prototype || !above) return [];
+  const known = knownGetters.get(prototype);
+  if (known) return known;
+  const members = Object.entries(Object.getOwnPropertyDescriptors(prototype));
+  const own = members.filter(([, member]) => member.get !== undefined).map(([name]) => name);
+  const names = [...own, ...gettersOf(above)];
+  knownGetters.set(prototype, names);
+  return names;
 }
 
 function isObject(value: unknown): value is object {
@@ -139,7 +208,7 @@ function isSource(value: object): boolean {
 /** A subclass may write itself with a time zone. */
 function copyDate(date: Date): Date {
   const copy = new Date(date.getTime());
-  if (date.constructor === Date) return copy;
+  if (date.constructor === Date && !Object.hasOwn(date, "toJSON")) return copy;
   const json = date.toJSON();
   return Object.defineProperty(copy, "toJSON", { value: () => json });
 }

@@ -11,9 +11,12 @@ const secretName = /passw|secret|token|authorization|cookie|credential|(?:api|pr
 /** HTTP clients keep credentials in these. The last two are those of Node's own requests and responses. */
 const requestParts = new Set(["request", "config", "headers", "_header", "rawHeaders"]);
 
+/** These rules also match harmless data, so a reader must be able to see what was removed. */
+const redacted = "[redacted]";
+
 /** Whether a field of an error, or of an object inside one, may be stored. */
 export function mayKeep(name: string, value: unknown): boolean {
-  if (typeof value === "number" || typeof value === "boolean") return true;
+  if (value === null || typeof value === "number" || typeof value === "boolean") return true;
   return !requestParts.has(name) && !secretName.test(name);
 }
 
@@ -35,7 +38,7 @@ function redact(value: unknown, copies: Copies): unknown {
   const type = typeOf(value);
   if (isError(value) || isMarked(value) || binaryTypes.has(type)) return value;
   // It may hold a password, or a key in its query.
-  if (type === "URL") return undefined;
+  if (type === "URL") return redacted;
   if (Array.isArray(value)) {
     const items: unknown[] = [];
     copies.set(value, items);
@@ -59,7 +62,7 @@ function redactMap(map: ReadonlyMap<unknown, unknown>, copies: Copies): unknown 
   const copy = new Map<unknown, unknown>();
   copies.set(map, copy);
   for (const [key, part] of map)
-    if (typeof key !== "string" || mayKeep(key, part)) copy.set(key, redact(part, copies));
+    copy.set(key, typeof key !== "string" || mayKeep(key, part) ? redact(part, copies) : redacted);
   return copy;
 }
 
@@ -70,12 +73,12 @@ function redactFields(owner: object, entries: Entries, copies: Copies): object {
   const copy: Record<string, unknown> = Object.create(null);
   copies.set(owner, copy);
   for (const [name, part] of entries) {
-    if (part === undefined || typeof part === "function" || !mayKeep(name, part)) continue;
+    if (part === undefined || typeof part === "function") continue;
     // An instance's objects are its internals, such as the socket of a response. So is what only its `toJSON`
     // reveals, such as the body of a request.
     const isObject = typeof part === "object" && part !== null && typeOf(part) !== "Date";
     const isInternal = hasClass && (isObject || !Object.hasOwn(owner, name));
-    if (!isInternal) copy[name] = redact(part, copies);
+    copy[name] = isInternal || !mayKeep(name, part) ? redacted : redact(part, copies);
   }
   return copy;
 }

@@ -69,17 +69,32 @@ export function hasStepValue(record: Pick<StepRecord, "type" | "call">): boolean
   return record.type === "value" || isInterrupted(record);
 }
 
+/** The `value` of an interrupted step whose value could not be recorded. It is not JSON. */
+export const unrecordedValue = "unusable";
+
 /** An interrupted step may have taken effect, so an undo gets its latest value unless the step has finished since. */
 export function recordsForUndo(records: readonly StepRecord[]): StepRecord[] {
-  const values = new Map<string, string>();
+  const latest = new Map<string, StepRecord>();
   for (const record of records) {
-    const { type, name, value } = record;
-    if (type === "value") values.delete(name);
-    // A run that returned nothing must not hide what an earlier one has done.
-    else if (isInterrupted(record) && (value !== "" || !values.has(name))) values.set(name, value);
+    const { type, name } = record;
+    if (type === "value") latest.delete(name);
+    else if (isInterrupted(record) && detailOf(record) >= detailOf(latest.get(name)))
+      latest.set(name, record);
   }
-  const interrupted = [...values].map(([name, value]) => ({ type: "value", name, value }) as const);
+  const interrupted = Array.from(latest.values(), asValueRecord);
   return [...records.filter((record) => !isInterrupted(record)), ...interrupted];
+}
+
+/** A run that returned nothing, or nothing readable, must not hide what an earlier one has done. */
+function detailOf(record: StepRecord | undefined): number {
+  if (!record?.value) return 0;
+  return record.value === unrecordedValue ? 1 : 2;
+}
+
+function asValueRecord({ name, value, call }: StepRecord): StepRecord {
+  if (value !== unrecordedValue) return { type: "value", name, value };
+  const unusable = "it is too large or cannot be serialized, as its task's log explains";
+  return { type: "value", name, value: "", call: call && { ...call, unusable } };
 }
 
 /** The context in which the function made a call. A replay restores the order of outcomes from this (Q10). */

@@ -2,6 +2,7 @@
 
 import { expect, test } from "vitest";
 import { HandClock } from "../../lib/hand-clock.fixture.ts";
+import { SkeinError } from "../../protocol/errors.ts";
 import { limits } from "../../protocol/limits.ts";
 import { endReasons } from "../../protocol/model.ts";
 import { cell } from "../slots/common/rows.ts";
@@ -19,6 +20,7 @@ const acts = {
     return late;
   },
   blocks: blockUntilReleased,
+  large: () => "x".repeat(${limits.inlineBytesMax}),
   huge: () => "x".repeat(${limits.hostedValueBytesMax}),
 };
 export const t = task("t", (act, ctx) => acts[act](ctx));
@@ -112,7 +114,21 @@ test("a setup that hangs fails each attempt that waits for it, and the slot stay
 });
 
 test("a result above 16 MiB is a success that cannot be read", async () => {
-  await using trial = await hosted();
+  await using trial = await hosted({ isResultOptional: true });
   const { reason, value } = await trial.one("huge");
   expect([reason, value.unusable]).toEqual(["succeeded", expect.stringContaining("16 MiB")]);
+});
+
+test("a result that cannot be stored fails its job while a master is too old to serve it", async () => {
+  await using trial = await hosted();
+  const { reason, value } = await trial.one("huge");
+  expect([reason, value.message]).toEqual(["bad_result", expect.stringContaining("16 MiB")]);
+});
+
+test("a result that the leader refuses as too large is a success that cannot be read", async () => {
+  const storeResult = () => Promise.reject(new SkeinError("too_large", "It is too large."));
+  const job = { perSlot: 10, isResultOptional: true };
+  await using trial = await hostedTrial({ module, job, executor: { storeResult } });
+  const { reason, value } = await trial.one("large");
+  expect([reason, value]).toEqual(["succeeded", { unusable: "It is too large." }]);
 });

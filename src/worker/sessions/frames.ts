@@ -222,6 +222,7 @@ const kindChecks: Readonly<Record<string, Check>> = {
   isHook: maybe(isBoolean),
   queue: maybe(isString),
   stepsVersion: maybe(isPositive),
+  isResultOptional: maybe(isBoolean),
   perSlot: maybe(isPositive),
   depth: maybe(isCount),
 };

@@ -93,6 +93,24 @@ describe.each<[string, Run]>([
   });
 });
 
+test("an undo learns of an interrupted value that cannot be recorded, unless an earlier one can", async () => {
+  const returning =
+    (value: unknown): Run =>
+    (ctx, abort) =>
+      ctx.step("a", () => {
+        abort();
+        return ctx.signal.aborted && value;
+      });
+  const { records } = await attempt(returning(Symbol()));
+  await attempt(returning(undefined), records);
+  expect(recordsForUndo(records)).toMatchObject([
+    { type: "value", value: "", call: { unusable: expect.any(String) } },
+  ]);
+  await attempt(returning(1), records);
+  await attempt(returning(Symbol()), records);
+  expect(recordsForUndo(records)).toEqual([{ type: "value", name: "a", value: "1" }]);
+});
+
 test("code that cannot see the abort counts, however late it finishes", async () => {
   const pay: Run = (_, abort) => {
     abort();

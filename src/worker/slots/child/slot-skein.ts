@@ -140,7 +140,9 @@ export class SlotSkein {
   static offer(find: () => SlotSkein | undefined): () => void {
     return offerAttempts(() => {
       const found = find();
-      const patience = found && found.#o.stalls;
+      // A loop or a server that the task has left running would otherwise delay its success forever.
+      if (!found || found.#returned.signal.aborted) return undefined;
+      const patience = found.#o.stalls;
       return patience && { patience, track: found.track, over: found.#over.signal };
     });
   }
@@ -436,8 +438,14 @@ export class SlotSkein {
         [sendNamed]: send,
         queue: (name) => namedQueue(send, name),
         map: (task, inputs, given) => {
+          this.#canSeeEnd = true;
           const [copies, options] = [captureInputs(inputs), capture(given)];
           return this.#use((skein) => skein.map(task, copies, options));
+        },
+        submit: (task, value, given) => {
+          this.#canSeeEnd = true;
+          const [input, options] = [capture(value), capture(given)];
+          return this.#use((skein) => skein.submit(task, input, options));
         },
         enqueueMany: (...given) => handledIfOver(enqueueCopies((act) => this.#use(act), ...given)),
         ...(!isReplica && { put }),

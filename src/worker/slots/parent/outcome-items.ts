@@ -4,7 +4,7 @@ import { delay } from "../../../lib/abort.ts";
 import { backoffMs } from "../../../lib/backoff.ts";
 import type { Log } from "../../../lib/log.ts";
 import type { AttemptUse } from "../../../protocol/compute/use-view.ts";
-import { unusableText } from "../../../protocol/data/unusable.ts";
+import { unusableIn, unusableText } from "../../../protocol/data/unusable.ts";
 import { type FileRef, fileTag } from "../../../protocol/data/values.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
@@ -92,11 +92,20 @@ export function rowItem(entry: SentAttempt, row: Row): SlotOutcome {
   if (verdict && (verdict.hash ?? verdict.error) !== undefined)
     return verdictItem(entry, verdict, row.micros);
   if (!verdict || row.code === verdict.code || (row.code === 0 && !verdict.overSuccess)) {
+    const why = row.code === 0 && !entry.job.isResultOptional ? unusableIn(row.value) : undefined;
+    if (why !== undefined) return badResultItem(entry, why, row.micros);
     // A process reports no run time only for an attempt that it has not started.
     const code = verdict && row.micros === 0 ? unstartedCode(row.code) : row.code;
     return outcomeItem(entry, code, row.micros, row.value);
   }
   return errorItem(entry, verdict.code, verdictError(entry, row), row.micros);
+}
+
+/** An older master would serve an unusable result as if it were JSON, and its readers would retry forever. */
+function badResultItem(entry: SentAttempt, why: string, micros: number): SlotOutcome {
+  const message = `the result cannot be stored: ${why}`;
+  const hint = "Such a job succeeds once all masters run Skein 0.9.0 or later.";
+  return errorItem(entry, endReasons.badResult.code, { name: "BadResult", message, hint }, micros);
 }
 
 /** The verdict as an error. A command's exit status and last output are preserved. */
@@ -274,7 +283,7 @@ function notStored(
     return errorItem(entry, code, { name, message: text }, micros);
   }
   const why = toTaskError(error);
-  if (isTooLarge(error) && entry.job.code.kind === "app") {
+  if (isTooLarge(error) && entry.job.isResultOptional) {
     log.warn("a job has succeeded, but its result is too large to store", {
       job: entry.job.id,
       error,

@@ -6,7 +6,12 @@ import { isInstance } from "../../../lib/untrusted.ts";
 import { isRetryAfter } from "../../../protocol/data/retry-after.ts";
 import { SkeinError } from "../../../protocol/errors.ts";
 import { limits } from "../../../protocol/limits.ts";
-import type { CallFacts, StepAsk, StepTiming } from "../../../protocol/model/steps.ts";
+import {
+  type CallFacts,
+  type StepAsk,
+  type StepTiming,
+  unrecordedValue,
+} from "../../../protocol/model/steps.ts";
 import { awaitable } from "../common/returned-value.ts";
 import { isFinalError, toTaskError } from "../common/task-errors.ts";
 import type { Burst, CallOrder } from "./call-order.ts";
@@ -234,7 +239,7 @@ export class StepWork {
     if (host.code !== undefined) {
       const line = await lineOf(host, name, value);
       if (typeof line !== "string") host.warn(texts.unusable(name, line.unusable).message);
-      const kept = typeof line === "string" ? line : "";
+      const kept = typeof line === "string" ? line : unrecordedValue;
       await this.#record(call, { type: "began", name, value: kept }, { unusable });
     }
     call.reject(abort);
