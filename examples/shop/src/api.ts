@@ -40,7 +40,7 @@ api.put("/orders/:id", async (c) => {
 api.delete("/orders/:id", async (c) => {
   const order = await findOrder(Number(c.req.param("id")));
   if (!order) return c.notFound();
-  // A job that has not started gets no undo, although it may have accepted a payment.
+  // An unpaid job that has not started gets no undo, so nothing would close its order.
   if (order.state === "new") return c.json({ error: "The order has not started. Try again." }, 409);
   await jobs.job("order", String(order.id)).cancel();
   return c.json({});

@@ -1,12 +1,24 @@
 // Sentences about named jobs whose task or version no worker has.
 
+import { undoneName } from "../../protocol/apps/undos.ts";
 import { age } from "../../protocol/text.ts";
 import { isLive } from "../apps/app.ts";
 import type { Job, State, Worker } from "../state.ts";
 import { isOlderThanJob, ownVersionText } from "../apps/ranks.ts";
 
 /** Undefined unless the job is named, and no worker that is here has its name. */
-export function unofferedText(state: State, { spec }: Job, wall = state.wall): string | undefined {
+export function unofferedText(state: State, job: Job, wall = state.wall): string | undefined {
+  const text = absenceText(state, job, wall);
+  if (text === undefined || !isRemovedUndo(state, job)) return text;
+  return `${text} Deploy a version with an undo, which may be empty if nothing is left to reverse.`;
+}
+
+function isRemovedUndo({ definitions }: State, { spec }: Job): boolean {
+  const original = definitions.get(undoneName(spec.task) ?? "");
+  return original !== undefined && !original.task.undo;
+}
+
+function absenceText(state: State, { spec }: Job, wall: number): string | undefined {
   if (spec.code.kind !== "app") return undefined;
   const definition = state.definitions.get(spec.task);
   const none = `No worker offers \`${spec.task}\`.`;

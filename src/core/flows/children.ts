@@ -14,6 +14,7 @@ import type { Job, JobSettings, State } from "../state.ts";
 import { isCurrent } from "../tasks.ts";
 import type { AttemptName, Family, Parent } from "./flow.ts";
 import { checkChildKey } from "../settling/key-checks.ts";
+import { jobAbove } from "../settling/settled.ts";
 
 /** The job of an attempt that is assigned now (F1). */
 export function runningJob(state: State, { job: number, task, attempt }: AttemptName) {
@@ -29,7 +30,7 @@ export function attemptOver({ task, attempt }: AttemptName): Refusal {
 /** The spec of a child, with what it takes from its parent. */
 export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent): JobSpec {
   const { task, inherits } = parent;
-  const depth = (job.spec.childOf?.depth ?? 0) + 1;
+  const depth = depthOf(state, job) + 1;
   const tenant = spec.tenant ?? job.spec.tenant;
   return Object.assign({}, spec, tenant !== undefined && { tenant }, {
     queue: inherits.queue ? job.spec.queue : spec.queue,
@@ -37,6 +38,12 @@ export function childSpec(state: State, spec: JobSpec, job: Job, parent: Parent)
     labels: { flow: labelsOf(job)["flow"] ?? job.id, ...spec.labels },
     childOf: { job: job.id, task, depth, keeps: keeperFor(state, spec, job, task) !== undefined },
   });
+}
+
+/** An undo is as deep as its original. Otherwise a chain of undos and children could keep any number of jobs unsettled. */
+function depthOf(state: State, job: Job): number {
+  const { spec } = (job.spec.undoOf && jobAbove(state, job.spec)) ?? job;
+  return spec.childOf?.depth ?? 0;
 }
 
 /**

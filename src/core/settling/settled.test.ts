@@ -112,6 +112,31 @@ test("a retry waits for the undos of its original's children", () => {
   expect(cluster.phases(retry)).toBe("running");
 });
 
+test("a chain in which each undo starts the next job as its child ends at the depth limit", () => {
+  let job = submit(undoable);
+  for (let depth = 1; depth <= limits.childDepthMax; depth++) {
+    cluster.fail(job);
+    const undo = cluster.undoOf(job);
+    job = cluster.invoked(undo, "again", undoable);
+    cluster.end(undo);
+  }
+  cluster.fail(job);
+  expect(() => cluster.invoked(cluster.undoOf(job), "again")).toThrow("levels deep");
+});
+
+test("a chain in which each undo enqueues the successor keeps no earlier job in the state", () => {
+  let job = ways.follow();
+  for (let round = 0; round < 3; round++) {
+    cluster.fail(job);
+    const undo = cluster.undoOf(job);
+    job = ways.follow();
+    expect(cluster.phases(job)).toBe("blocked");
+    cluster.end(undo);
+  }
+  cluster.wait(limits.finishedMs + 1);
+  expect([...cluster.state.jobs.keys()]).toEqual([job.number]);
+});
+
 describe("a successful job with an unfinished grandchild", () => {
   function family() {
     const job = submit();

@@ -26,10 +26,11 @@ export function undoingPredecessorsOf(state: State, job: Named): readonly Job[] 
 
 /** For an ended job in `job.waitsFor`: the job whose undo it still waits for. A mere dependent waits for none. */
 export function awaitedUndoIn(state: State, job: Job, upstream: Job): Job | undefined {
-  const undoing = undoingIn(state, upstream);
-  if (!undoing) return undefined;
+  if (upstream.ended === "succeeded") return undefined;
+  // The names come first, because the search visits all children, and this is called whenever one of them ends.
   const names = namesOf(job);
-  return namesOf(upstream).some((name) => names.includes(name)) ? undoing : undefined;
+  const isSuccessor = namesOf(upstream).some((name) => names.includes(name));
+  return isSuccessor ? undoingIn(state, upstream) : undefined;
 }
 
 /**

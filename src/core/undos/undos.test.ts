@@ -224,7 +224,7 @@ describe("named jobs", () => {
     cluster.end(later, error.code);
     cluster.cancel(job);
     expect(cluster.undosOf(later)).toEqual([]);
-    expect(cluster.why(cluster.undoOf(job))).toContain("trip/undo");
+    expect(cluster.why(cluster.undoOf(job))).toMatch(/trip\/undo.*Deploy a version with an undo/);
   });
 
   test("an undo is not among the tasks to enqueue, and a gang cannot have one", () => {
