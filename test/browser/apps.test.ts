@@ -265,6 +265,17 @@ describe.skipIf(chromiumFound === undefined)("apps (skipped without Chromium)", 
     expect(await jobsOf("task:trip")).toHaveLength(2);
   });
 
+  test("the retry of a superseded job shows its warning", async () => {
+    const job = await failedJob("ship", "s2");
+    const later = { task: "ship", id: "s2", input: { parcel: 2 }, reuseId: true };
+    await dashboard.client.enqueue({ jobs: [later] });
+    const page = await pageAt(`/jobs/${job}`);
+    await button(page, "Retry 1 task").click();
+    await inDialog(page, "was superseded by job");
+    await page.getByRole("link", { name: "Open the job" }).click();
+    await page.getByText("Retry of").waitFor();
+  });
+
   test("a viewer sees no button for an action, and a submitter sends an event to any named job", async () => {
     const [order, failed] = [await suspendedOrder(dashboard, "v"), await failedJob("ship", "v")];
     const viewer = await dashboard.pageOf(await dashboard.token("vic", "viewer"));

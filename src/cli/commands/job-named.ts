@@ -228,7 +228,7 @@ function cut(text: string): string {
 export function defineDelete(remove: Command, cli: Cli): void {
   const about =
     "Cancel a job, and delete it with its children and retries. No undo is run, and existing undo jobs are deleted too.\n" +
-    "A filter on state, ended or error spares an ended job until its children have finished and its undo has succeeded.\n" +
+    "A filter spares a job whose undo has not succeeded yet, and an ended job whose children have not finished.\n" +
     "Its inputs, results, steps and errors are permanently deleted. They remain in backups, and in the history for 9 days.";
   described(remove, about, [
     "skein job delete 4f2a",

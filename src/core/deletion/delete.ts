@@ -29,6 +29,14 @@ export interface JobName {
   readonly id: string;
 }
 
+/** Marks the deletion of a job that a filter has matched. */
+export interface Cleanup {
+  /** The ids of the jobs above it. */
+  readonly above: readonly string[];
+  /** The job was unfinished when it matched, so the caller means to cancel it and its children. */
+  readonly cancels?: boolean;
+}
+
 export interface DeleteJobsRequest {
   readonly kind: "deleteJobs";
   /** A running job may still submit children, so all are cancelled before the first is removed. */
@@ -40,8 +48,7 @@ export interface DeleteJobsRequest {
   readonly asked: JobNumber;
   /** Refuses the request unless that job is in this phase. */
   readonly phase?: JobPhase | undefined;
-  /** Set for a cleanup, which must destroy no unfinished work. It has the ids of the jobs above the one asked for. */
-  readonly cleanup?: { readonly above: readonly string[] } | undefined;
+  readonly cleanup?: Cleanup | undefined;
   readonly actor?: Actor | undefined;
 }
 
@@ -87,7 +94,7 @@ export function checkDeletion(
 ): Refusal | undefined {
   const tooEarly = checkLevel(state, levelOf("jobsDeleted"), "job deletions");
   if (tooEarly) return tooEarly;
-  const spared = cleanup && checkCleanup(state, jobs, cleanup.above);
+  const spared = cleanup && checkCleanup(state, jobs, cleanup);
   if (spared) return spared;
   for (const name of jobs) {
     const job = state.jobs.get(name.number);
@@ -112,11 +119,12 @@ export function checkDeletion(
 function checkCleanup(
   state: State,
   jobs: readonly JobName[],
-  above: readonly string[],
+  { above, cancels }: Cleanup,
 ): Refusal | undefined {
   for (const { number } of jobs) {
     const job = state.jobs.get(number);
-    const unfinished = job && unfinishedIn(state, job);
+    if (job && owesUndo(job)) return refuseCleanup(job);
+    const unfinished = job && !cancels && unfinishedIn(state, job);
     if (unfinished) return refuseCleanup(unfinished);
   }
   for (const id of above) {
@@ -126,9 +134,10 @@ function checkCleanup(
   return undefined;
 }
 
-function refuseCleanup({ id, spec, ended }: Job): Refusal {
-  const job = `job ${id} (${spec.task})`;
-  const why = ended === "" ? `${job} has not finished` : `the undo of ${job} has not succeeded`;
+function refuseCleanup(job: Job): Refusal {
+  const { id, spec } = job;
+  const name = `job ${id} (${spec.task})`;
+  const why = owesUndo(job) ? `the undo of ${name} has not succeeded` : `${name} has not finished`;
   const message = `The job was not deleted, because ${why}. To abandon that work, delete job ${id} by its id.`;
   return refuse("conflict", message);
 }

@@ -7,7 +7,9 @@ import { rewind, type Rewind } from "./rewind.ts";
 
 export type RetryMode =
   /** `invoked` is like `resume`, for a child that its parent's retry has reached. */
-  { readonly kind: "resume" | "invoked" | "fromStart" } | ({ readonly kind: "from" } & Rewind);
+  | { readonly kind: "resume" | "invoked" }
+  | { readonly kind: "fromStart"; readonly keepsKeys?: boolean }
+  | ({ readonly kind: "from" } & Rewind);
 
 export interface TaskRetry {
   readonly records: readonly StepRecord[];

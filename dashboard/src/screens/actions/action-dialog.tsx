@@ -31,6 +31,11 @@ export function ActionProvider({ children }: { readonly children: ReactNode }) {
   );
 }
 
+/** For a button that acts at once, and only sometimes has an outcome to show. */
+export function useActionDialog(): (action: Action) => void {
+  return useContext(ActionContext);
+}
+
 export function ActionButton(
   props: Action & {
     /** The accessible name. It begins with the visible text, and tells the buttons of a list apart. */

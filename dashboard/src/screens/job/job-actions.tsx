@@ -8,6 +8,8 @@ import { count, plural } from "../../../../src/protocol/text.ts";
 import { client, untilDone } from "../../api/client.ts";
 import { Dialog } from "../../ui/dialog.tsx";
 import { messageOf } from "../../ui/parts.tsx";
+import { useActionDialog } from "../actions/action-dialog.tsx";
+import { Outcome } from "../actions/action-form.tsx";
 import { EnqueueAgain } from "../actions/enqueue-task.tsx";
 import { RetryFromAnyStep } from "../actions/retry-from-step.tsx";
 
@@ -15,6 +17,7 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   const { isBusy, trouble, attempt } = useAttempt();
   const queries = useQueryClient();
   const navigate = useNavigate();
+  const show = useActionDialog();
   const refresh = () => queries.invalidateQueries({ queryKey: ["job", job.id] });
   const again = job.counts.failed + job.counts.cancelled;
   const left = job.tasks - again - job.counts.succeeded;
@@ -24,7 +27,8 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
   const retried = job.ended === null ? (job.asks?.tasks ?? 0) : isBarred ? 0 : again;
   const retry = async () => {
     const next = await client.retryJob(job.id, { ...untilDone, ...(undo && { fromStart: true }) });
-    if (next.id === job.id) await refresh();
+    if (next.warnings) show({ title: "Retry", form: <RetryWarnings retry={next} /> });
+    if (next.warnings || next.id === job.id) await refresh();
     else await navigate({ to: "/jobs/$job", params: { job: next.id } });
   };
   const runNow = () => client.changeJob(job.id, { at: "now" }).then(refresh);
@@ -67,6 +71,17 @@ export function Actions({ job, now }: { readonly job: JobView; readonly now: num
         {job.callerId === undefined ? "" : " Its caller’s id can then be reused for a new job."}
       </Confirmed>
     </span>
+  );
+}
+
+/** Only the response has the warnings, so the retry's own page cannot show them. */
+function RetryWarnings({ retry: { id, warnings = [] } }: { readonly retry: JobView }) {
+  return (
+    <Outcome tone="warn" headline="The retry was created." job={id}>
+      {warnings.map((text) => (
+        <p key={text}>{text}</p>
+      ))}
+    </Outcome>
   );
 }
 

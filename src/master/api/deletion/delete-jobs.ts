@@ -1,9 +1,8 @@
 // POST /v1/jobs:delete: deletes all jobs that match a filter, one by one, as ../jobs/bulk.ts describes.
 //
-// A filter that selects jobs by how or when they ended is a cleanup, which spares those that are not settled (F11).
-// Any other filter, such as a customer's label, also matches running jobs, and erases as a deletion by id does.
+// Such a deletion is a cleanup. It spares the ended jobs that are not settled, and abandons no undo that is owed (F11).
 
-import { checkDeletion } from "../../../core/deletion/delete.ts";
+import { checkDeletion, type Cleanup } from "../../../core/deletion/delete.ts";
 import { endStates, jobPhases, jobStates } from "../../../protocol/model.ts";
 import type { BulkView } from "../../../protocol/routes/bulk-view.ts";
 import { readState, toError } from "../../deciding/loop/propose.ts";
@@ -15,11 +14,9 @@ import { holdingIdOf } from "../jobs/retry-named.ts";
 import { jobView, specOfRow, viewOfRow } from "../jobs/view.ts";
 import { deleteWithKin } from "./delete-job.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
-import { parseFilter } from "../../../protocol/filter.ts";
 import { wholeSpec } from "../../../core/jobs/kinds.ts";
 
 const atOnce = 256;
-const cleanupFields = new Set(["state", "ended", "error"]);
 
 export async function handleDeleteJobs(
   context: ApiContext,
@@ -36,14 +33,12 @@ export async function handleDeleteJobs(
   const fitting = selected.fitting.filter(({ retriedBy }) => !(body.onlyUnchanged && retriedBy));
   const note = joined(selected.note, lackingPart(master.archive));
   if (body.dryRun) return { ...planned(fitting), note, upTo, next };
-  const terms = parseFilter("jobs", body.filter, context.clock.wall());
-  const isCleanup = terms.some(({ field }) => cleanupFields.has(field));
   const spared = new Set<string>();
   const deleteOne = async (job: Match) => {
     await holdingIdOf(context, job.number, async () => {
       // A job may start after this check. The core then refuses, and the next round spares it.
       const phase = body.onlyUnchanged ? jobPhases.find((one) => one === job.stage) : undefined;
-      const cleanup = isCleanup ? await cleanupOf(context, job) : undefined;
+      const cleanup = await cleanupOf(context, job);
       if (body.onlyUnchanged && (await hasChanged(context, job))) spared.add(job.id);
       else await deleteWithKin(context, job.number, bearer, { phase, cleanup });
     }).catch((error: unknown) => {
@@ -64,12 +59,11 @@ export async function handleDeleteJobs(
   return { ...changed([...items.values()], body), note, next };
 }
 
-/** Whoever selects unfinished jobs by their state means to cancel them. */
-async function cleanupOf(context: ApiContext, { number, stage }: Match) {
-  if (!endStates.some((state) => state === stage)) return undefined;
+async function cleanupOf(context: ApiContext, { number, stage }: Match): Promise<Cleanup> {
   const spec = await seeJob(context, number, wholeSpec, specOfRow);
   const ancestors = await ancestorsOf(context.master.archive, spec);
-  return { above: ancestors.map(({ job }) => job.id) };
+  const cancels = !endStates.some((state) => state === stage);
+  return { above: ancestors.map(({ job }) => job.id), cancels };
 }
 
 async function hasChanged(context: ApiContext, { number, stage }: Match): Promise<boolean> {

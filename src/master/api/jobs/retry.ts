@@ -31,8 +31,7 @@ import { checkChildren, checkParents, isIncomplete, isInvoked } from "./retrying
 import { whenStopped } from "./retrying/stopping.ts";
 import { submitRetry, type PlaceInOrder } from "./retrying/submit-retry.ts";
 import { ancestorsOf } from "../../storage/archive/job-ancestors.ts";
-import { checkNotReversed, checkSuperseded } from "./retrying/superseded.ts";
-import { overtakerOf } from "../../../core/settling/retried-undos.ts";
+import { checkNotReversed, refusalIfSuperseded } from "./retrying/superseded.ts";
 
 interface RetrySource extends Source {
   readonly ended: boolean;
@@ -131,6 +130,16 @@ function modeOf({ fromStart, again, from, later }: RetryRequest): RetryMode {
   throw new SkeinError("invalid", message, { hint: "Use only one of the two options." });
 }
 
+/** With new keys, an undo or its child would refund twice. */
+function modeOfUndo({
+  mode,
+  place,
+}: Pick<RetryRequest, "place"> & Pick<Retried, "mode">): RetryMode {
+  if (mode.kind !== "fromStart") return mode;
+  // In a bulk retry, the flag is meant for the undone jobs that the same filter matches.
+  return place ? { kind: "resume" } : { ...mode, keepsKeys: true };
+}
+
 /** The only task of a named job may run again however it ended. */
 function isNamed({ spec, tasks }: RetrySource): boolean {
   return spec.code.kind === "app" && tasks === 1;
@@ -154,10 +163,10 @@ async function retryEnded(
   const tasks = await tasksToRetry(context, source, old, request);
   const ancestors = await ancestorsOf(master.archive, source.spec);
   if (!isRepeat) await checkNotReversed(master, source, ancestors);
-  if (!isRepeat && unlessSuperseded) await checkSuperseded(master, source, ancestors);
-  // Undone jobs need `fromStart`, and the same filter matches failed undos. With new keys, those would refund twice.
+  const superseded = isRepeat ? undefined : await refusalIfSuperseded(master, source, ancestors);
+  if (superseded && unlessSuperseded) throw toError(superseded);
   const isOfUndo = ancestors.some(({ isAboveUndo }) => isAboveUndo);
-  const mode: RetryMode = place && isOfUndo ? { kind: "resume" } : request.mode;
+  const mode = isOfUndo ? modeOfUndo(request) : request.mode;
   const plan = await planRetry(master, source, tasks, mode);
   // The job that a repeat resumes may have begun to retry the children.
   if (!isRepeat) await checkParents(master, source);
@@ -187,6 +196,7 @@ async function retryEnded(
   const view = await see(job);
   if (skipped) throw nameIsTaken(view);
   const warnings = await warningsOf(context, view, { plan, mode, restarting });
+  if (superseded) warnings.unshift(superseded.message);
   return warnings.length > 0 ? { ...view, warnings } : view;
 }
 
@@ -240,11 +250,10 @@ async function warningsOf(
   const replayed =
     replays &&
     (await replayedBy(master.archive, source.number, tasks[0] ?? 0).catch(() => undefined));
-  const overtaker =
-    source.spec.undoOf && master.loop.peek((state) => overtakerOf(state, source.spec));
   return [
-    overtaker &&
-      `Job ${overtaker} has started since this undo failed, and the undo may reverse its work.`,
+    mode.kind === "fromStart" &&
+      origin &&
+      "It is part of an undo, so it repeats its steps with the same keys.",
     lostEvents.length > 0 &&
       `It does not inherit the events that an undo may have reversed, and needs new ones: ${listed(lostEvents)}.`,
     replayed &&

@@ -27,6 +27,12 @@ async function failed(task: string, options = {}): Promise<string> {
   return id;
 }
 
+async function invoked(parent: string, task: string): Promise<string> {
+  const spec = { task, code: { kind: "app" }, labels: { [stepLabel]: "ship" } };
+  const pass = await running(world, parent);
+  return String((await world.post("/v1/jobs", { spec, inputs: [1] }, pass)).json["id"]);
+}
+
 async function bulk(verb: "retry" | "delete", body = {}) {
   const { json } = await world.post(`/v1/jobs:${verb}`, { filter: "state:failed", ...body });
   return bulkSchema.parse(json);
@@ -54,7 +60,7 @@ test("retries are created oldest first across pages, even if the oldest is the s
 });
 
 test.each([{ id: "7", reuseId: true }, { unique: "7" }, { unique: "7", uniqueScope: "task" }])(
-  "of the jobs with %j, a bulk retry takes only the last, and a retry by id takes any",
+  "of the jobs with %j, a bulk retry takes only the last, and a retry by id takes any with a warning",
   async (options) => {
     const [first, last] = [await failed("mail", options), await failed("mail", options)];
     world.retire(first);
@@ -70,7 +76,9 @@ test.each([{ id: "7", reuseId: true }, { unique: "7" }, { unique: "7", uniqueSco
     expect((await world.post(`/v1/jobs/${first}/retry`, { unlessSuperseded: true })).status).toBe(
       409,
     );
-    expect((await world.post(`/v1/jobs/${first}/retry`, {})).status).toBe(201);
+    const forced = await world.post(`/v1/jobs/${first}/retry`, {});
+    const warnings = [expect.stringContaining("was superseded by job")];
+    expect(forced).toMatchObject({ status: 201, json: { warnings } });
   },
 );
 
@@ -87,6 +95,17 @@ test("a bulk retry keeps the keys of a failed undo, and skips it once a successo
   expect((await world.post(`/v1/jobs/${again}/retry`, {})).json["warnings"]).toEqual([named]);
 });
 
+test("an undo and its child keep their keys when they are retried from the start", async () => {
+  const undo = await undoOf(await failed("order"));
+  const child = await invoked(undo, "mail");
+  for (const id of [child, undo]) await fail(world, id);
+  for (const id of [child, undo]) {
+    const { json } = await world.post(`/v1/jobs/${id}/retry`, { fromStart: true });
+    expect(originOf(String(json["id"]))).toEqual({ seed: originOf(id)?.seed });
+    expect(json["warnings"]).toEqual([expect.stringContaining("the same keys")]);
+  }
+});
+
 test("the retry of an undone job says that it lacks the events, and accepts new ones", async () => {
   const id = await enqueue("order");
   await world.post(`/v1/jobs/${id}/events/paid`, {});
@@ -100,15 +119,31 @@ test("the retry of an undone job says that it lacks the events, and accepts new 
 
 test("the child of an undone job is not retried, and no cleanup takes either while the undo is owed", async () => {
   const id = await enqueue("order", { labels: { customer: "7" } });
-  const spec = { task: "mail", code: { kind: "app" }, labels: { [stepLabel]: "ship" } };
-  const { json } = await world.post("/v1/jobs", { spec, inputs: [1] }, await running(world, id));
-  const child = String(json["id"]);
+  const child = await invoked(id, "mail");
   for (const one of [child, id]) await fail(world, one);
   await fail(world, await undoOf(id));
   expect((await world.post(`/v1/jobs/${child}/retry`, {})).text).toContain("whose undo reverses");
   expect(await bulk("delete")).toMatchObject({ matched: 3, done: 0 });
-  await bulk("delete", { filter: "label.customer=7" });
+  for (const filter of ["label.customer=7", "queue:default", "task:order"])
+    expect((await bulk("delete", { filter })).done).toBe(0);
+  await world.call("DELETE", `/v1/jobs/${id}`);
   expect(await jobsThat(world, "")).toEqual([]);
+});
+
+test("a filter deletes a finished job with a running child only if it matches both", async () => {
+  const id = await enqueue("order");
+  await invoked(id, "mail");
+  await succeed(world, id);
+  expect(await bulk("delete", { filter: "task:order" })).toMatchObject({ matched: 1, done: 0 });
+  expect(await bulk("delete", { filter: "queue:default" })).toMatchObject({ matched: 2, done: 2 });
+});
+
+test("a filter deletes a running job only when the undo of its child has succeeded", async () => {
+  const child = await invoked(await enqueue("mail"), "order");
+  await fail(world, child);
+  expect(await bulk("delete", { filter: "task:mail" })).toMatchObject({ matched: 1, done: 0 });
+  await succeed(world, await undoOf(child));
+  expect(await bulk("delete", { filter: "task:mail" })).toMatchObject({ matched: 1, done: 1 });
 });
 
 test("a cleanup does not take a running retry with its original", async () => {

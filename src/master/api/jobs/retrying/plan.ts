@@ -53,6 +53,7 @@ export async function planRetry(
 ): Promise<RetryPlan> {
   const { code, gang } = source.spec;
   const keeps = mode.kind !== "fromStart" && code.kind !== "command";
+  const keepsKeys = (mode.kind !== "fromStart" || mode.keepsKeys) && code.kind !== "command";
   const { hasLevel, isServed } = await readState(master, (state) => {
     if (mode.kind === "from") checkFrom(state, source, tasks);
     if (keeps) checkReleased(state, source, tasks);
@@ -93,7 +94,7 @@ export async function planRetry(
   return {
     source,
     tasks,
-    origin: keeps && hasLevel ? originOfRetry(source, tasks, renew, undone) : undefined,
+    origin: keepsKeys && hasLevel ? originOfRetry(source, tasks, renew, undone) : undefined,
     invokes: isServed ? invokes : [],
     restartsChildren: !isServed && invokes.length > 0,
     lostEvents: [...lostEvents],

@@ -1,11 +1,11 @@
 // Refuses the retries that would run old work after newer work (I14), or continue work that an undo has reversed (Q19).
 
 import { uniqueKeyOf } from "../../../../core/flows/unique.ts";
-import { refuseOvertaken } from "../../../../core/settling/retried-undos.ts";
+import { refuse, type Refusal } from "../../../../core/refusal.ts";
+import { overtakerOf, refuseOvertaken } from "../../../../core/settling/retried-undos.ts";
 import { SkeinError } from "../../../../protocol/errors.ts";
 import type { IsTerm } from "../../../../protocol/filter.ts";
 import { shortId } from "../../../../protocol/text.ts";
-import { toError } from "../../../deciding/loop/propose.ts";
 import { decodeJob, type JobJson } from "../../../storage/archive/job-json.ts";
 import type { Master } from "../../../wiring/parts.ts";
 import { undoOfTask } from "../../records/undo-views.ts";
@@ -20,26 +20,29 @@ const rowsAtOnce = 8;
 /**
  * Any successor supersedes a job and its descendants. An undo is still owed, so only one that has started does. The
  * core checks that again when it decides, and also knows the successors that were deleted or share only a held key.
- *
- * @throws SkeinError `conflict`
+ * A retry by id is not refused, and gets the message as a warning.
  */
-export async function checkSuperseded(
+export async function refusalIfSuperseded(
   master: Master,
   source: Source,
   ancestors: readonly Ancestor[],
-): Promise<void> {
+): Promise<Refusal | undefined> {
+  const overtaker =
+    source.spec.undoOf && master.loop.peek((state) => overtakerOf(state, source.spec));
+  if (overtaker) return refuseOvertaken(source.id, overtaker);
   const [row] = await master.archive.job(source.number);
   const own: Earlier = row ? decodeJob(row.json) : source;
   for (const { job, isAboveUndo } of [{ job: own, isAboveUndo: false }, ...ancestors]) {
     const successor = await (isAboveUndo ? startedSuccessorOf : successorOf)(master, job);
     if (successor === undefined) continue;
-    if (isAboveUndo) throw toError(refuseOvertaken(source.id, successor));
+    if (isAboveUndo) return refuseOvertaken(source.id, successor);
     const what = job === own ? "" : ` belongs to job ${job.id}, which`;
     const message = `Job ${source.id}${what} was superseded by job ${successor}, a later job with the same id or unique name.`;
-    throw new SkeinError("conflict", message, {
+    return refuse("conflict", message, {
       hint: `To run it anyway, retry it by its id: \`skein job retry ${shortId(source.id)}\`.`,
     });
   }
+  return undefined;
 }
 
 async function successorOf(master: Master, job: Earlier): Promise<string | undefined> {
